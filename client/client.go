@@ -20,12 +20,21 @@ import (
 // DefaultTimeout is a call's time when the Config says nothing.
 const DefaultTimeout = 10 * time.Second
 
-// Tries of a call that certainly had no effect are this far apart, doubled each
-// time.
+// Bounds of a Backoff.
 const (
 	retryMin = 10 * time.Millisecond
 	retryMax = 500 * time.Millisecond
 )
+
+// Backoff gives the pauses between the tries of one request. The zero value is ready for use.
+type Backoff struct{ mean time.Duration }
+
+// Next returns the next pause: about 10 ms, then twice as long each time, up to about half a
+// second. Each is up to a half shorter or longer, so that clients don't all try at once.
+func (b *Backoff) Next() time.Duration {
+	b.mean = min(max(2*b.mean, retryMin), retryMax)
+	return b.mean/2 + rand.N(b.mean)
+}
 
 // Mode of reads.
 type Mode = wire.Mode
@@ -88,7 +97,6 @@ type Client struct {
 	waiting      []*request // for a connection
 	later        []*request // of a session, between two tries
 	sess         *session   // of new calls; nil before the first
-	stamped      []byte     // scratch of conn.stamp
 	ended        []finished // to be delivered by the keeper
 	free         []*request
 	open         int   // requests in slots and waiting
@@ -197,7 +205,7 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 	if d, ok := ctx.Deadline(); ok && d.Before(end) {
 		end = d
 	}
-	wait, tried := retryMin, false
+	backoff, tried := Backoff{}, false
 	// What the last try ended with says more than that there is no time for another.
 	var last error = errorf(CodeNoLeader, "the time of the call was over before it was sent; nothing happened")
 	for {
@@ -220,11 +228,10 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 			return res, err
 		}
 		last = err
-		pause := wait/2 + rand.N(wait)
+		pause := backoff.Next()
 		if time.Until(end) <= pause || !c.pause(ctx, pause) {
 			return res, err
 		}
-		wait = min(2*wait, retryMax)
 	}
 }
 
@@ -284,11 +291,11 @@ func (c *Client) once(ctx context.Context, op wire.Op, mode Mode, timeout time.D
 
 // Call calls a replicated method of an object.
 func (c *Client) Call(ctx context.Context, object, method string, args ...any) ([]any, error) {
-	a, err := EncodeArgs(args...)
+	call, err := EncodeCall(object, method, args...)
 	if err != nil {
 		return nil, err
 	}
-	return c.values(c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendCall(nil, 0, 0, object, method, a)))
+	return c.values(c.Exec(ctx, wire.OpPropose, c.cfg.Mode, call))
 }
 
 // Query calls a query method of an object.
@@ -312,11 +319,11 @@ func (c *Client) Reading(mode Mode) Reader { return Reader{c, mode} }
 
 // Query is Client.Query in the Reader's mode.
 func (r Reader) Query(ctx context.Context, object, method string, args ...any) ([]any, error) {
-	a, err := EncodeArgs(args...)
+	call, err := EncodeQuery(object, method, args...)
 	if err != nil {
 		return nil, err
 	}
-	return r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, command.AppendQuery(nil, object, method, a)))
+	return r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, call))
 }
 
 // Get is Client.Get in the Reader's mode.

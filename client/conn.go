@@ -76,10 +76,13 @@ func (k *conn) send(r *request) {
 	}
 	k.slots[id] = r
 	before := len(k.out)
-	payload, timeoutMs := k.stamp(r)
+	head := make([]byte, 0, command.HeadBytesMax)
+	if s := r.sess; s != nil {
+		head = command.AppendHeadIn(head, r.kind, s.id, r.serial, s.floor)
+	}
+	req := wire.Request{ID: uint64(id), Op: r.op, Mode: r.mode, TimeoutMs: millis(k.c.beginTry(r)), Payload: r.payload}
 	b, mark := wire.BeginFrame(k.out)
-	b = wire.AppendRequest(b, wire.Request{ID: uint64(id), Op: r.op, Mode: r.mode, TimeoutMs: timeoutMs, Payload: payload})
-	k.out = wire.EndFrame(b, mark)
+	k.out = wire.EndFrame(wire.AppendSplitRequest(b, req, head), mark)
 	k.queued += uint64(len(k.out) - before)
 	r.end = k.queued
 	if !k.corked && before == 0 {

@@ -34,7 +34,7 @@ type request struct {
 	// end is the position in the connection's stream behind the request's frame:
 	// while the connection has written less, no node can have seen it.
 	end     uint64
-	payload []byte
+	payload []byte // of a call of a session: without its head
 	done    func(command.Result, error)
 
 	opens bool  // a session
@@ -44,7 +44,8 @@ type request struct {
 	// Of a call of a session, see session.go:
 	sess    *session // nil: none, or not yet
 	serial  uint64
-	pause   time.Duration
+	kind    command.Kind
+	backoff Backoff
 	maybe   bool // a try may have been carried out
 	renewed bool // it was in a session that had expired
 }
@@ -78,8 +79,8 @@ type Op = wire.Op
 
 // Requests of Do and Exec. What else a node can be asked has a method of its own.
 const (
-	OpPropose Op = wire.OpPropose // a call, encoded by EncodeArgs(1, 0, 0, object, method, []any{arg...})
-	OpQuery   Op = wire.OpQuery   // the call of a query method: EncodeArgs(1, object, method, []any{arg...})
+	OpPropose Op = wire.OpPropose // a call, encoded by EncodeCall
+	OpQuery   Op = wire.OpQuery   // the call of a query method, encoded by EncodeQuery
 )
 
 // Result is the answer to a request. DecodeValues decodes its Values; Index is that of the
@@ -94,7 +95,7 @@ type Result = command.Result
 // timeout 0 is the Config's, and mode counts for queries only. A call becomes one of the
 // client's session: an answer that is lost is asked for again until the time is over.
 // Answers by which nothing happened, such as overloaded and no_leader, are given as they
-// come; Code.Repeatable tells them.
+// come; Code.Repeatable tells them, and a Backoff how long to wait.
 func (c *Client) Do(op Op, mode Mode, timeout time.Duration, payload []byte, done func(Result, error)) {
 	if timeout <= 0 {
 		timeout = c.cfg.Timeout
@@ -125,11 +126,12 @@ func (c *Client) start(k *conn, want request, timeout time.Duration) {
 	r.timeoutMs = millis(timeout)
 	r.limit = c.now() + int64(timeout)
 	r.deadline = r.limit + int64(min(graceMax, timeout/10))
+	inSession := r.forSession()
 	c.open++
 	c.openBytes += len(r.payload)
 	c.wakeAt(r.deadline)
 	switch {
-	case c.inSession(r.op, r.payload):
+	case inSession:
 		c.enter(r)
 	case k != nil:
 		k.send(r)

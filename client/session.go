@@ -2,7 +2,6 @@ package client
 
 import (
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -47,9 +46,18 @@ func (s *session) over(serial uint64) {
 	}
 }
 
-// inSession tells whether a request is to be one of a session.
-func (c *Client) inSession(op wire.Op, payload []byte) bool {
-	return (op == wire.OpPropose || op == wire.OpDeploy) && command.CanBeIn(payload)
+// forSession tells whether a request is to be one of a session. If so it drops the head of
+// its command: each try is sent with a head of its own.
+func (r *request) forSession() bool {
+	if r.op != wire.OpPropose && r.op != wire.OpDeploy {
+		return false
+	}
+	h, fields, err := command.Split(r.payload)
+	if err != nil || !h.CanBeIn() {
+		return false
+	}
+	r.kind, r.payload = h.Kind, fields
+	return true
 }
 
 // enter gives a request a place in the session and sends it, at once or when
@@ -124,13 +132,13 @@ func (c *Client) endAll(s *session, err error) {
 	c.kick()
 }
 
-// stamp is the request's payload as it goes over the wire, and for how long the
-// node may keep it. The bytes are valid until the next call.
-func (k *conn) stamp(r *request) (payload []byte, timeoutMs uint32) {
-	c, now := k.c, k.c.now()
+// beginTry notes when another node may be tried, and returns for how long this one may
+// keep the request.
+func (c *Client) beginTry(r *request) time.Duration {
+	now := c.now()
 	left := time.Duration(r.limit - now)
 	if r.tryEnd = r.deadline; r.sess == nil && !r.repeatable() {
-		return r.payload, millis(left)
+		return left
 	}
 	try := max(time.Duration(r.timeoutMs)*time.Millisecond/tryPart, tryMin)
 	if left < try+try/2 {
@@ -139,14 +147,9 @@ func (k *conn) stamp(r *request) (payload []byte, timeoutMs uint32) {
 	r.tryEnd = min(now+int64(try+min(graceMax, try/10)), r.deadline)
 	c.wakeAt(r.tryEnd)
 	if r.sess == nil { // expireOn says when it leaves the node
-		return r.payload, millis(left)
+		return left
 	}
-	c.stamped = command.AppendIn(c.stamped[:0], r.payload, r.sess.id, r.serial, r.sess.floor)
-	payload = c.stamped
-	if cap(c.stamped) > outBytesKept {
-		c.stamped = nil
-	}
-	return payload, millis(try)
+	return try
 }
 
 // unsettled takes an answer to a call of a session that doesn't say what came of
@@ -201,8 +204,7 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 // retry has a call tried again after a pause, if there is time.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
-	r.pause = min(max(2*r.pause, retryMin), retryMax)
-	at := now + int64(r.pause/2+rand.N(r.pause))
+	at := now + int64(r.backoff.Next())
 	if c.closed || at+int64(retryMin) >= r.limit {
 		return false
 	}

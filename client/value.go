@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // valueDepthMax bounds the nesting of arguments; it also ends a map or slice
@@ -16,8 +17,23 @@ import (
 const valueDepthMax = 128
 
 // EncodeArgs encodes arguments as Call does: an array of values.
-func EncodeArgs(args ...any) ([]byte, error) {
-	b := codec.AppendArrayLen(nil, len(args))
+func EncodeArgs(args ...any) ([]byte, error) { return appendArgs(nil, args) }
+
+// EncodeCall encodes the call of a replicated method, for Do or Exec with OpPropose.
+func EncodeCall(object, method string, args ...any) ([]byte, error) {
+	return appendArgs(command.AppendCall(make([]byte, 0, callBytes), 0, 0, object, method, []byte{}), args)
+}
+
+// EncodeQuery encodes the call of a query method, for Do or Exec with OpQuery.
+func EncodeQuery(object, method string, args ...any) ([]byte, error) {
+	return appendArgs(command.AppendQuery(make([]byte, 0, callBytes), object, method, []byte{}), args)
+}
+
+// callBytes is enough for most calls, which are encoded with one allocation then.
+const callBytes = 64
+
+func appendArgs(b []byte, args []any) ([]byte, error) {
+	b = codec.AppendArrayLen(b, len(args))
 	for i, a := range args {
 		var err error
 		if b, err = appendValue(b, reflect.ValueOf(a), 0); err != nil {

@@ -48,8 +48,8 @@ func TestValues(t *testing.T) {
 // What the comments of OpPropose and OpQuery tell a program to send is a call.
 func TestRequestsOfDo(t *testing.T) {
 	args, _ := EncodeArgs(5, "a")
-	call, err1 := EncodeArgs(1, 0, 0, "counter", "inc", []any{5, "a"})
-	query, err2 := EncodeArgs(1, "counter", "get", []any{5, "a"})
+	call, err1 := EncodeCall("counter", "inc", 5, "a")
+	query, err2 := EncodeQuery("counter", "get", 5, "a")
 	if want := command.AppendCall(nil, 0, 0, "counter", "inc", args); err1 != nil || !bytes.Equal(call, want) {
 		t.Errorf("call %x, %v, want %x", call, err1, want)
 	}

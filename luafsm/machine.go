@@ -345,7 +345,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		}
 	}
 	if user != "" && !m.current.dry { // behind enter: what has happened is told, also if the right is gone
-		if need, err := access.OfCommand(cmd); err != nil || !rights.Allow(need) {
+		if need, err := access.OfCommand(h.Kind, cmd[d.Offset():]); err != nil || !rights.Allow(need) {
 			return m.refuse(b, command.CodeDenied, "%s", access.Denied(user, need))
 		}
 	}

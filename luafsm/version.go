@@ -136,7 +136,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	start := len(dst)
 	d := codec.NewDecoder(query)
 	var f *failure
-	kind, err := queryHead(&d)
+	kind, err := command.DecodeQueryKind(&d)
 	if err == nil {
 		switch kind {
 		case command.Settings:
@@ -177,23 +177,6 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 		return command.AppendError(dst[:start], uint64(v.index), f.code, f.text, "", nil)
 	}
 	return dst
-}
-
-// queryHead reads the kind and checks the number of fields.
-func queryHead(d *codec.Decoder) (command.QueryKind, error) {
-	n, err := d.ArrayLen()
-	var k uint64
-	if err == nil {
-		k, err = d.Uint()
-	}
-	if err != nil {
-		return 0, fmt.Errorf("unreadable query: %w", err)
-	}
-	want := map[command.QueryKind]int{command.Query: 4, command.Get: 3, command.Describe: 1, command.Settings: 1, command.Explain: 4, command.Keys: 4, command.Users: 1}
-	if want[command.QueryKind(k)] != n && (n != 2 || command.QueryKind(k) != command.Describe) || n == 0 {
-		return 0, fmt.Errorf("query kind %d with %d fields", k, n)
-	}
-	return command.QueryKind(k), nil
 }
 
 // ready gives q a program of v's code.

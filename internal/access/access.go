@@ -191,18 +191,12 @@ func Denied(user string, n Need) string {
 	return fmt.Sprintf("%s may not %s", user, n.Right)
 }
 
-// OfCommand is what a command needs. What is not listed nobody may; an error says
-// that it can't be read.
-func OfCommand(cmd []byte) (Need, error) {
-	d := codec.NewDecoder(cmd)
-	h, err := command.DecodeHead(&d)
-	if err != nil {
-		return Need{Right: Nobody}, err
-	}
-	switch h.Kind {
+// OfCommand is what a command needs; fields are those behind its head. What is not listed
+// nobody may; an error says that it can't be read.
+func OfCommand(kind command.Kind, fields []byte) (Need, error) {
+	switch kind {
 	case command.Call:
-		object, err := d.String()
-		return Need{Right: Call, Object: cmp.Or(object, "?")}, err
+		return onObject(Call, fields)
 	case command.Open:
 		return Need{Right: Call, Any: true}, nil
 	case command.Deploy, command.Create, command.Drop:
@@ -213,20 +207,11 @@ func OfCommand(cmd []byte) (Need, error) {
 	return Need{Right: Nobody}, nil
 }
 
-// OfQuery is what a query needs.
-func OfQuery(query []byte) (Need, error) {
-	r := codec.NewReader(query)
-	n, kind := r.Len(), command.QueryKind(r.Uint())
-	if err := r.Err(); err != nil {
-		return Need{Right: Nobody}, err
-	}
+// OfQuery is what a query needs; fields are those behind its kind.
+func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 	switch kind {
 	case command.Query, command.Get, command.Keys:
-		if n < 2 {
-			return Need{Right: Nobody}, codec.ErrTruncated
-		}
-		object := r.String()
-		return Need{Right: Read, Object: cmp.Or(object, "?")}, r.Err()
+		return onObject(Read, fields)
 	case command.Describe, command.Settings: // what is described is only what the user may read
 		return Need{Right: Read, Any: true}, nil
 	case command.Explain: // it shows what other objects have
@@ -235,4 +220,11 @@ func OfQuery(query []byte) (Need, error) {
 		return Need{Right: Admin}, nil
 	}
 	return Need{Right: Nobody}, nil
+}
+
+// onObject is a right on the object that the first field names.
+func onObject(right Right, fields []byte) (Need, error) {
+	d := codec.NewDecoder(fields)
+	object, err := d.String()
+	return Need{Right: right, Object: cmp.Or(object, "?")}, err
 }

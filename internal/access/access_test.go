@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -73,7 +74,7 @@ func TestEachKindHasARight(t *testing.T) {
 			t.Errorf("command %s is not in the table", name)
 			continue
 		}
-		need, err := OfCommand(c.cmd)
+		need, err := ofCommand(c.cmd)
 		if readable := k != int(command.Upgrade) && k != int(command.By); readable != (err == nil) {
 			t.Errorf("command %s: %v", name, err)
 		}
@@ -85,7 +86,7 @@ func TestEachKindHasARight(t *testing.T) {
 			t.Errorf("query %s is not in the table", name)
 			continue
 		}
-		need, err := OfQuery(q.query)
+		need, err := ofQuery(q.query)
 		if err != nil {
 			t.Errorf("query %s: %v", name, err)
 		}
@@ -136,14 +137,14 @@ func constantsOf(t *testing.T, typ string) map[string]int {
 func TestUnknownIsDenied(t *testing.T) {
 	all := Rights{{Right: Admin}}
 	for _, b := range [][]byte{nil, {0x90}, {0x91, 0}, {0x93, 99, 0, 0}, {0x91, 99}, {0xc1}, {0x96, 1, 0, 0, 7, 7, 7}, codec.AppendString(nil, "x")} {
-		if need, err := OfCommand(b); err == nil && all.Allow(need) {
+		if need, err := ofCommand(b); err == nil && all.Allow(need) {
 			t.Errorf("command % x is allowed", b)
 		}
-		if need, err := OfQuery(b); err == nil && all.Allow(need) {
+		if need, err := ofQuery(b); err == nil && all.Allow(need) {
 			t.Errorf("query % x is allowed", b)
 		}
 	}
-	if need, err := OfQuery(command.AppendQuery(nil, "", "m", nil)); err != nil || (Rights{{Right: Read, Objects: []string{"o"}}}).Allow(need) {
+	if need, err := ofQuery(command.AppendQuery(nil, "", "m", nil)); err != nil || (Rights{{Right: Read, Objects: []string{"o"}}}).Allow(need) {
 		t.Errorf("an object without a name is allowed: %v", err)
 	}
 }
@@ -174,4 +175,17 @@ func TestRights(t *testing.T) {
 			t.Errorf("%q is a name", bad)
 		}
 	}
+}
+
+func ofCommand(cmd []byte) (Need, error) {
+	h, fields, unreadable := command.Split(cmd)
+	need, err := OfCommand(h.Kind, fields)
+	return need, errors.Join(unreadable, err)
+}
+
+func ofQuery(query []byte) (Need, error) {
+	d := codec.NewDecoder(query)
+	kind, unreadable := command.DecodeQueryKind(&d)
+	need, err := OfQuery(kind, query[d.Offset():])
+	return need, errors.Join(unreadable, err)
 }

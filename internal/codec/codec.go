@@ -123,8 +123,11 @@ func appendLen(b []byte, n int, code8 byte) []byte {
 
 // AppendBytes appends a binary, used for a message inside a message.
 func AppendBytes(b, p []byte) []byte {
-	return append(appendLen(b, len(p), msgpcode.Bin8), p...)
+	return append(AppendBytesLen(b, len(p)), p...)
 }
+
+// AppendBytesLen appends the head of a binary of n bytes, which follow.
+func AppendBytesLen(b []byte, n int) []byte { return appendLen(b, n, msgpcode.Bin8) }
 
 // AppendArrayLen appends the head of an array of n values, which follow.
 func AppendArrayLen(b []byte, n int) []byte {

@@ -80,7 +80,7 @@ func appendHead(b []byte, n int, h Head) []byte {
 }
 
 // AppendCall appends a call. args is an encoded msgpack array; nil means no
-// arguments.
+// arguments. If it is empty and not nil, the caller appends the array.
 func AppendCall(b []byte, session, serial uint64, object, method string, args []byte) []byte {
 	b = appendHead(b, 6, Head{Kind: Call, Session: session, Serial: serial})
 	b = codec.AppendString(b, object)
@@ -150,25 +150,26 @@ func AppendTick(b []byte) []byte { return appendHead(b, 3, Head{Kind: Tick}) }
 // AppendOpen appends the opening of a session.
 func AppendOpen(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open}) }
 
-// AppendIn appends an encoded command that is in no session as one of a session.
-// cmd is one for which CanBeIn is true.
+// CanBeIn tells whether a command can be made one of a session: it is one that a client
+// sends, and in no session yet.
+func (h Head) CanBeIn() bool { return !h.In && h.Session == 0 && h.Kind != Tick && h.Kind != Open }
+
+// HeadBytesMax is the most that AppendHeadIn appends.
+const HeadBytesMax = 1 + 1 + 3*9
+
+// AppendHeadIn appends the head of a command of a session. The fields that Split returns
+// are to follow.
+func AppendHeadIn(b []byte, kind Kind, session, serial, acked uint64) []byte {
+	return codec.AppendUints(codec.AppendArrayLen(b, lengths[kind]+1), uint64(kind), session, serial, acked)
+}
+
+// AppendIn appends an encoded command as one of a session; see Head.CanBeIn.
 func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
-	d := codec.NewDecoder(cmd)
-	h, err := DecodeHead(&d)
+	h, fields, err := Split(cmd)
 	if err != nil || h.In {
 		panic(fmt.Sprintf("command: AppendIn of %x: %v", cmd[:min(len(cmd), 32)], err))
 	}
-	b = appendHead(b, lengths[h.Kind]+1, Head{Kind: h.Kind, Session: session, Serial: serial})
-	b = codec.AppendUint(b, acked)
-	return append(b, cmd[d.Offset():]...)
-}
-
-// CanBeIn tells whether AppendIn takes a command: one that a client sends and
-// that is in no session yet.
-func CanBeIn(cmd []byte) bool {
-	d := codec.NewDecoder(cmd)
-	h, err := DecodeHead(&d)
-	return err == nil && !h.In && h.Session == 0 && h.Kind != Tick && h.Kind != Open
+	return append(AppendHeadIn(b, h.Kind, session, serial, acked), fields...)
 }
 
 // lengths of the command arrays by kind, for commands in no session.
@@ -191,7 +192,33 @@ func DecodeHead(d *codec.Decoder) (Head, error) {
 	return h, r.Err()
 }
 
-// AppendQuery appends a call of a query method.
+// Split returns the head of a command and the encoded fields behind it.
+func Split(cmd []byte) (h Head, fields []byte, err error) {
+	d := codec.NewDecoder(cmd)
+	if h, err = DecodeHead(&d); err != nil {
+		return Head{}, nil, err
+	}
+	return h, cmd[d.Offset():], nil
+}
+
+// queryLengths of the arrays by kind. A Describe may have one field more.
+var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1}
+
+// DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
+// the field after the kind.
+func DecodeQueryKind(d *codec.Decoder) (QueryKind, error) {
+	r := d.Reader()
+	n, k := r.Len(), r.Uint()
+	if r.Err() != nil {
+		return 0, fmt.Errorf("unreadable query: %w", r.Err())
+	}
+	if n == 0 || k >= uint64(len(queryLengths)) || n != queryLengths[k] && (n != 2 || QueryKind(k) != Describe) {
+		return 0, fmt.Errorf("query kind %d with %d fields", k, n)
+	}
+	return QueryKind(k), nil
+}
+
+// AppendQuery appends a call of a query method; args as for AppendCall.
 func AppendQuery(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Query, object, method, args)
 }
@@ -300,9 +327,9 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 }
 
 // By is a command with the login of the user who sent it: [10, login, command binary].
-// The node that the user is connected to puts the login there. DecodeHead doesn't read
-// it, so that nobody can send one under another name. A command without it is of a
-// member, or of somebody with the cluster's key.
+// The leader writes it, with the login that the user's node has put into the request.
+// DecodeHead doesn't read it, so that nobody can send one under another name. A command
+// without it is of a member, or of somebody with the cluster's key.
 const By Kind = 10
 
 // UserOf is the name in a login, which access.User.Login has made.

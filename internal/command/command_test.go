@@ -173,12 +173,12 @@ func TestCanBeIn(t *testing.T) {
 	for _, c := range commands {
 		h := c.head
 		want := h.Session == 0 && h.Kind != Tick && h.Kind != Open
-		if got := CanBeIn(c.encoded); got != want {
-			t.Errorf("%s: %v", c.name, got)
+		if got, _, err := Split(c.encoded); err != nil || got.CanBeIn() != want {
+			t.Errorf("%s: %+v, %v", c.name, got, err)
 		}
 	}
 	for _, b := range [][]byte{nil, {0xc1}, {0x90}, {0x96, 9}} {
-		if CanBeIn(b) {
+		if _, _, err := Split(b); err == nil {
 			t.Errorf("%x can be in a session", b)
 		}
 	}

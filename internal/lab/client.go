@@ -111,7 +111,7 @@ func (c *Client) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload [
 
 // enter gives a call its place in the session, if it is to have one, and begins.
 func (c *Client) enter(a *call) {
-	if a.op != wire.OpPropose && a.op != wire.OpDeploy || !command.CanBeIn(a.payload) {
+	if h, _, err := command.Split(a.payload); a.op != wire.OpPropose && a.op != wire.OpDeploy || err != nil || !h.CanBeIn() {
 		a.begin()
 		return
 	}

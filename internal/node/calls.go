@@ -139,35 +139,23 @@ func (c *calls) begin(open openCalls, arrived []openCall) {
 // callNames are the bytes of a request that name an object and a method, or an
 // object of which a field is read; nil for other requests.
 func callNames(req *wire.Request) []byte {
-	d := codec.NewDecoder(req.Payload)
-	names := 2
-	switch req.Op {
-	case wire.OpPropose:
-		if h, err := command.DecodeHead(&d); err != nil || h.Kind != command.Call {
-			return nil
-		}
-	case wire.OpQuery:
-		if _, err := d.ArrayLen(); err != nil {
-			return nil
-		}
-		kind, err := d.Uint()
-		switch {
-		case err == nil && command.QueryKind(kind) == command.Query:
-		case err == nil && command.QueryKind(kind) == command.Get:
-			names = 1
-		default:
-			return nil
-		}
+	head, _ := req.ReadHead() // what can't be read is of no kind
+	fields := req.Payload[head.Bytes:]
+	d := codec.NewDecoder(fields)
+	r := d.Reader()
+	switch {
+	case head.Command == command.Call, head.Query == command.Query:
+		r.Bytes()
+		r.Bytes()
+	case head.Query == command.Get:
+		r.Bytes()
 	default:
 		return nil
 	}
-	from := d.Offset()
-	for range names {
-		if _, err := d.Bytes(); err != nil {
-			return nil
-		}
+	if r.Err() != nil {
+		return nil
 	}
-	return req.Payload[from:d.Offset()]
+	return fields[:d.Offset()]
 }
 
 // splitNames reads what callNames found.

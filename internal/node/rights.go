@@ -12,13 +12,17 @@ import (
 
 // needOf is what a request asks of its user. What is not listed no user may do.
 func needOf(req *wire.Request) (access.Need, error) {
+	head, err := req.ReadHead()
+	if err != nil {
+		return access.Need{Right: access.Nobody}, err
+	}
 	switch req.Op {
 	case wire.OpPropose, wire.OpDeploy:
-		return access.OfCommand(req.Payload)
+		return access.OfCommand(head.Command, req.Payload[head.Bytes:])
 	case wire.OpCheck: // also of a call: who may try one out as often as they like learns what a call would tell once
 		return access.Need{Right: access.Deploy}, nil
 	case wire.OpQuery:
-		return access.OfQuery(req.Payload)
+		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
 	case wire.OpWatch:
 		w, err := wire.DecodeWatch(req.Payload)
 		if w.Topic != "" { // only events of objects that the user may read are told
@@ -40,7 +44,8 @@ func needOf(req *wire.Request) (access.Need, error) {
 // takes the answer else.
 func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed bool) {
 	n := c.node
-	if c.user.Name == "" && (req.Op == wire.OpQuery || req.Op == wire.OpStatus || req.Op == wire.OpWatch || isCall(req)) {
+	head, _ := req.ReadHead() // needOf reports the error
+	if c.user.Name == "" && (req.Op == wire.OpQuery || req.Op == wire.OpStatus || req.Op == wire.OpWatch || head.Command == command.Call) {
 		return c, true
 	}
 	req.Login = c.login
@@ -54,7 +59,7 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	if need.Right >= access.Deploy && isAct(req) {
 		n.log.Info("administration", "what", what(req), "user", c.user.Name, "from", c.conn.RemoteAddr())
 	}
-	if c.user.Name != "" && req.Op == wire.OpQuery && queryKind(req.Payload) == command.Describe {
+	if c.user.Name != "" && head.Query == command.Describe {
 		return described{c}, true
 	}
 	return c, true
@@ -77,19 +82,6 @@ func (n *Node) denied(req *wire.Request) (command.Code, string) {
 	return command.CodeDenied, access.Denied(command.UserOf(req.Login), need)
 }
 
-// queryKind reads it as the machine does: a client may write a number in several ways.
-func queryKind(query []byte) command.QueryKind {
-	r := codec.NewReader(query)
-	r.Len()
-	return command.QueryKind(r.Uint())
-}
-
-// isCall tells whether a request is one of those that come by the thousand.
-func isCall(req *wire.Request) bool {
-	return req.Op == wire.OpPropose && len(req.Payload) > 1 &&
-		(req.Payload[1] == byte(command.Call) || req.Payload[1] == byte(command.Open))
-}
-
 // isAct tells whether a request that needs more than calls is one for the log: it
 // changes something, or begins to take everything away. The others come often, and
 // lines are limited.
@@ -106,9 +98,8 @@ func what(req *wire.Request) string {
 	if req.Op != wire.OpPropose {
 		return req.Op.String()
 	}
-	d := codec.NewDecoder(req.Payload)
-	h, _ := command.DecodeHead(&d)
-	return h.Kind.String()
+	head, _ := req.ReadHead()
+	return head.Command.String()
 }
 
 // rights of the user as of now. Who came in with a login that was replaced has none:

@@ -122,12 +122,11 @@ func logged(req wire.Request) []byte {
 // submitCommand proposes a command, a deploy after it was tried out: dryRunDone goes
 // on with it.
 func (r *Replica) submitCommand(t Ticket, req wire.Request) {
-	d := codec.NewDecoder(req.Payload)
-	head, err := command.DecodeHead(&d)
+	head, err := req.ReadHead()
 	switch deploy := req.Op == wire.OpDeploy; {
 	case err != nil:
 		r.fail(t, command.CodeBadArgument, "unreadable command: "+err.Error())
-	case deploy != (head.Kind == command.Deploy), head.Kind == command.Tick:
+	case deploy != (head.Command == command.Deploy), head.Command == command.Tick:
 		r.fail(t, command.CodeBadArgument, "this command can't be proposed by a client")
 	case deploy && r.emittedTerm != r.Term():
 		// An earlier try may be among what the old leader committed and this one has not

@@ -83,13 +83,17 @@ func DecodeRefuse(frame []byte) (why Refusal, err error) {
 }
 
 // AppendRequest appends a client's request; its user is known from the connection.
-func AppendRequest(b []byte, r Request) []byte {
-	return appendRequest(appendFrameHead(b, 6, FrameRequest), r)
+func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r, nil) }
+
+// AppendSplitRequest appends a request whose payload is head followed by r.Payload.
+func AppendSplitRequest(b []byte, r Request, head []byte) []byte {
+	return appendRequest(appendFrameHead(b, 6, FrameRequest), r, head)
 }
 
-func appendRequest(b []byte, r Request) []byte {
+func appendRequest(b []byte, r Request, head []byte) []byte {
 	b = codec.AppendUints(b, r.ID, uint64(r.Op), uint64(r.Mode), uint64(r.TimeoutMs))
-	return codec.AppendBytes(b, r.Payload)
+	b = codec.AppendBytesLen(b, len(head)+len(r.Payload))
+	return append(append(b, head...), r.Payload...)
 }
 
 // DecodeRequest reads what AppendRequest wrote. Payload aliases the frame and is

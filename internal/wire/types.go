@@ -16,6 +16,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -115,10 +117,44 @@ type Request struct {
 	Op        Op
 	Mode      Mode
 	TimeoutMs uint32 // after it the node answers CodeTimeout; 0: the node's default
+	head      Head   // see ReadHead; here it takes no memory of its own
 	Payload   []byte
 	// Login of the user who asks, as the node knows it that the user is connected to;
 	// empty: a member, who has the cluster's key, or anybody while there is none.
 	Login string
+}
+
+// Head is what the payload of a request begins with. The zero value is that of a request
+// which has neither a command nor a query, or one that can't be read.
+type Head struct {
+	Command command.Kind      // of OpPropose and OpDeploy
+	Query   command.QueryKind // of OpQuery
+	Bytes   uint8             // its size: the other fields follow
+}
+
+// ReadHead decodes the head of the payload and keeps it: rights, counters and the leader
+// all ask for it, and it is decoded once.
+func (r *Request) ReadHead() (Head, error) {
+	if r.head.Bytes > 0 {
+		return r.head, nil
+	}
+	d := codec.NewDecoder(r.Payload)
+	switch r.Op {
+	case OpPropose, OpDeploy:
+		h, err := command.DecodeHead(&d)
+		if err != nil {
+			return Head{}, err
+		}
+		r.head.Command = h.Kind
+	case OpQuery:
+		kind, err := command.DecodeQueryKind(&d)
+		if err != nil {
+			return Head{}, err
+		}
+		r.head.Query = kind
+	}
+	r.head.Bytes = uint8(d.Offset())
+	return r.head, nil
 }
 
 // Refusal is why a connection is not wanted.
