@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -140,7 +139,6 @@ type watch struct {
 	seen  uint64    // last index that was told
 	live  time.Time // when frames began to follow
 	since time.Time // when a node was lost, or the watch began
-	tries int       // since then
 	// answered: the node that was asked last has, and not only refused the connection.
 	answered bool
 }
@@ -174,7 +172,9 @@ func (w *watch) prepare() error {
 
 // run watches at one node after the other.
 func (w *watch) run(ctx context.Context) error {
-	for {
+	var backoff Backoff
+	for first := true; ; first = false {
+		live := w.live
 		err := w.atNode(ctx)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errStop) || w.final(err) {
 			return err
@@ -192,15 +192,12 @@ func (w *watch) run(ctx context.Context) error {
 				w.o.OnOutage(err)
 			}
 		}
-		// A node that takes watches and ends them must not be asked in a loop.
-		if w.since.Sub(w.live) > reconnectMax {
-			w.tries = 0
-		}
-		if w.tries++; w.tries > 1 { // the first one after a loss is at once
-			pause := min(retryMin<<min(w.tries, 10), retryMax)
-			if !w.c.pause(ctx, pause/2+rand.N(pause)) {
-				return err
-			}
+		// The first try after a loss is made at once. But a node that takes watches and ends
+		// them must not be asked in a loop.
+		if first || w.live.After(live) && w.since.Sub(w.live) > reconnectMax {
+			backoff = Backoff{}
+		} else if !w.c.pause(ctx, backoff.Next()) {
+			return err
 		}
 	}
 }

@@ -48,3 +48,18 @@ func TestWatchRefused(t *testing.T) {
 		t.Errorf("asked %d times, want 3", n)
 	}
 }
+
+// A watch that no node takes pauses between its tries. A slow machine makes fewer.
+func TestWatchBacksOff(t *testing.T) {
+	var asked atomic.Int32
+	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		asked.Add(1)
+		return answerCode(b, r, CodeNoLeader, "no leader is known")
+	})}})
+	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
+		wantCode(t, err, CodeNoLeader, "no node could be watched")
+	}
+	if n := asked.Load(); n > 8 { // two at once, and the six shortest pauses add up to the timeout
+		t.Errorf("asked %d times", n)
+	}
+}

@@ -99,13 +99,8 @@ type job struct {
 	keyed   bool // of a session of the client's: it may be tried again whatever happened
 	maybe   bool // an earlier try may have happened
 	by      time.Time
-	pause   time.Duration
+	backoff client.Backoff
 }
-
-const (
-	pauseMin = 10 * time.Millisecond
-	pauseMax = 500 * time.Millisecond
-)
 
 // run carries a job out and calls done, which must not wait for anything. It tries again
 // while there is no leader. A node that has too much to do says so at once.
@@ -113,7 +108,8 @@ func (a *account) run(j *job, done func(client.Result, error)) {
 	a.client.Do(j.op, j.mode, time.Until(j.by), j.payload, func(res client.Result, err error) {
 		code := client.CodeOf(err)
 		again := code.Retry() == command.Elsewhere && (j.keyed || j.op == wire.OpQuery || code.Outcome() == command.Nothing)
-		if j.pause = min(max(2*j.pause, pauseMin), pauseMax); !again || time.Until(j.by) <= 2*j.pause {
+		pause := j.backoff.Next()
+		if !again || time.Until(j.by) <= 2*pause {
 			if j.maybe && !code.Settles() {
 				err = command.Unsettled(err.Error()).Err()
 			}
@@ -121,7 +117,7 @@ func (a *account) run(j *job, done func(client.Result, error)) {
 			return
 		}
 		j.maybe = j.maybe || code.Outcome() == command.Unknown
-		time.AfterFunc(j.pause, func() { a.run(j, done) })
+		time.AfterFunc(pause, func() { a.run(j, done) })
 	})
 }
 
