@@ -33,12 +33,13 @@ run: build ## build, then open the REPL (or run what is piped in)
 test: ## run all tests
 	$(GO) test -timeout 20m -p $$((2 * $(CORES))) ./...
 
-check: ## gofmt, vet, staticcheck, imports, js/wasm, race tests, short simulation
+check: ## gofmt, vet, staticcheck, imports, time of hostile scripts, js/wasm, race tests, short simulation
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt: run gofmt -w on"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 	$(GO) test ./internal/arch
+	$(GO) test ./luafsm -run '^TestHostile' -timed
 	GOOS=js GOARCH=wasm $(GO) build ./internal/play
 	@$(MAKE) --no-print-directory race
 	$(GO) test -short ./internal/sim ./internal/spec

@@ -2,7 +2,10 @@ package luafsm
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -131,9 +134,8 @@ function T.query:f() end function T.query:g() end function T.query:h() end funct
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
 // What a hostile script may cost. That an error comes within 100 ms rests on what
-// is charged; work that isn't shows as processor time alone, which is held against
-// that of an endless loop on the same machine, 12 to 20 ms. The best of some tries
-// counts.
+// is charged; work that isn't shows as processor time alone. With -timed that is held
+// against the time of an endless loop on the same machine. The best of some tries counts.
 const (
 	hostileStepsMax = 1_200_000 // a call, and deploying it
 	hostileBytesMax = 256 << 20
@@ -141,47 +143,42 @@ const (
 	hostileTries    = 4
 )
 
-// measureEndless finds endless.
-func measureEndless(t *testing.T) {
-	for range hostileTries {
-		r := newRig(t)
-		r.mustDeploy("t.lua", wrap("while true do end"))
-		start := cpu()
-		r.call("t", "run")
-		if took := cpu() - start; endless == 0 || took < endless {
-			endless = took
-		}
-	}
-}
-
-// endless is what an endless loop takes, 0 before it was measured.
-var endless time.Duration
+var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
 
 // bounded holds what run does with a new rig to bounds.
 func bounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
-	if endless == 0 {
-		measureEndless(t)
+	r := newRig(t)
+	bytes := allocated(func() { run(r) })
+	if steps := r.m.Charged().Steps; steps > hostileStepsMax {
+		t.Errorf("%d steps were charged", steps)
 	}
-	most := hostileLoopsMax * endless
-	var took time.Duration
-	for try := range hostileTries {
-		r := newRig(t)
-		start := cpu()
-		bytes := allocated(func() { run(r) })
-		took = cpu() - start
-		t.Logf("%d steps, %d MB, %v", r.m.Charged().Steps, bytes>>20, took)
-		if steps := r.m.Charged().Steps; steps > hostileStepsMax {
-			t.Errorf("%d steps were charged", steps)
-		}
-		if bytes > hostileBytesMax {
-			t.Errorf("%d bytes were allocated", bytes)
-		}
-		if took <= most || try == 0 && t.Failed() {
+	if bytes > hostileBytesMax {
+		t.Errorf("%d bytes were allocated", bytes)
+	}
+	if !*timeIsBounded || t.Failed() {
+		return
+	}
+	for range hostileTries { // in pairs: the speed of a shared machine changes
+		loop, r := newRig(t), newRig(t)
+		loop.mustDeploy("t.lua", wrap("while true do end"))
+		endless, took := cpuOf(func() { loop.call("t", "run") }), cpuOf(func() { run(r) })
+		t.Logf("%.1f times an endless loop: %v", float64(took)/float64(endless), took)
+		if took <= hostileLoopsMax*endless {
 			return
 		}
 	}
-	t.Errorf("%v of processor time, %d times as much as an endless loop", took, took/endless)
+	t.Errorf("more than %d times the processor time of an endless loop", hostileLoopsMax)
+}
+
+// cpuOf is the processor time of do without the garbage collector, whose share depends on the
+// number of processors and on what other tests have left. hostileBytesMax bounds its work.
+func cpuOf(do func()) time.Duration {
+	runtime.GC()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	start := cpu()
+	do()
+	return cpu() - start
 }
 
 func manyConstants(n int) string {

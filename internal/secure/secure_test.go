@@ -90,14 +90,13 @@ func TestUsers(t *testing.T) {
 	}
 }
 
+// Close writes nothing, so it can't wait for a side that does not read.
 func TestCloseWaitsForNobody(t *testing.T) {
 	key := NewKey()
-	d, a, _, _ := meet(t, Credentials{Keys: Keys{key}}, Keys{key}, nil) // nobody reads
-	began := time.Now()
-	d.Close()
-	a.Close()
-	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("took %v", took)
+	d, a, _, _ := meet(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
+	go d.Close()
+	if written, _ := io.ReadAll(a.NetConn()); len(written) > 0 {
+		t.Errorf("Close has written %x", written)
 	}
 }
 
