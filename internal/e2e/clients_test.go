@@ -81,7 +81,7 @@ func (c *cluster) writeClients(name string) (dir string, commands [][]string) {
 	tsc := exec.Command(filepath.Join(packages, ".bin/tsc"), name+".ts", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "nodenext",
 		"--types", "node", "--typeRoots", filepath.Join(packages, "@types"), "--noUncheckedIndexedAccess", "--exactOptionalPropertyTypes",
 		"--noImplicitReturns", "--noImplicitOverride", "--noPropertyAccessFromIndexSignature", "--noUnusedLocals", "--noUnusedParameters",
-		"--verbatimModuleSyntax", "--isolatedModules", "--erasableSyntaxOnly")
+		"--verbatimModuleSyntax", "--isolatedModules", "--erasableSyntaxOnly", "--skipLibCheck")
 	tsc.Dir = dir
 	if out, err := tsc.CombinedOutput(); err != nil {
 		c.t.Fatalf("tsc: %v\n%s", err, out)

@@ -62,7 +62,7 @@ func TestClients(t *testing.T) {
 		t.Error("py: no class Any_")
 	}
 	for _, command := range [][]string{
-		{"node", tsc, "--strict", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts")},
+		{"node", tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts")},
 		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh", dir},
 	} {
 		t.Run(command[0], func(t *testing.T) {

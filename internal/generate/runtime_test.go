@@ -240,7 +240,7 @@ func TestRuntimes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out, err := exec.Command("node", tsc, "--target", "es2022", "--module", "es2022", filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("node", tsc, "--skipLibCheck", "--target", "es2022", "--module", "es2022", filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, c := range runtimes {

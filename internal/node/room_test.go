@@ -328,7 +328,7 @@ func TestWatchAtStoppedNode(t *testing.T) {
 	goOn := make(chan struct{})
 	defer close(goOn)
 	nodes[1].inbox.do(func() { <-goOn })
-	other := reach(t, addrs[0], addrs[2])
+	other := dial(t, nodes[0]) // only there: at the stopped node a call would wait for a third of its time
 	defer other.Close()
 	if _, err := other.Call(t.Context(), "counter", "inc"); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ func TestNoFusion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the package for arm64")
 	}
-	cmd := exec.Command("go", "build", "-gcflags=-S", ".")
+	cmd := exec.Command("go", "build", "-json=false", "-gcflags=-S", ".")
 	cmd.Env = append(os.Environ(), "GOARCH=arm64", "CGO_ENABLED=0")
 	listing, err := cmd.CombinedOutput()
 	if err != nil {

@@ -26,7 +26,7 @@ func TestLuaFiles(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
-	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/yuin/gopher-lua").Output()
+	dir, err := exec.Command("go", "list", "-json=false", "-m", "-f", "{{.Dir}}", "github.com/yuin/gopher-lua").Output()
 	if err != nil {
 		t.Skipf("skipped: go does not say where gopher-lua is: %v", err)
 	}

@@ -39,7 +39,7 @@ func write(dir string) error {
 	if err != nil {
 		return err
 	}
-	root, err := exec.Command("go", "env", "GOROOT").Output()
+	root, err := exec.Command("go", "env", "-json=false", "GOROOT").Output()
 	if err != nil {
 		return err
 	}
