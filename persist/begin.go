@@ -17,7 +17,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	final := segmentName(head.number)
 	name, size := d.takeSpare(head.size)
 	if name == "" {
-		if err := d.Room(); err != nil {
+		if err := d.Space(); err != nil {
 			return err // Reserve tries again: each try may write a segment of zeros
 		}
 		name, size = final+tmpSuffix, head.size
@@ -79,7 +79,7 @@ func (d *Dir) takeSpare(size int64) (name string, got int64) {
 }
 
 // prepareAhead has a segment zeroed on another goroutine, if there is none to
-// use: so a full disk is noticed before a record finds no room. size is that of
+// use: so a full disk is noticed before a record finds no space. size is that of
 // the present segment. After a try that found no space the next one is Reserve's,
 // which says again.
 func (d *Dir) prepareAhead(size int64, again bool) {
@@ -128,7 +128,7 @@ func (d *Dir) prepare(size int64) {
 // makeZeroed makes a file of zeros that are on disk, not only allocated: a sync
 // of data written over them then has no metadata to write.
 func (d *Dir) makeZeroed(name string, size int64) error {
-	return d.withRoom(size, func() error {
+	return d.withSpace(size, func() error {
 		// A disk that is all but full is not filled up by trying.
 		free, err := d.fs.Free(d.path)
 		if err != nil {

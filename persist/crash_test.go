@@ -102,7 +102,7 @@ func TestCrash(t *testing.T) {
 	}
 	// States without which the test has not tested.
 	for _, k := range []string{"torn", "in load", "killed", "reset by load", "kept unsynced", "lost unsynced", "compacted", "dropped segments",
-		"no room", "no room for a snapshot"} {
+		"no space", "no space for a snapshot"} {
 		if seen[k] == 0 {
 			t.Errorf("never seen: %s", k)
 		}
@@ -126,7 +126,7 @@ func run(t *testing.T, seed int64, seen map[string]int) {
 			return 0, nil
 		})
 		c.work()
-		c.fs.SetRoom(-1)
+		c.fs.SetSpace(-1)
 		if c.r.Intn(4) == 0 {
 			c.fs.Kill()
 			c.seen["killed"]++
@@ -252,9 +252,9 @@ func (c *crashRun) step(d *Dir) error {
 	case k < 20:
 		return c.waits(c.install(d))
 	case k < 21:
-		c.fs.SetRoom(int64(c.r.Intn(6000)))
+		c.fs.SetSpace(int64(c.r.Intn(6000)))
 	default:
-		c.fs.SetRoom(-1)
+		c.fs.SetSpace(-1)
 		return d.Reserve()
 	}
 	return nil
@@ -263,11 +263,11 @@ func (c *crashRun) step(d *Dir) error {
 // waits goes on when it was only space that was missing.
 func (c *crashRun) waits(err error) error {
 	if errors.Is(err, ErrNoSpace) {
-		c.seen["no room"]++
+		c.seen["no space"]++
 		return nil
 	}
 	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, ErrDead) {
-		c.seen["no room for a snapshot"]++
+		c.seen["no space for a snapshot"]++
 		return nil
 	}
 	return err

@@ -68,7 +68,7 @@ func (d *Dir) trimHistory(fresh []string) {
 	d.thinHistory(p, names, fresh)
 	most := h.Bytes
 	if one := int64(d.newestSnapshot().Bytes); one < most {
-		most += one // where there is room for only one, all would go with it
+		most += one // where there is space for only one, all would go with it
 	}
 	d.shortenHistory(p, names, func(left int64, until time.Time) bool {
 		return h.Bytes > 0 && left > most || h.Age > 0 && !until.IsZero() && time.Since(until) > h.Age
@@ -137,9 +137,9 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 	return removed, failed
 }
 
-// withRoom runs write, and again for as long as it finds no space and the history has
+// withSpace runs write, and again for as long as it finds no space and the history has
 // parts to remove: the oldest ones, of at least so many bytes.
-func (d *Dir) withRoom(bytes int64, write func() error) error {
+func (d *Dir) withSpace(bytes int64, write func() error) error {
 	for {
 		err := write()
 		if !errors.Is(spaceError(err), ErrNoSpace) {

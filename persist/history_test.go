@@ -247,7 +247,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 		{60_000, History{Bytes: 100_000}, 4, 20, 165_000},
 		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
 		{5_000, History{Bytes: 100_000}, 15, 30, 110_000},
-		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // no snapshot has room
+		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // no snapshot has space
 		{150_000, History{Age: 24 * time.Hour}, 24, 40, 4 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {
@@ -342,7 +342,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 		k.snapshot(100)
 	}
 	before := k.size()
-	fs.SetRoom(1000)
+	fs.SetSpace(1000)
 	for range 5 {
 		k.entries(100)
 		k.snapshot(3000)
@@ -433,8 +433,8 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 		}
 		return 0, syscall.EPERM
 	})
-	fs.SetRoom(1000)
-	for k.d.Room() == nil {
+	fs.SetSpace(1000)
+	for k.d.Space() == nil {
 		k.last++
 		must(t, k.d.Append(save(entry(k.last, 1, 100))))
 		if err := k.d.Sync(); err != nil {
@@ -442,7 +442,7 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 		}
 	}
 	wantErr(t, k.d.Reserve(), ErrNoSpace, "the history can't be removed: ", "000001.wal")
-	fs.SetRoom(0)
+	fs.SetSpace(0)
 	_, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
 	wantErr(t, err, syscall.ENOSPC, "the history can't be removed: ")
 	fs.SetFault(nil)

@@ -194,7 +194,7 @@ func (d *Dir) segmentError(l *log, err error) error {
 	return fmt.Errorf("wal %s@%d: %w", segmentName(l.segments[len(l.segments)-1].number), l.offset, err)
 }
 
-// sealBytes is the room kept at the end of a segment for the seal.
+// sealBytes is the space kept at the end of a segment for the seal.
 var sealBytes = recordBytes(len(appendItem(nil, itemSeal, 1<<64-1)))
 
 // flush writes the pending records with one write for each segment.
@@ -294,7 +294,7 @@ func (d *Dir) write(l *log, records []pending, end int64) error {
 	return nil
 }
 
-// rotate begins a segment with room for a record of the given size.
+// rotate begins a segment with space for a record of the given size.
 func (d *Dir) rotate(l *log, bytes int64) error {
 	old := l.file
 	if l.unsynced && (d.opt.Sync || l.voidBefore != 0) {
@@ -343,7 +343,7 @@ func writeSeal(f File, next uint64, at place, prev uint32, synced int64) error {
 // Compact gives up the segments whose entries all lie at or below upTo, or are
 // void. The entries up to upTo must be in a snapshot that is durable. What lies
 // behind the older snapshot stays, as the newest one may turn out to be damaged,
-// while the disk has room.
+// while the disk has space.
 func (d *Dir) Compact(upTo raft.Index) error {
 	l, err := d.ready()
 	if err != nil {
@@ -353,7 +353,7 @@ func (d *Dir) Compact(upTo raft.Index) error {
 		return fmt.Errorf("compact to %d, newest snapshot at %d: %w", upTo, newest, errNoSnapshot)
 	}
 	l.covered = upTo
-	if d.Room() == nil {
+	if d.Space() == nil {
 		upTo = min(upTo, d.olderSnapshot())
 	}
 	if err := d.shorten(l, upTo); err != nil {

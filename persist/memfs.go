@@ -48,8 +48,8 @@ type MemFS struct {
 	epoch int // raised by Kill and Crash: older files and locks are void
 	ops   int
 	fault Fault
-	room  int64 // bytes left, if limited
-	full  bool  // whether room counts
+	space int64 // bytes left, if limited
+	full  bool  // whether space counts
 }
 
 type memDir struct {
@@ -101,12 +101,12 @@ func (m *MemFS) Ops() int {
 	return m.ops
 }
 
-// SetRoom limits the bytes by which files may still grow; then writes fail with
-// ENOSPC after storing what had room. A negative number ends the limit.
-func (m *MemFS) SetRoom(bytes int64) {
+// SetSpace limits the bytes by which files may still grow; then writes fail with
+// ENOSPC after storing what had space. A negative number ends the limit.
+func (m *MemFS) SetSpace(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.full, m.room = bytes >= 0, bytes
+	m.full, m.space = bytes >= 0, bytes
 }
 
 // Kill ends the process that uses the file system: open files become void and
@@ -428,7 +428,7 @@ func (m *MemFS) Remove(path string) error {
 		return err
 	}
 	if m.full {
-		m.room += int64(len(n.data))
+		m.space += int64(len(n.data))
 	}
 	d, name, _ := m.dir(path)
 	d.change(dirChange{from: name, node: n})
@@ -456,7 +456,7 @@ func (m *MemFS) Free(string) (int64, error) {
 	if !m.full {
 		return -1, nil
 	}
-	return m.room, nil
+	return m.space, nil
 }
 
 // SyncDir implements FS.
@@ -545,12 +545,12 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	n := len(p)
 	if grow := off + int64(n) - int64(len(f.n.data)); f.m.full && grow > 0 {
-		if grow > f.m.room {
-			n = int(max(int64(n)-(grow-f.m.room), 0))
-			grow = f.m.room
+		if grow > f.m.space {
+			n = int(max(int64(n)-(grow-f.m.space), 0))
+			grow = f.m.space
 			err = &fs.PathError{Op: "write", Path: f.path, Err: syscall.ENOSPC}
 		}
-		f.m.room -= grow
+		f.m.space -= grow
 	}
 	f.write(p[:n], off)
 	return n, err

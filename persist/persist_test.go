@@ -648,7 +648,7 @@ func TestFullDiskKeepsSnapshots(t *testing.T) {
 	d, _ := mustOpen(t, testOptions(m))
 	fill(t, d, 1, 20, 1, 300)
 	first := snapshot(t, d, 5, 1)
-	m.SetRoom(100)
+	m.SetSpace(100)
 	w, err := d.CreateSnapshot(15, 1, testConfig)
 	must(t, err)
 	_, werr := io.CopyN(w, rand.New(rand.NewSource(1)), snapshotBlockBytes+1)
@@ -661,7 +661,7 @@ func TestFullDiskKeepsSnapshots(t *testing.T) {
 	if got := readSnapshot(t, d, first); string(got) != "state at 5" {
 		t.Fatalf("the snapshot before reads %q", got)
 	}
-	m.SetRoom(-1)
+	m.SetSpace(-1)
 	fill(t, d, 21, 40, 1, 300)
 	snapshot(t, d, 30, 1)
 }

@@ -212,7 +212,7 @@ func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, 
 	return h, headSum, h.headSum(at) == headSum
 }
 
-// recordBytes is the room that a record with a payload of n bytes takes, its end
+// recordBytes is the space that a record with a payload of n bytes takes, its end
 // included.
 func recordBytes(n int) int64 {
 	return (recordHeadBytes + int64(n) + recordAlign) &^ (recordAlign - 1)

@@ -202,7 +202,7 @@ func (u *unnamed) failed(err error) error {
 
 // write writes to the file, if need be in the place of the history.
 func (u *unnamed) write(b []byte, offset int64) error {
-	return u.d.withRoom(int64(len(b)), func() error {
+	return u.d.withSpace(int64(len(b)), func() error {
 		_, err := u.f.WriteAt(b, offset)
 		return err
 	})

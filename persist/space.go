@@ -17,19 +17,19 @@ func spaceError(err error) error {
 
 // Reserve sees to it that the log can go on behind its present segment: from its
 // middle on another one is ready. It returns ErrNoSpace while there is none for
-// want of space; what was appended so far still finds room, and what else is
+// want of space; what was appended so far still finds space, and what else is
 // appended while the caller waits for space may not. With Options.Go it returns
 // what is known and tries again on another goroutine.
 //
 // The caller repeats it now and then; it is what notices that space is back.
-// What Flush or Sync found no room for is tried again.
+// What Flush or Sync found no space for is tried again.
 func (d *Dir) Reserve() error {
 	l, err := d.ready()
 	if err != nil {
 		return err
 	}
-	if d.lacksRoom() { // the log goes on in the place of what only the older snapshot needs
-		// Some file systems need room to remove a file: the disk stays full then.
+	if d.lacksSpace() { // the log goes on in the place of what only the older snapshot needs
+		// Some file systems need space to remove a file: the disk stays full then.
 		if err := spaceError(d.shorten(l, l.covered)); err != nil && !errors.Is(err, ErrNoSpace) {
 			return l.die(err)
 		}
@@ -45,11 +45,11 @@ func (d *Dir) Reserve() error {
 	} else {
 		d.setFull(nil) // a segment was begun since
 	}
-	return d.Room()
+	return d.Space()
 }
 
-// lacksRoom tells whether a segment, or since the last time a snapshot, found no space.
-func (d *Dir) lacksRoom() bool {
+// lacksSpace tells whether a segment, or since the last time a snapshot, found no space.
+func (d *Dir) lacksSpace() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tight := d.tight
@@ -57,21 +57,21 @@ func (d *Dir) lacksRoom() bool {
 	return tight || d.full != nil
 }
 
-// setFull notes why a segment could not be made, or that there is room.
+// setFull notes why a segment could not be made, or that there is space.
 func (d *Dir) setFull(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = err
 }
 
-// Room is what Reserve knew last, or what was noticed since: ErrNoSpace, or nil.
-func (d *Dir) Room() error {
+// Space is what Reserve knew last, or what was noticed since: ErrNoSpace, or nil.
+func (d *Dir) Space() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.full
 }
 
-// hold keeps the records from the first one that found no room for a later
+// hold keeps the records from the first one that found no space for a later
 // flush.
 func (l *log) hold(first int) {
 	from := l.pending[first].start - recordHeadBytes

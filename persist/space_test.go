@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tryFill appends entries and syncs each until there is no room; it returns the
+// tryFill appends entries and syncs each until there is no space; it returns the
 // last one that was durable and the first that was not.
 func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	t.Helper()
@@ -27,25 +27,25 @@ func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	return 0, 0
 }
 
-// TestNoRoomIsFoundAhead: Reserve says that the disk is full while half of the
+// TestNoSpaceIsFoundAhead: Reserve says that the disk is full while half of the
 // segment is still free, and that it is not full any more (scenario 55, lua-facts
 // 53). Nothing of a record was written meanwhile.
-func TestNoRoomIsFoundAhead(t *testing.T) {
+func TestNoSpaceIsFoundAhead(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	must(t, d.Reserve())
 	fill(t, d, 1, 7, 1, 300) // past the middle of 4096 bytes
-	m.SetRoom(100)
+	m.SetSpace(100)
 	wantErr(t, d.Reserve(), ErrNoSpace, "100 are free")
 	if free, _ := m.Free(testPath); free != 100 {
-		t.Fatalf("trying took room: %d of 100 bytes are left", free)
+		t.Fatalf("trying took space: %d of 100 bytes are left", free)
 	}
 	hs := raft.HardState{Term: 9, Vote: 2}
-	must(t, d.Append(raft.Save{HardState: &hs})) // a vote still finds room
+	must(t, d.Append(raft.Save{HardState: &hs})) // a vote still finds space
 	must(t, d.Sync())
-	m.SetRoom(-1)
+	m.SetSpace(-1)
 	must(t, d.Reserve())
-	m.SetRoom(0)
+	m.SetSpace(0)
 	must(t, d.Reserve()) // it is reserved now
 	fill(t, d, 8, 15, 1, 300)
 	must(t, d.Close())
@@ -55,10 +55,10 @@ func TestNoRoomIsFoundAhead(t *testing.T) {
 	}
 }
 
-// TestNoRoomHolds: what finds no room is held, whole and in order, is not
+// TestNoSpaceHolds: what finds no space is held, whole and in order, is not
 // durable, and is when space is back; what is durable is found by a process that
 // comes between (scenario 55).
-func TestNoRoomHolds(t *testing.T) {
+func TestNoSpaceHolds(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
 			m := NewMemFS()
@@ -69,7 +69,7 @@ func TestNoRoomHolds(t *testing.T) {
 				compact(t, m, d, 60)
 				from = 61
 			}
-			m.SetRoom(0)
+			m.SetSpace(0)
 			last, held := tryFill(t, d, from)
 			if last < from+3 || held != last+1 {
 				t.Fatalf("durable to %d, held %d", last, held)
@@ -87,9 +87,9 @@ func TestNoRoomHolds(t *testing.T) {
 				t.Fatalf("a process in between finds %s, torn %v; durable was %d", brief(rec.Entries), rec.Torn, last)
 			}
 
-			m.SetRoom(4096) // one more segment
+			m.SetSpace(4096) // one more segment
 			wantErr(t, d.Reserve(), ErrNoSpace)
-			m.SetRoom(-1)
+			m.SetSpace(-1)
 			must(t, d.Reserve())
 			must(t, d.Sync())
 			m.Crash(1)
@@ -102,14 +102,14 @@ func TestNoRoomHolds(t *testing.T) {
 	}
 }
 
-// TestCompactionGivesRoom: a snapshot of what was applied frees segments, and the
-// log goes on in their room although no other came free.
-func TestCompactionGivesRoom(t *testing.T) {
+// TestCompactionGivesSpace: a snapshot of what was applied frees segments, and the
+// log goes on in their space although no other came free.
+func TestCompactionGivesSpace(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	fill(t, d, 1, 30, 1, 300)
 	snapshot(t, d, 30, 1)
-	m.SetRoom(0)
+	m.SetSpace(0)
 	last, held := tryFill(t, d, 31)
 	must(t, d.Compact(30))
 	must(t, d.Reserve())
@@ -121,7 +121,7 @@ func TestCompactionGivesRoom(t *testing.T) {
 	}
 }
 
-// keepsOlder has a log that only the older of two snapshots needs, and no room.
+// keepsOlder has a log that only the older of two snapshots needs, and no space.
 func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	t.Helper()
 	m := NewMemFS()
@@ -130,20 +130,20 @@ func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	snapshot(t, d, 10, 1)
 	snapshot(t, d, newest, 1)
 	must(t, d.Compact(newest))
-	m.SetRoom(0)
+	m.SetSpace(0)
 	return m, d
 }
 
-// TestOlderSnapshotGivesRoom: on a full disk the log goes on in the place of what only the
+// TestOlderSnapshotGivesSpace: on a full disk the log goes on in the place of what only the
 // older snapshot needs, also behind a start.
-func TestOlderSnapshotGivesRoom(t *testing.T) {
+func TestOlderSnapshotGivesSpace(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		m, d := keepsOlder(t, 60)
 		if restart {
 			must(t, d.Close())
 			d, _ = mustOpen(t, testOptions(m))
 		}
-		m.SetRoom(0)
+		m.SetSpace(0)
 		_, held := tryFill(t, d, 61)
 		must(t, d.Reserve())
 		must(t, d.Sync())
@@ -155,9 +155,9 @@ func TestOlderSnapshotGivesRoom(t *testing.T) {
 	}
 }
 
-// TestSnapshotGetsRoomOfTheLog: a snapshot that finds no space gets that of what only the
+// TestSnapshotGetsSpaceOfTheLog: a snapshot that finds no space gets that of what only the
 // older one needs, the next time that it is tried.
-func TestSnapshotGetsRoomOfTheLog(t *testing.T) {
+func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 	_, d := keepsOlder(t, 59)
 	_, err := d.CreateSnapshot(60, 1, testConfig)
 	wantErr(t, err, syscall.ENOSPC)
@@ -202,9 +202,9 @@ func TestWriteWithoutSpaceIsDead(t *testing.T) {
 	}
 }
 
-// TestNoRoomInTheMiddle: the first records of one write find room in the
+// TestNoSpaceInTheMiddle: the first records of one write find space in the
 // segment, the last ones do not: the log ends cleanly before these.
-func TestNoRoomInTheMiddle(t *testing.T) {
+func TestNoSpaceInTheMiddle(t *testing.T) {
 	m := NewMemFS()
 	o := Options{FS: m, SegmentBytes: 4 << 20, Sync: true}
 	d, _ := mustOpen(t, o)
@@ -214,7 +214,7 @@ func TestNoRoomInTheMiddle(t *testing.T) {
 		must(t, d.Sync())
 	}
 	compact(t, m, d, 20)
-	m.SetRoom(0)
+	m.SetSpace(0)
 	for i := raft.Index(21); i <= 40; i++ {
 		must(t, d.Append(save(entry(i, 1, large))))
 	}
@@ -225,7 +225,7 @@ func TestNoRoomInTheMiddle(t *testing.T) {
 	if n := len(rec.Entries); rec.Torn != nil || n == 0 || n == 20 {
 		t.Fatalf("%d entries, torn %v", n, rec.Torn)
 	}
-	m.SetRoom(-1)
+	m.SetSpace(-1)
 	must(t, d.Reserve())
 	must(t, d.Close())
 	o.FS = m

@@ -233,7 +233,7 @@ func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
 	})
 	c.work()
 	ops := c.fs.Ops()
-	c.fs.SetRoom(-1)
+	c.fs.SetSpace(-1)
 	c.fs.crash(r, func() int { return mode })
 	c.recover()
 	c.recover() // the repair holds

@@ -116,7 +116,7 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 const otherAdvice = "a member is broken, old or not what it says: compare versions and logs; if others may know the key, replace it"
 
 var alarmAdvice = map[string]string{
-	"disk_full":    "make room on its disk",
+	"disk_full":    "free some space on its disk",
 	"diverged":     "it heals itself from a snapshot; if not, keep its directory and report it",
 	"undecided":    "start the voters that are down; if that does not decide it, remove one of those that differ",
 	"second_run":   "stop one of the two; another node needs a name and a data directory of its own",

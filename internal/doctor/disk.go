@@ -27,10 +27,10 @@ const (
 	fsyncStall   = 300 * time.Millisecond // half of an election timeout
 )
 
-// Room that the log, a snapshot and the next one beside it need.
+// Space that the log, a snapshot and the next one beside it need.
 const (
-	roomLeast  = 256 << 20
-	roomEnough = 1 << 30
+	spaceLeast  = 256 << 20
+	spaceEnough = 1 << 30
 )
 
 // disk looks at the file system that holds, or will hold, a data directory.
@@ -39,7 +39,7 @@ func disk(data string) []Check {
 	if err != nil {
 		return []Check{{"data", data, Fail, err.Error(), "choose a --data that is a directory, or may become one"}}
 	}
-	return []Check{fsync(persist.OSFS(), dir, data), room(dir, data)}
+	return []Check{fsync(persist.OSFS(), dir, data), space(dir, data)}
 }
 
 // existing is the nearest directory to path that is there.
@@ -118,8 +118,8 @@ func judge(data string, took []time.Duration) Check {
 	return c
 }
 
-// room looks at what is free.
-func room(dir, data string) Check {
+// space looks at what is free.
+func space(dir, data string) Check {
 	free, err := freeBytes(dir)
 	if err != nil {
 		return Check{"disk space", data, Warn, err.Error(), "look yourself: a log that can't be written ends the node"}
@@ -132,21 +132,21 @@ func room(dir, data string) Check {
 	if err != nil {
 		return Check{"disk space", data, Warn, err.Error(), "make the directory readable"}
 	}
-	return judgeRoom(data, free, used-min(history, used), history)
+	return judgeSpace(data, free, used-min(history, used), history)
 }
 
-// judgeRoom counts the history as free: a node takes from it before it lacks room.
-func judgeRoom(data string, free, used, history uint64) Check {
+// judgeSpace counts the history as free: a node takes from it before it lacks space.
+func judgeSpace(data string, free, used, history uint64) Check {
 	c := Check{Name: "disk space", Of: data, Status: OK, Seen: fmt.Sprintf("%s free, %s used by the node", tty.Size(free), tty.Size(used))}
 	if history > 0 {
 		c.Seen += fmt.Sprintf(", %s by its history, which gives way", tty.Size(history))
 		free += history
 	}
 	switch {
-	case free < roomLeast:
-		c.Status, c.Advice = Fail, "a log that can't be written ends the node: make room"
-	case free < max(roomEnough, used):
-		c.Status, c.Advice = Warn, fmt.Sprintf("a new snapshot is written beside the old one: have %s free", tty.Size(max(roomEnough, used)))
+	case free < spaceLeast:
+		c.Status, c.Advice = Fail, "a log that can't be written ends the node: free some space"
+	case free < max(spaceEnough, used):
+		c.Status, c.Advice = Warn, fmt.Sprintf("a new snapshot is written beside the old one: have %s free", tty.Size(max(spaceEnough, used)))
 	}
 	return c
 }

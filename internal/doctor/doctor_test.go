@@ -31,11 +31,11 @@ func TestDiskIsJudged(t *testing.T) {
 		"a disk that turns":   {judge("d", of(100, 12*time.Millisecond, 20*time.Millisecond)), Warn},
 		"a stall":             {judge("d", of(100, time.Millisecond, 400*time.Millisecond)), Warn},
 		"slower than beats":   {judge("d", of(10, 150*time.Millisecond, 200*time.Millisecond)), Fail},
-		"room":                {judgeRoom("d", 5<<30, 1<<20, 0), OK},
-		"less than the state": {judgeRoom("d", 5<<30, 6<<30, 0), Warn},
-		"little room":         {judgeRoom("d", 900<<20, 0, 0), Warn},
-		"no room":             {judgeRoom("d", 100<<20, 0, 0), Fail},
-		"a full disk of past": {judgeRoom("d", 100<<20, 1<<20, 9<<30), OK},
+		"space":               {judgeSpace("d", 5<<30, 1<<20, 0), OK},
+		"less than the state": {judgeSpace("d", 5<<30, 6<<30, 0), Warn},
+		"little space":        {judgeSpace("d", 900<<20, 0, 0), Warn},
+		"no space":            {judgeSpace("d", 100<<20, 0, 0), Fail},
+		"a full disk of past": {judgeSpace("d", 100<<20, 1<<20, 9<<30), OK},
 		"many files":          {files("n", 1<<20), OK},
 		"a shell's files":     {files("n", 1024), Warn},
 		"no files":            {files("n", 128), Fail},
@@ -46,7 +46,7 @@ func TestDiskIsJudged(t *testing.T) {
 	}
 }
 
-// full is a file system without room.
+// full is a file system without space.
 type full struct{ persist.FS }
 
 func (full) Create(string) (persist.File, error) { return nil, fs.ErrPermission }

@@ -140,7 +140,7 @@ func TestFull(t *testing.T) {
 	d, f, path := half(t, 1)
 	d.Fill()
 	if n, err := f.WriteAt(bytes.Repeat([]byte("c"), 2*sectorBytes), sectorBytes); n != sectorBytes || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("%d bytes, %v, want the sector that has room, and ENOSPC", n, err)
+		t.Errorf("%d bytes, %v, want the sector that has space, and ENOSPC", n, err)
 	}
 	if err := f.Truncate(4 * sectorBytes); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("%v, want ENOSPC", err)

@@ -15,7 +15,7 @@ import (
 
 const (
 	// backupsMax bounds the dumps that are kept open for backups: each keeps the
-	// room of its file on the disk.
+	// space of its file on the disk.
 	backupsMax = 4
 	// backupIdle is after how long a dump that nobody reads from is closed.
 	backupIdle = time.Minute

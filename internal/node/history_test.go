@@ -119,7 +119,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	const rounds = 600
 	for i := range int64(2 * rounds) {
 		if i == rounds {
-			disk.SetRoom(0)
+			disk.SetSpace(0)
 		}
 		if calls, err := addOnce(t, cl, text, patience); err != nil || calls != i+1 {
 			t.Fatalf("call %d gave %d: %v", i+1, calls, err)

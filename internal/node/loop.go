@@ -282,8 +282,8 @@ func (n *Node) everyTick() error {
 	if n.ticks++; n.ticks%replica.JoinTicks == 0 {
 		n.askToJoin()
 	}
-	if full := n.replica.Full() != nil; full != n.isFull || n.ticks%roomTicks == 0 {
-		n.watchRoom()
+	if full := n.replica.Full() != nil; full != n.isFull || n.ticks%spaceTicks == 0 {
+		n.watchSpace()
 	}
 	n.watchPace()
 	n.announceReady()

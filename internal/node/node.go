@@ -90,7 +90,7 @@ type Node struct {
 	ledAt         uint64        // ticks when this node last heard a leader, had its entries, and was in service; the loop's
 	distrusted    bool          // the log may lack what was acknowledged; the loop's
 	isFull        bool          // the disk, as was told last; the loop's
-	offered       uint64        // ticks at the last offer of the lead for want of room; the loop's
+	offered       uint64        // ticks at the last offer of the lead for want of space; the loop's
 	pace          pace
 	direct        bool // the loop writes to peers itself around its fsync
 	stopping      atomic.Bool
@@ -211,7 +211,7 @@ func (n *Node) release() {
 	n.backups.closeAll()
 	if n.stopping.Load() && n.replica != nil && n.err == nil {
 		// The log is whole: the next start need not ask what a crash took. What found
-		// no room in it was never acknowledged.
+		// no space in it was never acknowledged.
 		if n.err = n.store.Sync(); errors.Is(n.err, persist.ErrNoSpace) {
 			n.err = nil
 		}

@@ -21,7 +21,7 @@ type Driver struct {
 	waiting []raft.Message // for a save to be durable, in order
 	saved   raft.LSN       // the last save of which the driver was told how it ended
 
-	flushIn, roomIn int64 // ms of ticks
+	flushIn, spaceIn int64 // ms of ticks
 }
 
 // Send takes a message to a peer and tells whether there is a way to it. It must
@@ -49,7 +49,7 @@ func Start(cfg Config, store *Store, rec *persist.Recovered, send Send, effects 
 }
 
 // Tick passes one tick of the election clock. It also flushes an async store and
-// looks for room on the disk: what found none may be durable behind it.
+// looks for space on the disk: what found none may be durable behind it.
 func (d *Driver) Tick() error {
 	d.tick()
 	if d.flushIn -= d.cfg.TickMs; d.flushIn < d.cfg.TickMs {
@@ -58,8 +58,8 @@ func (d *Driver) Tick() error {
 			return err
 		}
 	}
-	if d.roomIn -= d.cfg.TickMs; d.roomIn < d.cfg.TickMs {
-		d.roomIn = roomEveryMs
+	if d.spaceIn -= d.cfg.TickMs; d.spaceIn < d.cfg.TickMs {
+		d.spaceIn = spaceEveryMs
 		err := d.store.reserve()
 		if err != nil && !errors.Is(err, persist.ErrNoSpace) {
 			return err
@@ -72,7 +72,7 @@ func (d *Driver) Tick() error {
 
 // Next carries out the next output but for its Work and its Save, which are the
 // host's. nil: the replica waits for inputs. A message waits for a save that is under
-// way; one that relies on a save which found no room is lost, which raft repairs.
+// way; one that relies on a save which found no space is lost, which raft repairs.
 func (d *Driver) Next() (*Output, error) {
 	if !d.hasOutput() {
 		return nil, nil
@@ -101,7 +101,7 @@ func (d *Driver) Next() (*Output, error) {
 }
 
 // Saved takes what Store.Save returned, in order, and lets leave what waited for
-// it. What waited for a save that found no room is lost. An error is final: the
+// it. What waited for a save that found no space is lost. An error is final: the
 // member stops.
 func (d *Driver) Saved(lsn raft.LSN, err error) error {
 	switch {
@@ -109,7 +109,7 @@ func (d *Driver) Saved(lsn raft.LSN, err error) error {
 		d.raft.Stored(lsn)
 		// The next segment may have been tried in vain since: a second later this one
 		// may be full, and calls that wait for the disk are neither refused nor done.
-		err = d.store.room()
+		err = d.store.space()
 	case !errors.Is(err, persist.ErrNoSpace):
 		return err
 	}

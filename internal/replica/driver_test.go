@@ -104,11 +104,11 @@ func TestVoteLeavesWhenDurable(t *testing.T) {
 	v.want("behind both", 2, 3)
 }
 
-// What the disk has no room for is never said, and the core learns that it is
+// What the disk has no space for is never said, and the core learns that it is
 // durable once it is.
-func TestNothingLeavesWithoutRoom(t *testing.T) {
+func TestNothingLeavesWithoutSpace(t *testing.T) {
 	v := newVoter(t)
-	v.disk.SetRoom(0)
+	v.disk.SetSpace(0)
 	term, full := raft.Term(2), error(nil)
 	for ; full == nil; term++ {
 		save := v.ask(term)
@@ -123,12 +123,12 @@ func TestNothingLeavesWithoutRoom(t *testing.T) {
 		t.Fatalf("%v; the driver says %v, callers are told %q", full, v.d.Full(), v.d.Refusal())
 	}
 	left := fmt.Sprint(v.votes)
-	v.disk.SetRoom(-1)
-	for range roomEveryMs / TickMs {
+	v.disk.SetSpace(-1)
+	for range spaceEveryMs / TickMs {
 		v.must(v.d.Tick())
 	}
 	if v.d.Full() != nil || v.d.Refusal() != "" {
-		t.Fatalf("with room again: %v", v.d.Full())
+		t.Fatalf("with space again: %v", v.d.Full())
 	}
 	if fmt.Sprint(v.votes) != left {
 		t.Fatalf("a vote of long ago leaves: %v, before %v", v.votes, left)
@@ -142,9 +142,9 @@ func TestNothingLeavesWithoutRoom(t *testing.T) {
 
 // What a member says while its term is not on disk is lost: nothing would let it leave,
 // as there are no further saves.
-func TestNothingWaitsForRoom(t *testing.T) {
+func TestNothingWaitsForSpace(t *testing.T) {
 	v := newVoter(t)
-	v.disk.SetRoom(0)
+	v.disk.SetSpace(0)
 	term := raft.Term(1)
 	for full := error(nil); full == nil; {
 		term++
@@ -163,14 +163,14 @@ func TestNothingWaitsForRoom(t *testing.T) {
 		heartbeat()
 	}
 	if n := len(v.d.waiting); n != 0 || v.beats != was {
-		t.Fatalf("%d messages wait for room, %d have left", n, v.beats-was)
+		t.Fatalf("%d messages wait for space, %d have left", n, v.beats-was)
 	}
-	v.disk.SetRoom(-1)
-	for range roomEveryMs / TickMs {
+	v.disk.SetSpace(-1)
+	for range spaceEveryMs / TickMs {
 		v.must(v.d.Tick())
 	}
 	heartbeat()
 	if v.beats != was+1 {
-		t.Fatalf("with room again %d heartbeats are answered, want 1", v.beats-was)
+		t.Fatalf("with space again %d heartbeats are answered, want 1", v.beats-was)
 	}
 }

@@ -330,7 +330,7 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 			return fmt.Errorf("message from %v to %v on the connection of %v to %v: %w",
 				m.Raft.From, m.Raft.To, m.From, r.cfg.Self.ID, raft.ErrBadMessage)
 		}
-		if r.noRoomFor(m.Raft) {
+		if r.noSpaceFor(m.Raft) {
 			return nil
 		}
 		return r.raft.Step(*m.Raft)

@@ -32,7 +32,7 @@ type Store struct {
 	durability Durability
 	machine    luafsm.Options // of machines that are restored
 	durable    raft.LSN
-	taken      raft.LSN // written to the log; above durable while it has no room
+	taken      raft.LSN // written to the log; above durable while it has no space
 	unflushed  bool
 	term       raft.Term // as given to Save last
 	vote       raft.ID
@@ -127,12 +127,12 @@ func (s *Store) mustSync(save raft.Save) bool {
 	return sync
 }
 
-// room is what is known of the room for the log without looking again: nil or
+// space is what is known of the space for the log without looking again: nil or
 // persist.ErrNoSpace.
-func (s *Store) room() error { return s.dir.Room() }
+func (s *Store) space() error { return s.dir.Space() }
 
 // Sync makes durable what an asynchronous store has written. After
-// persist.ErrNoSpace that holds for all that was acknowledged: what found no room
+// persist.ErrNoSpace that holds for all that was acknowledged: what found no space
 // never was.
 func (s *Store) Sync() error {
 	if !s.unflushed {

@@ -29,25 +29,25 @@ func loaded(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 	return d, rec
 }
 
-// Scenario 55: what finds no room on the disk is not durable for those who wait for
-// it, and is when reserve has found room and it is synced. A power failure just
+// Scenario 55: what finds no space on the disk is not durable for those who wait for
+// it, and is when reserve has found space and it is synced. A power failure just
 // then loses nothing of it, in either mode: reserve syncs what was held.
-func TestStoreWithoutRoom(t *testing.T) {
+func TestStoreWithoutSpace(t *testing.T) {
 	for name, mode := range map[string]Durability{"fsync": Fsync, "async": Async} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range int64(20) { // each keeps another part of what was not synced
-				storeWithoutRoom(t, mode, seed)
+				storeWithoutSpace(t, mode, seed)
 			}
 		})
 	}
 }
 
-func storeWithoutRoom(t *testing.T, mode Durability, seed int64) {
+func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 	t.Helper()
 	m := persist.NewMemFS()
 	d, _ := loaded(t, m)
 	s := NewStore(d, mode, luafsm.Options{})
-	m.SetRoom(0)
+	m.SetSpace(0)
 	const saves = 40
 	last := raft.LSN(0)
 	for i := raft.LSN(1); i <= saves; i++ {
@@ -60,18 +60,18 @@ func storeWithoutRoom(t *testing.T, mode Durability, seed int64) {
 			t.Fatalf("save %d behind %d: %v", i, last, err)
 		}
 		if s.Durable() != last {
-			t.Fatalf("save %d: durable is said of %d, room was found up to %d", i, s.Durable(), last)
+			t.Fatalf("save %d: durable is said of %d, space was found up to %d", i, s.Durable(), last)
 		}
 	}
 	if last == 0 || last == saves {
-		t.Fatalf("%d of %d saves found room", last, saves)
+		t.Fatalf("%d of %d saves found space", last, saves)
 	}
 	if err := s.reserve(); !errors.Is(err, persist.ErrNoSpace) || s.Durable() != last {
-		t.Fatalf("without room: %v, durable %d", err, s.Durable())
+		t.Fatalf("without space: %v, durable %d", err, s.Durable())
 	}
-	m.SetRoom(-1)
+	m.SetSpace(-1)
 	if err := s.reserve(); err != nil || s.Durable() != saves {
-		t.Fatalf("with room again: %v, durable %d", err, s.Durable())
+		t.Fatalf("with space again: %v, durable %d", err, s.Durable())
 	}
 	m.Crash(seed)
 	if _, rec := loaded(t, m); len(rec.Entries) != saves {
@@ -79,15 +79,15 @@ func storeWithoutRoom(t *testing.T, mode Durability, seed int64) {
 	}
 }
 
-// TestVoteWithoutRoom: a vote for which the disk had no space is durable only once it
+// TestVoteWithoutSpace: a vote for which the disk had no space is durable only once it
 // is synced, in the async mode too, whatever is saved after it.
-func TestVoteWithoutRoom(t *testing.T) {
+func TestVoteWithoutSpace(t *testing.T) {
 	vote := raft.HardState{Term: 3, Vote: 2}
 	for seed := range int64(20) {
 		m := persist.NewMemFS()
 		d, _ := loaded(t, m)
 		s := NewStore(d, Async, luafsm.Options{})
-		m.SetRoom(0)
+		m.SetSpace(0)
 		lsn, index := raft.LSN(0), raft.Index(0)
 		save := func(hs *raft.HardState) error {
 			lsn, index = lsn+1, index+1
@@ -97,15 +97,15 @@ func TestVoteWithoutRoom(t *testing.T) {
 		}
 		for i := range 8 { // more than half of the segment that there will be space for
 			if err := save(&vote); !errors.Is(err, persist.ErrNoSpace) {
-				t.Fatalf("there is room for save %d: %v", i, err)
+				t.Fatalf("there is space for save %d: %v", i, err)
 			}
 		}
-		m.SetRoom(5000)
+		m.SetSpace(5000)
 		if err := s.reserve(); !errors.Is(err, persist.ErrNoSpace) {
-			t.Fatalf("there is room for two segments: %v", err)
+			t.Fatalf("there is space for two segments: %v", err)
 		}
 		if err := save(nil); err != nil || s.Durable() != lsn {
-			t.Fatalf("with room again: %v, durable %d of %d", err, s.Durable(), lsn)
+			t.Fatalf("with space again: %v, durable %d of %d", err, s.Durable(), lsn)
 		}
 		m.Crash(seed)
 		if _, rec := loaded(t, m); rec.HardState.Vote != vote.Vote {

@@ -72,7 +72,7 @@ func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 		r.forward(t, req, wasForwarded)
 		return
 	}
-	if r.refusedByRoom(t, req.Op) {
+	if r.refusedForSpace(t, req.Op) {
 		return
 	}
 	switch req.Op {

@@ -187,16 +187,16 @@ func prefixOf(a, b *persist.Recovered) bool {
 	return true
 }
 
-// fillDisk leaves a disk little room for a while.
+// fillDisk leaves a disk little space for a while.
 func (w *world) fillDisk() {
 	m := w.anyMember()
-	room := w.rng.Int64N(6000)
+	space := w.rng.Int64N(6000)
 	w.stats.Full++
-	w.log("%v's disk has room for %d bytes", m, room)
-	m.disk.SetRoom(room)
+	w.log("%v's disk has space for %d bytes", m, space)
+	m.disk.SetSpace(space)
 	w.After(w.between(100*time.Millisecond, 3*time.Second), func() {
-		w.log("%v's disk has room again", m)
-		m.disk.SetRoom(-1)
+		w.log("%v's disk has space again", m)
+		m.disk.SetSpace(-1)
 	})
 }
 

@@ -58,7 +58,7 @@ type running struct {
 	startedAt        time.Duration
 	ticks            int
 
-	kept []raft.Save // found no room on the disk
+	kept []raft.Save // found no space on the disk
 	full bool        // the disk, as was told last
 
 	votedIn raft.Term // the last term with a vote that was given to the disk
@@ -96,7 +96,7 @@ func (m *member) start() {
 	case m.disk.dead:
 		w.stats.CrashedAtBoot++
 		m.powerFailure("while it started")
-	case errors.Is(err, errDisk), noRoom(err):
+	case errors.Is(err, errDisk), noSpace(err):
 		m.stop(err)
 	case err != nil && m.flipped:
 		w.stats.Refused++
@@ -256,7 +256,7 @@ func (m *member) Send(to raft.ID, msg wire.PeerMessage) bool {
 
 // Ticked has a member ask to be let in, as a node does.
 func (m *member) Ticked() {
-	m.noticeRoom()
+	m.noticeSpace()
 	if m.ticks++; m.ticks%replica.JoinTicks == 0 {
 		m.askToJoin()
 	}
@@ -320,7 +320,7 @@ func (m *member) stop(err error) {
 		m.w.fail(simulatorItself, "%v has no disk and stops: %v", m, err)
 	}
 	m.w.stats.StoppedByDisk++
-	if noRoom(err) {
+	if noSpace(err) {
 		m.w.stats.StoppedByFull++
 	}
 	m.w.log("%v stops: %v", m, err)
@@ -485,8 +485,8 @@ func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return machine, nil
 }
 
-// noRoom tells whether an error is that of a full disk.
-func noRoom(err error) bool {
+// noSpace tells whether an error is that of a full disk.
+func noSpace(err error) bool {
 	return errors.Is(err, persist.ErrNoSpace) || errors.Is(err, syscall.ENOSPC)
 }
 
@@ -509,9 +509,9 @@ func (m *member) keptIsStored() {
 	m.kept = nil
 }
 
-// noticeRoom looks, behind a tick, what the disk allows: where it had no room and has
+// noticeSpace looks, behind a tick, what the disk allows: where it had no space and has
 // again, the driver has stored what was kept.
-func (m *member) noticeRoom() {
+func (m *member) noticeSpace() {
 	full := m.Full() != nil
 	if !full {
 		m.keptIsStored()
@@ -520,7 +520,7 @@ func (m *member) noticeRoom() {
 		m.full = full
 		m.w.log("%v notices that its disk is full: %v", m, full)
 		if full {
-			m.w.stats.WaitedForRoom++
+			m.w.stats.WaitedForSpace++
 		}
 	}
 }

@@ -234,7 +234,7 @@ func (w *world) heal() {
 	w.net.heal()
 	for _, m := range w.members {
 		m.disk.SetFault(nil)
-		m.disk.SetRoom(-1)
+		m.disk.SetSpace(-1)
 		m.disk.arm = false
 		if m.up {
 			m.PausedTo = 0

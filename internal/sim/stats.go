@@ -51,8 +51,8 @@ type stats struct {
 	Harmless         int `done:"flipped bits that changed nothing that is read"`
 	LastHits         int `done:"flipped bits in the last record of a log, refused"`
 	StoppedByDisk    int `done:"processes stopped by a disk error"`
-	WaitedForRoom    int `done:"members that waited for room on their disk"`
-	Held             int `done:"writes that found no room and were held"`
+	WaitedForSpace   int `done:"members that waited for space on their disk"`
+	Held             int `done:"writes that found no space and were held"`
 	StoppedByFull    int `maybe:"processes stopped by a full disk"`
 	Sent             int `done:"messages sent"`
 	CutOff           int `done:"messages stopped by a cut or a dead member"`

@@ -206,7 +206,7 @@ type NodeStatus struct {
 	Undecided   bool        `msgpack:"undecided" json:"undecided"`       // voters differ, and no digest is that of a majority
 	Divergence  *Divergence `msgpack:"divergence,omitempty" json:"divergence,omitempty"`
 	Waits       string      `msgpack:"waits,omitempty" json:"waits,omitempty"`         // why the node has no cluster yet
-	DiskFull    string      `msgpack:"disk_full,omitempty" json:"disk_full,omitempty"` // why no calls are taken; empty while there is room
+	DiskFull    string      `msgpack:"disk_full,omitempty" json:"disk_full,omitempty"` // why no calls are taken; empty while there is space
 	Alarms      []Alarm     `msgpack:"alarms,omitempty" json:"alarms,omitempty"`       // all that somebody has to look at, also of the fields above
 
 	Arch     string `msgpack:"arch" json:"arch"`           // operating system and architecture, as linux/amd64

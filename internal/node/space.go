@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// roomTicks is how often the node looks what the others say of their disks: once a
+	// spaceTicks is how often the node looks what the others say of their disks: once a
 	// second.
-	roomTicks = 50
+	spaceTicks = 50
 	// handOverTicks is how often a leader with a full disk offers the lead: an
 	// attempt refuses calls for an election timeout.
 	handOverTicks = 500
 )
 
-// watchRoom tells the log and the others whether the own disk is full, the replica
+// watchSpace tells the log and the others whether the own disk is full, the replica
 // whether theirs are, and hands over where that helps (scenario 55).
-func (n *Node) watchRoom() {
+func (n *Node) watchSpace() {
 	n.replica.Refuse(n.othersFull(n.replica.Configuration()))
 	if own := n.replica.Full(); (own != nil) != n.isFull {
 		n.isFull = own != nil
@@ -33,20 +33,20 @@ func (n *Node) watchRoom() {
 	n.offerLead()
 }
 
-// othersFull is why a leader takes no calls although its own disk has room: those
+// othersFull is why a leader takes no calls although its own disk has space: those
 // of so many others are full that no majority could store them.
 func (n *Node) othersFull(config raft.Configuration) string {
 	if !n.replica.IsLeader() {
 		return ""
 	}
-	hasRoom := func(id raft.ID) bool { return id == n.id || !n.book.member(id).Meta.Full }
-	if config.Majority(hasRoom) {
+	hasSpace := func(id raft.ID) bool { return id == n.id || !n.book.member(id).Meta.Full }
+	if config.Majority(hasSpace) {
 		return ""
 	}
 	voters := slices.Sorted(slices.Values(slices.Concat(config.Voters(), config.Outgoing)))
 	var full []string
 	for _, id := range slices.Compact(voters) {
-		if !hasRoom(id) {
+		if !hasSpace(id) {
 			full = append(full, n.nameOf(id))
 		}
 	}

@@ -39,7 +39,7 @@ func (f *tightFS) Free(path string) (int64, error) {
 	return f.FS.Free(path)
 }
 
-// diskFull is what a node says of its room.
+// diskFull is what a node says of its space.
 func diskFull(t *testing.T, cl *client.Client) string {
 	t.Helper()
 	s, err := cl.NodeStatus(context.Background())
@@ -114,7 +114,7 @@ func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
 	return err
 }
 
-// fillUp calls until a call is refused for want of room.
+// fillUp calls until a call is refused for want of space.
 func (c *tally) fillUp(t *testing.T, cl *client.Client) {
 	t.Helper()
 	text := strings.Repeat("x", 60<<10)
@@ -148,7 +148,7 @@ func TestFullDiskAlone(t *testing.T) {
 			disk.full.Store(true)
 			var calls tally
 			if calls.fillUp(t, cl); calls.acked < 3 {
-				t.Fatalf("only %d calls found room in the first segment", calls.acked)
+				t.Fatalf("only %d calls found space in the first segment", calls.acked)
 			}
 			for range 3 {
 				v, err := cl.Query(context.Background(), "pad", "get")
@@ -272,7 +272,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 	if text := diskFull(t, c.clients[full]); text == "" {
 		t.Fatal("the status of the full node says nothing")
 	}
-	for range 20 { // more than its segment has room for
+	for range 20 { // more than its segment has space for
 		for via := range c.nodes {
 			calls++
 			if got := c.add(t, via, text); got != calls {
@@ -284,7 +284,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 		t.Fatal("the full node leads again")
 	}
 	c.disks[full].full.Store(false)
-	awaitThat(t, "room", func() bool { return diskFull(t, c.clients[full]) == "" })
+	awaitThat(t, "space", func() bool { return diskFull(t, c.clients[full]) == "" })
 	c.equal(t)
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// roomEveryMs is how often the driver looks whether the disk has space for the log.
-const roomEveryMs = 1000
+// spaceEveryMs is how often the driver looks whether the disk has space for the log.
+const spaceEveryMs = 1000
 
 // Full is why the own disk has no space for more log than the present segment
 // takes; nil while it has. What is left is kept for votes and what little else must
@@ -32,19 +32,19 @@ func (r *Replica) Refusal() string {
 	return fmt.Sprintf("the disk of %s has no space for the log; nothing happened; free some, the node then goes on by itself", r.cfg.Self.Name)
 }
 
-// noRoomFor tells whether a peer's message is not taken for want of room. The
+// noSpaceFor tells whether a peer's message is not taken for want of space. The
 // leader goes on probing, and sends a snapshot if its log no longer reaches back.
 // The first entry of a term is as small as the vote for its leader, who answers
 // no read until it is committed (§6.4): a leader elected while the disks of a
 // majority are full would answer none until one has space.
-func (r *Replica) noRoomFor(m *raft.Message) bool {
+func (r *Replica) noSpaceFor(m *raft.Message) bool {
 	return r.full != nil && m.Kind == raft.MsgAppend && slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoop })
 }
 
-// refusedByRoom answers a call that the disks have no room for. The code is
+// refusedForSpace answers a call that the disks have no space for. The code is
 // overloaded: nothing happened, and the same call may work later, at the same
 // leader; another node would pass it on to that one.
-func (r *Replica) refusedByRoom(t Ticket, op wire.Op) bool {
+func (r *Replica) refusedForSpace(t Ticket, op wire.Op) bool {
 	if r.Refusal() == "" || op != wire.OpPropose && op != wire.OpDeploy {
 		return false
 	}
