@@ -65,7 +65,7 @@ func (n *Node) askAround() error {
 func (n *Node) askAll() (answers []answer, silent int) {
 	ctx, cancel := context.WithTimeout(n.ctx, askTimeout)
 	defer cancel()
-	told := make(chan *answer, len(n.cfg.Join))
+	replies := make(chan *answer, len(n.cfg.Join))
 	for _, addr := range n.cfg.Join {
 		n.group.Go(func() {
 			a, err := n.ask(ctx, addr)
@@ -75,11 +75,11 @@ func (n *Node) askAll() (answers []answer, silent int) {
 				n.log.Debug("no answer at the start", "addr", addr, "err", err)
 				a = nil
 			}
-			told <- a
+			replies <- a
 		})
 	}
 	for range n.cfg.Join {
-		a := <-told
+		a := <-replies
 		switch {
 		case a == nil:
 			silent++

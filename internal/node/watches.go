@@ -266,11 +266,11 @@ func (s *watches) tick() {
 		return
 	}
 	s.clock = clock
-	told := map[*clientConn]bool{}
+	notified := map[*clientConn]bool{}
 	for _, all := range s.by {
 		for w := range all {
-			if !told[w.conn] {
-				told[w.conn] = true
+			if !notified[w.conn] {
+				notified[w.conn] = true
 				w.conn.alive()
 			}
 		}

@@ -48,7 +48,7 @@ type Console struct {
 // tab is one page.
 type tab struct {
 	*play.Prompt
-	told uint64 // index of the objects that it knows
+	objectsIndex uint64 // of the objects that it knows
 }
 
 // NewConsole returns a Console; Close ends it.
@@ -175,8 +175,8 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	}
 	v := c.view
 	a.Cluster, a.Health = v.Cluster, health(v, c.status.Why)
-	if c.objects != nil && p.told != c.known {
-		a.Objects, p.told = play.Objects(c.objects), c.known
+	if c.objects != nil && p.objectsIndex != c.known {
+		a.Objects, p.objectsIndex = play.Objects(c.objects), c.known
 	}
 	for i := range v.Nodes {
 		a.Nodes = append(a.Nodes, nodeOf(&v.Nodes[i]))

@@ -104,13 +104,13 @@ func Default() (out []command.Script) {
 type Play struct {
 	Scripts []command.Script // deployed to each cluster
 
-	mu     sync.Mutex
-	game   *game
-	number int
-	fresh  bool // no page has asked for it yet
-	seed   uint64
-	memo   luafsm.Memo
-	told   struct{ log, objects []byte }
+	mu       sync.Mutex
+	game     *game
+	number   int
+	fresh    bool // no page has asked for it yet
+	seed     uint64
+	memo     luafsm.Memo
+	lastSent struct{ log, objects []byte }
 
 	known   *command.Description // what objects are of
 	objects []Object
@@ -188,7 +188,7 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 			return err
 		}
 		r.World, p.fresh = p.number, false
-		p.told.log, p.told.objects, p.known = nil, nil, nil
+		p.lastSent.log, p.lastSent.objects, p.known = nil, nil, nil
 	}
 	g := p.game
 	if g == nil || r.World != p.number {
@@ -243,21 +243,21 @@ func (p *Play) picture(a *Answer) {
 	g.messages = g.messages[:0]
 	if d := g.prompt.session.Description(); d != p.known {
 		p.known, p.objects = d, Objects(d)
-		a.Objects = changed(&p.told.objects, p.objects)
+		a.Objects = changed(&p.lastSent.objects, p.objects)
 	}
 	for _, n := range nodes {
 		a.Nodes = append(a.Nodes, g.node(&n, p.objects))
 	}
-	a.Log = changed(&p.told.log, g.rows(nodes))
+	a.Log = changed(&p.lastSent.log, g.rows(nodes))
 }
 
-// changed is a value in JSON, empty if it is what was told last.
-func changed(told *[]byte, value any) json.RawMessage {
+// changed is a value in JSON, empty if it is what was sent last.
+func changed(lastSent *[]byte, value any) json.RawMessage {
 	b, err := json.Marshal(value)
-	if err != nil || bytes.Equal(b, *told) {
+	if err != nil || bytes.Equal(b, *lastSent) {
 		return nil
 	}
-	*told = b
+	*lastSent = b
 	return b
 }
 

@@ -114,16 +114,16 @@ func runTerminal(ctx context.Context, conf Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go t.follow(ctx)
-	told := make(chan os.Signal, 1)
+	signaled := make(chan os.Signal, 1)
 	if signals := endSignals(); len(signals) > 0 {
-		signal.Notify(told, signals...)
+		signal.Notify(signaled, signals...)
 	}
-	defer signal.Stop(told)
+	defer signal.Stop(signaled)
 	go func() { // exit() in a timer, or a signal, must not wait for the next key
 		select {
 		case <-s.Done():
 			rl.Close()
-		case signal := <-told:
+		case signal := <-signaled:
 			t.ended.Store(signalExit(signal))
 			rl.Close()
 		case <-ctx.Done():

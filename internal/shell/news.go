@@ -23,7 +23,7 @@ const waitMax = 100 * 365 * 24 * time.Hour
 // news is the state of a watch without a function, for tasks that wait: whether
 // there was a change since the last wait. Several changes count as one.
 type news struct {
-	told    bool
+	changed bool
 	value   lua.LValue    // at the place; nil also if it is not known
 	waiting []waiter      // woken in the order in which they came
 	blind   bool          // the watch has failed: no change is seen any more
@@ -43,7 +43,7 @@ func (n *news) tell(e client.WatchEvent) {
 			n.value, _ = luaValue(c.Value) // nil after an error
 		}
 	}
-	n.told = true
+	n.changed = true
 	n.wake()
 }
 
@@ -66,7 +66,7 @@ func (s *Session) luaWait(l *lua.LState) int {
 		d = Seconds(l, 2)
 	}
 	switch n := &w.news; {
-	case n.told || n.over:
+	case n.changed || n.over:
 	case n.blind:
 		n.pause = min(max(2*n.pause, lookMin), lookMax)
 		l.SetTop(0)
@@ -75,7 +75,7 @@ func (s *Session) luaWait(l *lua.LState) int {
 	default:
 		s.must(l, n.wait(s, d))
 	}
-	w.news.told = false
+	w.news.changed = false
 	return 0
 }
 

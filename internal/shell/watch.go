@@ -21,10 +21,10 @@ type Watcher interface {
 	Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error]
 }
 
-// WorldWatcher is a Cluster of a World that can be watched: told is called for each
+// WorldWatcher is a Cluster of a World that can be watched: onEvent is called for each
 // event, during a Step of the World, until the watch is stopped.
 type WorldWatcher interface {
-	Tell(o client.WatchOptions, told func(client.WatchEvent, error)) (stop func(), err error)
+	Tell(o client.WatchOptions, onEvent func(client.WatchEvent, error)) (stop func(), err error)
 }
 
 // parsePath reads OBJECT or a path below it as Lua has it: kv.data.colour,
@@ -290,8 +290,8 @@ func (s *Session) luaWatch(l *lua.LState) int {
 
 // run hands over one event after the other and waits until the function has
 // returned: if it is slow, events wait at the node, which bounds them.
-func (w *subscription) run(ctx context.Context, told iter.Seq2[client.WatchEvent, error], fail func(error)) {
-	for e, err := range told {
+func (w *subscription) run(ctx context.Context, events iter.Seq2[client.WatchEvent, error], fail func(error)) {
+	for e, err := range events {
 		if err != nil {
 			w.s.sched.post(func() { fail(err) })
 			return

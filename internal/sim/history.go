@@ -416,8 +416,8 @@ func (h *history) read(o *op, index raft.Index) bool {
 	if within, ok := o.mode.Within(); ok {
 		w.stats.BoundedReads++
 		// The member measures by its own clock, which may be slow.
-		if told := h.answeredBy(o.began - time.Duration(float64(within)*float64(time.Millisecond)/(1-w.profile.Drift))); index < told {
-			w.fail(linearizable, "%v at %v read index %d, but %d was known %d ms before it began", o, o.to, index, told, within)
+		if known := h.answeredBy(o.began - time.Duration(float64(within)*float64(time.Millisecond)/(1-w.profile.Drift))); index < known {
+			w.fail(linearizable, "%v at %v read index %d, but %d was known %d ms before it began", o, o.to, index, known, within)
 		}
 		return false
 	}

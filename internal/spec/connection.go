@@ -12,7 +12,7 @@ import (
 type Connection struct{ *lab.Client }
 
 // Tell implements shell.WorldWatcher.
-func (c Connection) Tell(o client.WatchOptions, told func(client.WatchEvent, error)) (stop func(), err error) {
+func (c Connection) Tell(o client.WatchOptions, onEvent func(client.WatchEvent, error)) (stop func(), err error) {
 	to := lab.WatchOptions{Object: o.Object, Topic: o.Topic, Resume: o.Resume, From: o.From}
 	path, err := client.EncodeArgs(o.Path...)
 	if err == nil {
@@ -30,7 +30,7 @@ func (c Connection) Tell(o client.WatchOptions, told func(client.WatchEvent, err
 			return
 		}
 		e, err := watchEvent(t)
-		told(e, err)
+		onEvent(e, err)
 	})
 	return w.Stop, nil
 }

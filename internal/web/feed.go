@@ -32,7 +32,7 @@ type feed struct {
 	mu      sync.Mutex
 	readers map[*reader]bool
 	waits   []entry // for gatherFor to be over
-	told    time.Time
+	sentAt  time.Time
 	due     bool // a timer runs
 }
 
@@ -132,7 +132,7 @@ func (f *feed) tell(entries []entry) {
 	if f.due {
 		return
 	}
-	if rest := gatherFor - time.Since(f.told); rest > 0 {
+	if rest := gatherFor - time.Since(f.sentAt); rest > 0 {
 		f.due = true
 		time.AfterFunc(rest, func() {
 			f.mu.Lock()
@@ -148,7 +148,7 @@ func (f *feed) tell(entries []entry) {
 // flush gives all readers what has gathered; f.mu is held.
 func (f *feed) flush() {
 	m := newMessage(f.waits)
-	f.waits, f.told = nil, time.Now()
+	f.waits, f.sentAt = nil, time.Now()
 	for r := range f.readers {
 		if r.lagged || len(r.news) >= waitingMax || r.bytes+len(m.text) > waitingBytesMax && len(r.news) > 0 {
 			r.lagged, r.news, r.bytes = true, nil, 0
