@@ -99,7 +99,7 @@ func (r *Raft) sendAppend(p *progress) {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
 	if !ok {
-		r.invariant("next %d of %d is behind no position; base %d last %d", p.next, p.id, r.log.base, r.log.last())
+		r.invariant("next %d of %v is behind no position; base %d last %d", p.next, p.id, r.log.base, r.log.last())
 	}
 	m := Message{Kind: MsgAppend, To: p.id, Term: r.term, LogIndex: prev, LogTerm: prevTerm, Commit: r.commit, Stream: p.stream}
 	end := prev
@@ -361,7 +361,7 @@ func (r *Raft) handleHeartbeatReply(m *Message) {
 	if m.Reject {
 		// Scenario 69: what it acknowledged is not there any more. It counts for
 		// nothing until it has it again.
-		r.note("member %d lost entries: it had acknowledged %d and has %d", p.id, p.match, m.LogIndex)
+		r.note("member %v lost entries: it had acknowledged %d and has %d", p.id, p.match, m.LogIndex)
 		r.newStream(p)
 		return
 	}

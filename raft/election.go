@@ -27,7 +27,7 @@ func (r *Raft) becomeFollower(term Term, leader ID) {
 // sent to others (scenario 2).
 func (r *Raft) setTerm(term Term, vote ID) {
 	if term < r.term || term == r.term && r.vote != 0 && r.vote != vote {
-		r.invariant("term %d vote %d after term %d vote %d", term, vote, r.term, r.vote)
+		r.invariant("term %d vote %v after term %d vote %v", term, vote, r.term, r.vote)
 	}
 	r.changed = r.changed || term != r.term
 	r.term, r.vote = term, vote
@@ -277,14 +277,14 @@ func (r *Raft) tickLeader() {
 	}
 	if r.quorumValue(1, heard) == 0 {
 		// Scenario 6: nobody may wait for a leader that can't commit.
-		r.note("leader %d of term %d hears from no majority", r.id, r.term)
+		r.note("leader %v of term %d hears from no majority", r.id, r.term)
 		r.becomeFollower(r.term, 0)
 		return
 	}
 	r.refetchAlone()
 	if r.transferee != 0 {
 		if r.transferTicks++; r.transferTicks >= r.cfg.ElectionTicks {
-			r.note("transfer to %d abandoned", r.transferee)
+			r.note("transfer to %v abandoned", r.transferee)
 			r.transferee, r.changed = 0, true
 		}
 	}

@@ -119,7 +119,7 @@ func (c Configuration) WasRemoved(id ID) bool {
 	return ok
 }
 
-// String is short, for transcripts and logs.
+// String is short, for transcripts and the simulator: ids are decimal.
 func (c Configuration) String() string {
 	var b strings.Builder
 	for _, l := range []struct {
@@ -156,10 +156,10 @@ func (c Configuration) validate() error {
 			return err
 		}
 		if i > 0 && c.Members[i-1].ID >= m.ID {
-			return fmt.Errorf("%w: members %d and %d: double or not sorted", ErrBadConfig, c.Members[i-1].ID, m.ID)
+			return fmt.Errorf("%w: members %v and %v: double or not sorted", ErrBadConfig, c.Members[i-1].ID, m.ID)
 		}
 		if _, gone := slices.BinarySearch(c.Removed, m.ID); gone {
-			return fmt.Errorf("%w: member %d was removed before, ids are not used again", ErrBadConfig, m.ID)
+			return fmt.Errorf("%w: member %v was removed before, ids are not used again", ErrBadConfig, m.ID)
 		}
 		if m.Role == Voter {
 			voters++
@@ -176,7 +176,7 @@ func (c Configuration) validate() error {
 	for _, ids := range [][]ID{c.Outgoing, c.Removed} {
 		for i, id := range ids {
 			if id == 0 || i > 0 && ids[i-1] >= id {
-				return fmt.Errorf("%w: id %d: none, double or not sorted", ErrBadConfig, id)
+				return fmt.Errorf("%w: id %v: none, double or not sorted", ErrBadConfig, id)
 			}
 		}
 	}
@@ -232,7 +232,7 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 		r.Array(4)
 		m := ReadMember(r)
 		if m.ID <= last {
-			r.Refuse(fmt.Errorf("%w: members %d and %d: double or not sorted", ErrBadConfig, last, m.ID))
+			r.Refuse(fmt.Errorf("%w: members %v and %v: double or not sorted", ErrBadConfig, last, m.ID))
 		}
 		if r.Err() != nil {
 			return c
@@ -280,9 +280,9 @@ func ReadMember(r *codec.Reader) Member {
 func (m *Member) validate() error {
 	switch {
 	case m.ID == 0 || m.Role < Voter || m.Role > Observer:
-		return fmt.Errorf("%w: member %d with role %d", ErrBadConfig, m.ID, m.Role)
+		return fmt.Errorf("%w: member %v with role %d", ErrBadConfig, m.ID, m.Role)
 	case len(m.Name) > nameBytesMax || len(m.Addr) > nameBytesMax:
-		return fmt.Errorf("%w: member %d: name or address longer than %d bytes", ErrBadConfig, m.ID, nameBytesMax)
+		return fmt.Errorf("%w: member %v: name or address longer than %d bytes", ErrBadConfig, m.ID, nameBytesMax)
 	}
 	return nil
 }
@@ -332,7 +332,7 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	for _, id := range change.Remove {
 		i, ok := next.find(id)
 		if !ok {
-			return next, fmt.Errorf("%w: %d is not a member", ErrBadConfig, id)
+			return next, fmt.Errorf("%w: %v is not a member", ErrBadConfig, id)
 		}
 		next.Members = slices.Delete(next.Members, i, i+1)
 		at, _ := slices.BinarySearch(next.Removed, id)
@@ -347,17 +347,17 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	for _, m := range change.Add {
 		i, ok := next.find(m.ID)
 		if ok {
-			return next, fmt.Errorf("%w: %d is a member already", ErrBadConfig, m.ID)
+			return next, fmt.Errorf("%w: %v is a member already", ErrBadConfig, m.ID)
 		}
 		if m.Role == Voter {
-			return next, fmt.Errorf("%w: %d must be added as a learner and promoted when it has caught up", ErrBadConfig, m.ID)
+			return next, fmt.Errorf("%w: %v must be added as a learner and promoted when it has caught up", ErrBadConfig, m.ID)
 		}
 		next.Members = slices.Insert(next.Members, i, m)
 	}
 	for _, id := range change.Promote {
 		i, ok := next.find(id)
 		if !ok || next.Members[i].Role != Learner {
-			return next, fmt.Errorf("%w: %d is not a learner", ErrBadConfig, id)
+			return next, fmt.Errorf("%w: %v is not a learner", ErrBadConfig, id)
 		}
 		next.Members[i].Role = Voter
 	}
@@ -379,7 +379,7 @@ func (r *Raft) ready(next *configAt, promote []ID) error {
 	for _, id := range promote {
 		p := r.progressOf(id)
 		if p == nil || p.state != replicating || !r.alive(p) || r.log.bytesAfter(p.match, r.cfg.InflightBytesMax) > r.cfg.InflightBytesMax {
-			return fmt.Errorf("%w: learner %d has not caught up", ErrNotReady, id)
+			return fmt.Errorf("%w: learner %v has not caught up", ErrNotReady, id)
 		}
 	}
 	alive := 0
@@ -494,6 +494,6 @@ func (r *Raft) stepDown() {
 	if p := r.bestPrepared(); p != nil && p.match == r.log.last() {
 		r.send(Message{Kind: MsgTimeoutNow, To: p.id, Term: r.term})
 	}
-	r.note("leader %d of term %d is not a voter any more", r.id, r.term)
+	r.note("leader %v of term %d is not a voter any more", r.id, r.term)
 	r.becomeFollower(r.term, 0)
 }

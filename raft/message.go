@@ -52,7 +52,7 @@ func (k EntryKind) String() string {
 	return [...]string{"?", "noop", "batch", "config"}[k&3]
 }
 
-// String is one line for transcripts and logs.
+// String is one line for transcripts and the simulator: ids are decimal.
 func (m Message) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d => %d %v term=%d", m.From, m.To, m.Kind, m.Term)
@@ -102,7 +102,7 @@ func (m Message) String() string {
 	return b.String()
 }
 
-// String is short, for transcripts and logs.
+// String is short, for transcripts and the simulator: ids are decimal.
 func (e Entry) String() string {
 	s := fmt.Sprintf("%d/%d", e.Index, e.Term)
 	if e.Span != 1 {
@@ -131,11 +131,11 @@ func (r *Raft) check(m *Message) error {
 	case m.Kind < MsgPreVote || m.Kind > MsgTimeoutNow:
 		return fmt.Errorf("%w: %v", ErrBadMessage, m.Kind)
 	case m.To != r.id || m.From == 0 || m.From == r.id:
-		return fmt.Errorf("%w: %v from %d to %d at %d", ErrBadMessage, m.Kind, m.From, m.To, r.id)
+		return fmt.Errorf("%w: %v from %v to %v at %v", ErrBadMessage, m.Kind, m.From, m.To, r.id)
 	case m.Term == 0:
-		return fmt.Errorf("%w: %v from %d without a term", ErrBadMessage, m.Kind, m.From)
+		return fmt.Errorf("%w: %v from %v without a term", ErrBadMessage, m.Kind, m.From)
 	case m.Term > r.term && m.Term-r.term > termJumpMax || m.Term > termMax:
-		return fmt.Errorf("%w: %v from %d: term %d is too far above %d", ErrBadMessage, m.Kind, m.From, m.Term, r.term)
+		return fmt.Errorf("%w: %v from %v: term %d is too far above %d", ErrBadMessage, m.Kind, m.From, m.Term, r.term)
 	}
 	switch m.Kind {
 	case MsgAppend:
@@ -151,19 +151,19 @@ func (r *Raft) check(m *Message) error {
 func checkEntries(m *Message, bytesMax uint64) error {
 	prev, prevTerm := m.LogIndex, m.LogTerm
 	if prevTerm > m.Term || (prev == 0) != (prevTerm == 0) {
-		return fmt.Errorf("%w: append from %d in term %d behind %d/%d", ErrBadMessage, m.From, m.Term, prev, prevTerm)
+		return fmt.Errorf("%w: append from %v in term %d behind %d/%d", ErrBadMessage, m.From, m.Term, prev, prevTerm)
 	}
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if e.Span == 0 || e.Index <= prev || e.Index-prev != Index(e.Span) || e.Term < prevTerm || e.Term > m.Term || e.Term == 0 ||
 			e.Kind < EntryNoop || e.Kind > EntryConfig ||
 			e.Span > spanMax || e.Index > indexMax || uint64(len(e.Data)) > bytesMax {
-			return fmt.Errorf("%w: append from %d in term %d: entry %d/%d of span %d with %d bytes behind %d/%d",
+			return fmt.Errorf("%w: append from %v in term %d: entry %d/%d of span %d with %d bytes behind %d/%d",
 				ErrBadMessage, m.From, m.Term, e.Index, e.Term, e.Span, len(e.Data), prev, prevTerm)
 		}
 		if e.Kind == EntryConfig {
 			if _, err := DecodeConfiguration(e.Data); err != nil {
-				return fmt.Errorf("%w: append from %d: entry %d/%d: %w", ErrBadMessage, m.From, e.Index, e.Term, err)
+				return fmt.Errorf("%w: append from %v: entry %d/%d: %w", ErrBadMessage, m.From, e.Index, e.Term, err)
 			}
 		}
 		prev, prevTerm = e.Index, e.Term
@@ -174,15 +174,15 @@ func checkEntries(m *Message, bytesMax uint64) error {
 func checkChunk(m *Message) error {
 	c := m.Snapshot
 	if c == nil {
-		return fmt.Errorf("%w: snapshot from %d without a part", ErrBadMessage, m.From)
+		return fmt.Errorf("%w: snapshot from %v without a part", ErrBadMessage, m.From)
 	}
 	if c.Meta.Index == 0 || c.Meta.Index > indexMax || c.Meta.Term == 0 || c.Meta.Term > m.Term || c.Offset > c.Meta.Bytes ||
 		uint64(c.Length) > c.Meta.Bytes-c.Offset || c.Length > chunkBytesMax || len(c.Data) != int(c.Length) {
-		return fmt.Errorf("%w: snapshot %d/%d from %d in term %d: part of %d bytes, said to be %d, at %d of %d",
+		return fmt.Errorf("%w: snapshot %d/%d from %v in term %d: part of %d bytes, said to be %d, at %d of %d",
 			ErrBadMessage, c.Meta.Index, c.Meta.Term, m.From, m.Term, len(c.Data), c.Length, c.Offset, c.Meta.Bytes)
 	}
 	if err := c.Meta.Config.validate(); err != nil {
-		return fmt.Errorf("%w: snapshot %d/%d from %d: %w", ErrBadMessage, c.Meta.Index, c.Meta.Term, m.From, err)
+		return fmt.Errorf("%w: snapshot %d/%d from %v: %w", ErrBadMessage, c.Meta.Index, c.Meta.Term, m.From, err)
 	}
 	return nil
 }

@@ -386,7 +386,7 @@ func (r *Raft) alarm(kind AlarmKind, from ID, format string, args ...any) {
 // invariant stops the process: going on could lose what was promised. Only a defect of
 // this program or of its caller comes here; what a message can bring about is an alarm.
 func (r *Raft) invariant(format string, args ...any) {
-	panic(fmt.Sprintf("raft: member %d term %d: ", r.id, r.term) + fmt.Sprintf(format, args...))
+	panic(fmt.Sprintf("raft: member %v term %d: ", r.id, r.term) + fmt.Sprintf(format, args...))
 }
 
 // HasOutput tells whether Output has something to carry out.

@@ -127,7 +127,7 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 	case m.Reject:
 		// It could not be installed. Not again before the next timeout: a damaged
 		// snapshot would otherwise be sent in a circle.
-		r.note("member %d could not install snapshot %d", p.id, m.LogIndex)
+		r.note("member %v could not install snapshot %d", p.id, m.LogIndex)
 		t.acked, t.sent, t.asked, t.silentTicks = 0, t.meta.Bytes, true, 0
 	case want > t.acked: // perhaps from an earlier transfer of the same file
 		t.acked, t.sent, t.silentTicks = want, max(t.sent, want), 0

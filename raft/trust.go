@@ -50,7 +50,7 @@ func (r *Raft) lostLog(m *Message) {
 		r.alarm(AlarmMessage, m.From, "it was told of the log up to %d, and the log ends at %d", max(m.LogIndex, m.Commit), r.log.last())
 		return
 	}
-	r.note("the log ends at %d, but leader %d knows %d to be here: entries were lost", r.log.last(), m.From, max(m.LogIndex, m.Commit))
+	r.note("the log ends at %d, but leader %v knows %d to be here: entries were lost", r.log.last(), m.From, max(m.LogIndex, m.Commit))
 	r.distrust = distrust{active: true, term: r.term}
 	r.refuseWhileUntrusted(m)
 }

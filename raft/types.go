@@ -226,7 +226,7 @@ type Alarm struct {
 	Text string
 }
 
-func (a Alarm) String() string { return fmt.Sprintf("%s: member %d: %s", a.Kind, a.From, a.Text) }
+func (a Alarm) String() string { return fmt.Sprintf("%s: member %v: %s", a.Kind, a.From, a.Text) }
 
 // AlarmKind names an alarm.
 type AlarmKind string

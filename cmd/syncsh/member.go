@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -148,8 +147,8 @@ func memberError(err error, m client.Member) error {
 	for _, prefix := range []string{"raft: ", "bad configuration: "} {
 		text = strings.TrimPrefix(text, prefix)
 	}
-	if id, perr := strconv.ParseUint(m.ID, 16, 64); perr == nil {
-		text = strings.ReplaceAll(text, strconv.FormatUint(id, 10), m.Name)
+	if m.ID != "" {
+		text = strings.ReplaceAll(text, m.ID, m.Name)
 	}
 	switch {
 	case text == "no voter":

@@ -170,7 +170,7 @@ func TestRefusedPeerFrames(t *testing.T) {
 		{"members out of order", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Members[1].ID = 1 }), "not sorted"},
 		{"member without role", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Members[1].Role = 0 }), "role 0"},
 		{"id 0", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Outgoing = []raft.ID{0} }), "id 0"},
-		{"join without id", AppendPeer(nil, PeerMessage{Join: &raft.Member{Role: raft.Voter}}), "member 0 with role 1"},
+		{"join without id", AppendPeer(nil, PeerMessage{Join: &raft.Member{Role: raft.Voter}}), "member 0000000000000000 with role 1"},
 		{"long name", AppendPeer(nil, PeerMessage{Join: &raft.Member{ID: 1, Role: raft.Voter, Name: strings.Repeat("x", NameBytesMax+1)}}), "name or address longer than 255 bytes"},
 		{"forward of op 0", AppendPeer(nil, PeerMessage{Forward: &Request{}}), "operation 0"},
 		{"forward of mode 4", AppendPeer(nil, PeerMessage{Forward: &Request{Op: OpQuery, Mode: 4}}), "mode 4"},

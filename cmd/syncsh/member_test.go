@@ -1,0 +1,25 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// Raft spells an id as status does, so memberError finds it.
+func TestMemberErrorNamesTheMember(t *testing.T) {
+	twice := raft.Member{ID: 0xabc, Role: raft.Voter}
+	_, err := raft.New(raft.Config{ID: twice.ID}, raft.Initial{
+		Snapshot: raft.SnapshotMeta{Index: 1, Term: 1, Config: raft.Configuration{Members: []raft.Member{twice, twice}}},
+	})
+	if err == nil {
+		t.Fatal("a member that is listed twice was accepted")
+	}
+	refused := &client.Error{Code: client.CodeBadArgument, Message: err.Error()}
+	got := memberError(refused, client.Member{ID: twice.ID.String(), Name: "n4"})
+	if !strings.Contains(got.Error(), "members n4 and n4") {
+		t.Errorf("%q became %q", err, got)
+	}
+}
