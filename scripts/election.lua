@@ -169,7 +169,7 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
     end
     doom = next_doom
     if token ~= handle.token then
-      lose()                                 -- it was another time in office
+      lose()                                 -- that was an earlier leadership
       handle.leading, handle.token = true, token
       if on_elected then
         after(0, function() on_elected(handle) end)
@@ -177,7 +177,7 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
     end
     return true
   end
-  -- Waits until it is time to stand again. That the office is vacant is news; who leads
+  -- Waits until it is time to stand again. That the office is vacant is news; a leader
   -- has only to stand again in time.
   local function wait()
     local due = now() + (handle.leading and ttl / 4 or math.huge)

@@ -120,7 +120,7 @@ end
 --- As `try_acquire`, and waits in line if somebody else holds the lock: `owner` gets
 --- it for `ttl` seconds when those before it are done. Returns its token; or nil, the
 --- present owner and the place in line. A place is good for `patience` seconds
---- (default `ttl`), until the next `acquire`, so that who has died holds up nobody.
+--- (default `ttl`), until the next `acquire`, so that a dead waiter holds up nobody.
 ---@param name string
 ---@param owner string
 ---@param ttl number

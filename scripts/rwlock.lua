@@ -1,4 +1,4 @@
---- Named locks that many may hold for reading, or one for writing. Who comes first is
+--- Named locks that many may hold for reading, or one for writing. The first to come is
 --- served first: a writer in line lets no more readers in. What is held is lost when
 --- `ttl` seconds pass without a sign of life, by the log clock. Each acquisition has a
 --- token that only grows, for what the lock protects to refuse lower ones.
@@ -145,7 +145,7 @@ end
 --- As `try_acquire`, and waits in line if that gives nothing: `owner` gets it for
 --- `ttl` seconds when its turn comes. Returns the token; or nil and the place in
 --- line. A place is good for `patience` seconds (default `ttl`), until the next
---- `acquire`, so that who has died holds up nobody for longer.
+--- `acquire`, so that a dead waiter holds up nobody for longer.
 ---@param name string
 ---@param owner string
 ---@param mode "read"|"write"

@@ -158,7 +158,7 @@ local function put(self, method, name, job)
 end
 
 --- Makes a job or replaces one of that name. `spec` is a number of seconds (1 or more)
---- or five fields as for cron, such as "*/15 8-18 * * 1-5". `data` is given to who does
+--- or five fields as for cron, such as "*/15 8-18 * * 1-5". `data` is given to the worker of
 --- the job. Returns when it is due first, in seconds since 1970.
 ---@param name string
 ---@param spec number|string

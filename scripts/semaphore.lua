@@ -165,7 +165,7 @@ end
 --- As `try_acquire`, and waits in line if that gives nothing: `owner` gets it for
 --- `ttl` seconds when its turn comes. Returns the token; or nil and the place in
 --- line. A place is good for `patience` seconds (default `ttl`), until the next
---- `acquire`, so that who has died holds up nobody for longer.
+--- `acquire`, so that a dead waiter holds up nobody for longer.
 ---@param name string
 ---@param owner string
 ---@param ttl number

@@ -2,7 +2,7 @@
 --- is said, once and in order, whichever nodes are lost; `room:say(text)` says
 --- something. The last 100 messages are kept. Changes are O(log n).
 ---
---- Events: `chat` (line) for each message, and for who comes and goes.
+--- Events: `chat` (line) for each message, and when somebody comes or goes.
 local Chat = object "chat"
 
 local lines_most, people_most = 100, 1000

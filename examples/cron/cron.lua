@@ -1,5 +1,5 @@
---- Runs of a cron job that is due once in each slot of some seconds. Who leads an
---- `election` does it, and the token of the election keeps out who led before: a
+--- Runs of a cron job that is due once in each slot of some seconds. The leader of an
+--- `election` does it, and the token of the election keeps out earlier leaders: a
 --- slot is done once, in order, and one that was missed is made up for. Every call
 --- is O(1).
 ---
@@ -11,7 +11,7 @@ function Cron:init()
   self.token = 0                             -- highest that was seen
 end
 
--- Refuses who was followed by another leader, and does not know it yet.
+-- Refuses a leader that has been replaced and does not know it yet.
 local function fence(self, method, token)
   if type(token) ~= "number" then
     error("cron:" .. method .. ": token must be a number, as the election gives it", 0)

@@ -20,7 +20,7 @@ test("one that has died is followed by another", function(t)
   t:truthy(second.token > first.token)
 end)
 
-test("who resigns leads no more", function(t)
+test("a leader that resigns leads no more", function(t)
   local token = election:stand("cron", "a", 60)
   t:equal(election:stand("cron", "a", 60), token)
   t:truthy(election:resign("cron", "a"))

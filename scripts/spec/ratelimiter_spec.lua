@@ -32,7 +32,7 @@ test("several clients get no more together than one", function(t)
   t:equal(allowed, 5)
 end)
 
-test("who waits gets its tokens in time", function(t)
+test("a caller that waits gets its tokens in time", function(t)
   ratelimiter:define("api", 0.5, 1)
   t:truthy(ratelimiter:wait("api", "k"))
   t:truthy(ratelimiter:wait("api", "k", 1, 60))
