@@ -62,9 +62,9 @@ type Config struct {
 	Mode    Mode          // of Query, Get and Describe: Linearizable if it is 0
 	Name    string        // for the nodes' logs
 
-	// A cluster with a key takes who proves to know something. A user has a name and a
-	// Secret; ParseTarget reads both from a connection string. An administrator has the
-	// cluster's key file, which is read again for each connection.
+	// A cluster with a key admits only clients that prove who they are. A user has a name
+	// and a Secret; ParseTarget reads both from a connection string. An administrator has
+	// the cluster's key file, which is read again for each connection.
 	User, Secret string
 	KeyFile      string
 
@@ -362,8 +362,8 @@ func (c *Client) Describe(ctx context.Context) (Description, error) {
 	return decodeOne(res, command.DecodeDescription)
 }
 
-// DescribeSince is Describe for who has the answer as of an index: nil if that is still
-// true.
+// DescribeSince is Describe for a caller that has the answer as of an index: nil if that
+// is still true.
 func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d *Description, index uint64, err error) {
 	query := command.AppendDescribe(nil)
 	if known > 0 {

@@ -31,7 +31,7 @@ type conn struct {
 	node   wire.Welcome
 	since  int64        // when it was put to use
 	heard  atomic.Int64 // when bytes came last, or requests began to be open
-	// quietMax, if not 0, is how long nothing may come. It is for who reads frames alone.
+	// quietMax, if not 0, is how long nothing may come. Only the frame reader uses it.
 	quietMax time.Duration
 
 	wake chan struct{} // of the writer: out is not empty, or err is set

@@ -100,7 +100,7 @@ func (c *Client) prove(nc net.Conn, addr string) (net.Conn, error) {
 	return nil, err
 }
 
-// UserInfo is one who may log in, with the rights as AddUser takes them.
+// UserInfo is a user who may log in, with the rights as AddUser takes them.
 type UserInfo = command.UserInfo
 
 // Users lists who may log in, sorted by name. It needs the right admin.

@@ -88,7 +88,7 @@ type StatusNode struct {
 	Machine  int    `json:"machine_version,omitempty"` // of the semantics of scripts, in force
 	FilesMax int    `json:"files_max,omitempty"`       // how many files its process may have open
 	// RoundTripMs is how long its answer took. ClockOffsetMs is its wall clock less
-	// that of who asks, wrong by at most half of the round trip; nil when it did not say.
+	// that of the caller, wrong by at most half of the round trip; nil when it did not say.
 	RoundTripMs   float64  `json:"round_trip_ms,omitempty"`
 	ClockOffsetMs *float64 `json:"clock_offset_ms,omitempty"`
 

@@ -90,7 +90,7 @@ type Gossip struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 	changed chan struct{} // a change waits for OnChange
-	publish chan struct{} // the own metadata waits to be broadcast
+	publish chan struct{} // this node's metadata waits to be broadcast
 
 	mu      sync.Mutex
 	meta    Meta
@@ -183,7 +183,7 @@ func (g *Gossip) notify() {
 	}
 }
 
-// signal wakes who waits at c, or will.
+// signal wakes the goroutine that waits at c, or will.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -226,7 +226,7 @@ func (g *Gossip) SetMeta(m Meta) error {
 	}
 	g.meta, g.encoded = m, encoded
 	signal(g.publish)
-	signal(g.changed) // which members count depends on the own cluster
+	signal(g.changed) // which members count depends on this node's cluster
 	return nil
 }
 

@@ -58,7 +58,7 @@ type Machine struct {
 		index  uint64
 		seed   uint64
 		caller uint64
-		user   string // who sent it, empty: a member
+		user   string // the sender, empty: a member
 		login  []byte // the user's public key
 		open   bool   // a transaction of the command is open
 		dry    bool   // DryRun
@@ -158,7 +158,7 @@ func (m *Machine) Charged() Charges { return m.charged }
 // Results of a batch: for the command at position i the encoded command.Result
 // is Buf[Ends[i-1]:Ends[i]].
 //
-// The results of an entry may be thousands of times as large as the entry. Who
+// The results of an entry may be thousands of times as large as the entry. A caller that
 // applies what others have written sets Each, which gets them one by one, and
 // Buf holds one at a time.
 type Results struct {

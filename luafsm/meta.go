@@ -80,7 +80,7 @@ func call(L *lua.LState, f lua.LValue, n int, args ...lua.LValue) {
 	invoke(L, f, n, args...)
 }
 
-// invoke is call, charged for by who calls it.
+// invoke is call, but its caller does the charging.
 func invoke(L *lua.LState, f lua.LValue, n int, args ...lua.LValue) {
 	L.Push(f)
 	for _, a := range args {

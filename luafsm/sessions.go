@@ -21,12 +21,12 @@ import (
 // width, sits true: the first string is the session that was used least
 // recently. The time is that of the log clock in seconds, so that a busy session
 // moves once a second. Those of a user are in a section of their own too, under the user's
-// public key and the same string: who opens too many ends the own oldest one.
+// public key and the same string: a user who opens too many loses their oldest one.
 //
 // A session is a sequence: three numbers, then a ring in which the result of a
 // serial is at the place serial modulo length. The ring is as long as the window
 // has ever been, a power of two: what a serial overwrites is acknowledged. That of a
-// user has the public key under "login": it ends for who gets another key, and is not
+// user has the public key under "login": it ends when the user gets another key, and is not
 // that of a later user of the name.
 const (
 	atFloor = 1 // all serials up to this one are acknowledged
@@ -148,7 +148,7 @@ func (m *Machine) expireSessions() {
 }
 
 // openSession opens a session and returns its id. There may be no room for it: then the
-// least recently used one ends, of the own ones if there are any.
+// least recently used one ends, chosen among the user's own if there are any.
 func (m *Machine) openSession(b []byte) []byte {
 	id, used := m.current.index, uint64(m.seconds())
 	m.begin()
@@ -186,8 +186,8 @@ func (m *Machine) enter(b []byte, h command.Head) ([]byte, bool) {
 	t, ok := state.TableOf(m.store.Section(sectionSessions).GetIndex(nil, int(h.Session)))
 	if !ok || m.expired(sessionNumber(t, atUsed)) {
 		if m.current.dry {
-			// Who tries a command out may not have applied all that is committed: it is no
-			// judge of sessions.
+			// A node that tries a command out may not have applied all that is committed:
+			// it is no judge of sessions.
 			return b, false
 		}
 		return m.refuse(b, command.CodeSession, "session %016x has expired; this try of the call had no effect", h.Session), true

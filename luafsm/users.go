@@ -15,7 +15,7 @@ import (
 
 // Users are part of the state: under the name of each sits a sequence, the two keys
 // and the rights as access.ParseRights reads them. The machine has them decoded as
-// well, for who asks with each command.
+// well, because each command is checked against them.
 
 const userKeyBytes = 32
 

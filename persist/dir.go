@@ -110,7 +110,7 @@ type Dir struct {
 
 // Open opens a data directory, which is made if need be, takes its lock and reads
 // its identity. The log is read by Load, which also removes what an interrupted
-// process left half made: who opens another's directory by mistake changes nothing.
+// process left half made: opening another node's directory by mistake changes nothing.
 func Open(path string, o Options) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{path: filepath.Clean(path), fs: o.FS, opt: o, sending: map[string]bool{}}

@@ -43,8 +43,8 @@ func (d *Dir) giveUp(name string) error {
 	return err
 }
 
-// part is a file of the history. Who can begin at the snapshot until, or behind it,
-// does not need it.
+// part is a file of the history. A replay that can begin at the snapshot until, or behind
+// it, does not need it.
 type part struct {
 	name  string
 	size  int64

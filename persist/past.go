@@ -78,7 +78,7 @@ func (p *Past) read(names []string) {
 			p.segments = append(p.segments, h.segment)
 		} else {
 			p.Snapshots = append(p.Snapshots, h.snapshot)
-			h.snapshot.Config = raft.Configuration{} // who reads again does not ask for it
+			h.snapshot.Config = raft.Configuration{} // not needed when the files are read again
 		}
 		heads[name] = h
 	}

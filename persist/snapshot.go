@@ -239,7 +239,7 @@ func (w *SnapshotWriter) Write(p []byte) (int, error) {
 			w.block()
 		}
 	}
-	// Who writes a snapshot does so beside calls. On few processors they would wait
+	// The writer of a snapshot runs beside calls. On few processors they would wait
 	// out its time slice, which is 10 ms long.
 	runtime.Gosched()
 	return n, w.err

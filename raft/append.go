@@ -53,7 +53,7 @@ func (r *Raft) sendTo(p *progress) {
 	switch {
 	case p.state == snapshotting:
 	case p.next-1 < r.log.base:
-		// Only to who is there: a dead member would cost a window of chunks each
+		// Only to a member that answers: a dead member would cost a window of chunks each
 		// time.
 		if r.alive(p) {
 			p.becomeSnapshot(r.snapshot)
@@ -418,7 +418,7 @@ func (r *Raft) commitTo(i Index) {
 		r.invariant("commit %d is above the last index %d", i, r.log.last())
 	}
 	if in := &r.incoming; in.complete && i >= in.meta.Index {
-		// The caller replaces its state by it: who sent it, or who sends the log, is
+		// The caller replaces its state by it: its sender, or the sender of the log, is
 		// wrong, and the state and the log must stay one.
 		if t, ok := r.log.term(in.meta.Index); !ok || t != in.meta.Term {
 			r.alarm(AlarmSnapshot, in.from, "the log is not that of snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)

@@ -60,7 +60,7 @@ type Config struct {
 	// relies on such a promise. They are only safe while no member's clock (the
 	// one of SetTime) runs faster than another's by a factor of PromiseMs/LeaseMs
 	// or more, and none stands still while the others run. All members must have
-	// the same. The price is that who lost its leader, or has just started,
+	// the same. The price is that a member that lost its leader, or has just started,
 	// votes and campaigns only PromiseMs later. 0, the default: no leases.
 	PromiseMs, LeaseMs uint64
 }

@@ -48,7 +48,7 @@ func (r *Raft) resetTimer() {
 }
 
 // acceptLeader notes a message of the leader of the present term. It tells whether that
-// counts: there is one leader a term, and that is who was heard first.
+// counts: there is one leader a term, and that is the one heard first.
 func (r *Raft) acceptLeader(m *Message) bool {
 	if r.state == Leader || r.leader != 0 && r.leader != m.From {
 		r.alarm(AlarmSecondLeader, m.From, "it sends %v as leader of term %d, which another member leads", m.Kind, r.term) // scenario 12
@@ -131,7 +131,7 @@ func (r *Raft) campaign() {
 	r.countVotes() // two halves of one voter each may both be this one
 }
 
-// becomeCandidate opens a new term. The own vote counts when it is durable.
+// becomeCandidate opens a new term. The member's own vote counts when it is durable.
 func (r *Raft) becomeCandidate(transfer bool) {
 	r.becomeFollower(r.term, 0)
 	r.setTerm(r.term+1, r.id)
@@ -237,13 +237,13 @@ func (r *Raft) handlePreVoteReply(m *Message) {
 
 func (r *Raft) handleVoteReply(m *Message) {
 	if r.state != Candidate || !r.config().isVoter(m.From) {
-		return // who does not vote is not counted (scenario 9)
+		return // a member that does not vote is not counted (scenario 9)
 	}
 	r.recordVote(m.From, !m.Reject)
 	r.countVotes()
 }
 
-// voteStored counts the own vote, which is durable now.
+// voteStored counts the member's own vote, which is durable now.
 func (r *Raft) voteStored() {
 	if r.state == Candidate && r.stored >= r.termLSN && r.config().isVoter(r.id) {
 		r.recordVote(r.id, true)

@@ -433,7 +433,7 @@ func (r *Raft) undoConfigs(to Index) {
 	}
 }
 
-// syncProgress makes the leader know exactly the members. Who is new, or was
+// syncProgress makes the leader know exactly the members. A member that is new, or was
 // away, gets a stream of its own.
 func (r *Raft) syncProgress() {
 	c := r.config()

@@ -30,7 +30,7 @@ type progress struct {
 	// Next is the first index still to be sent. It may run ahead of what arrived;
 	// a refusal pulls it back.
 	next Index
-	// SentMax is the highest position ever sent in this stream; who claims more
+	// SentMax is the highest position ever sent in this stream; a follower that claims more
 	// is wrong (scenario 18).
 	sentMax Index
 

@@ -139,7 +139,7 @@ func (r *Raft) handleReadReply(m *Message) {
 
 // tickReads gives up reads that a follower's leader did not answer, and those for which
 // a leader could begin no round: the first entry of its term may take long to commit,
-// and who asked may not wait any more.
+// and the caller may not wait any more.
 func (r *Raft) tickReads() {
 	n := 0
 	for n < len(r.reads) && r.reads[n].round == 0 && r.now-r.reads[n].since >= uint64(r.cfg.ElectionTicks) {

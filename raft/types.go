@@ -78,7 +78,7 @@ type Configuration struct {
 	Outgoing []ID
 	// Removed are the ids that were members once: they are not let in again, and not
 	// listened to (scenarios 8, 41). Sorted, at most removedMax: then each removal
-	// forgets another one. That keeps order, not safety. Who was forgotten and comes back
+	// forgets another one. That keeps order, not safety. A forgotten member that comes back
 	// with its log wins no election: each majority of the configuration that it knows has
 	// a member with a later entry, which refuses (§3.6.1). Its votes and acknowledgements
 	// count once it is a voter again: let in as a learner, brought up to date, promoted.

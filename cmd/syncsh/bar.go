@@ -27,7 +27,7 @@ func barFS(bar *tty.Bar, what, path string, logPasses, snapshotPasses uint64) pe
 	}
 	files := []string{path}
 	if !isFile(path) {
-		files, _ = filepath.Glob(filepath.Join(path, "*")) // who reads it says what is wrong
+		files, _ = filepath.Glob(filepath.Join(path, "*")) // errors are reported when the files are read
 	}
 	size, toRead := uint64(0), uint64(0)
 	for _, file := range files {

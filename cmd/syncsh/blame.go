@@ -26,7 +26,7 @@ func newBlame() *cobra.Command {
 		Use:   "blame PLACE",
 		Short: "Show which calls made a value",
 		Long: `Shows the last calls that changed a place of the state, the newest first: the index,
-the time, who called, the call, and what was there then. Who called is a user, or
+the time, the caller, the call, and what was there then. The caller is a user, or
 the session of a client that did not log in. A place is an object or a path below it,
 written as in Lua; of an object, or of a table, calls that changed a part count too.
 
@@ -119,7 +119,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	return cmp.Or(stopped, err)
 }
 
-// who sent a command.
+// who names the sender of a command.
 func who(c shell.LogCommand) string {
 	switch {
 	case c.User != "":

@@ -129,7 +129,7 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 			read <- input{string(text), err}
 		}()
 	} else {
-		state, err := term.MakeRaw(in) // before the prompt: who is fast is not to see it either
+		state, err := term.MakeRaw(in) // before the prompt: what is typed at once must not be echoed either
 		if err != nil {
 			return "", err
 		}

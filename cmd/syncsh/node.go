@@ -44,7 +44,7 @@ Each flag can also be given as SYNCSH_NAME, SYNCSH_ADDR and so on.
 Exit code 2, one line, and nothing changed: a port in use, or one that other
 machines reach without a key; a data directory that is locked, damaged, or of
 another node; one of another cluster than that of a node at an address in --join,
-if no member of the own cluster answers there; and a name that a node of the
+if no member of its own cluster answers there; and a name that a node of the
 cluster has which answers. Later, while it serves, a node of another cluster is
 only refused and logged.`,
 		Example: `  syncsh node --name n1 --addr 127.0.0.1:7400 --data ./n1 --expect 3 --join 127.0.0.1:7401,127.0.0.1:7402
@@ -81,7 +81,7 @@ failed is replaced up to 0.6 s later. To take it away, stop a node for 1 s`)
 members, administrators and users are let in, and nobody else can read what passes`)
 	fs.StringVar(&f.conf.Cert, "cert", "", "certificate file, for browsers and programs that speak HTTPS; with --cert-key")
 	fs.StringVar(&f.conf.CertKey, "cert-key", "", "the certificate's private key")
-	fs.BoolVar(&f.conf.Insecure, "insecure", false, "let everybody in who reaches the port, with or without a key: see docs/SECURITY.md")
+	fs.BoolVar(&f.conf.Insecure, "insecure", false, "let in anyone who reaches the port, with or without a key: see docs/SECURITY.md")
 	completeFlag(cmd, "durability", "fsync", "async", "memory")
 	fs.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	fs.StringVar(&f.logFormat, "log-format", "text", "text or json")

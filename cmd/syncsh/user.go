@@ -19,7 +19,7 @@ func newUser() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "user",
 		Short: "Say who may log in, and what they may do",
-		Long: `Changes the users of a cluster that has a key. Who holds the key, and who has the
+		Long: `Changes the users of a cluster that has a key. Anyone who holds the key, or has the
 right admin, may do this.`,
 		Example: "  syncsh user add anna read call:counter --key-file cluster.key\n  syncsh user remove anna",
 		RunE: func(*cobra.Command, []string) error {

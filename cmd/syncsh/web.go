@@ -31,7 +31,7 @@ latencies, the objects with their state and source, and a prompt.
 The second is for programs that have neither a login nor the node's certificate:
 the requests of docs/HTTP.md.
 
-Both addresses have a secret, another one in each run. Who knows it may do what your
+Both addresses have a secret, a new one in each run. Anyone who knows it may do what your
 login allows; nobody else gets an answer.`,
 		Example: `  syncsh web
   syncsh web --addr 127.0.0.1:8080 -c syncsh://anna@10.0.0.1

@@ -174,7 +174,7 @@ func (r Rights) Allow(n Need) bool {
 	})
 }
 
-// Denied is what a user is told who may not do something.
+// Denied is the answer to a user who may not do something.
 func Denied(user string, n Need) string {
 	switch {
 	case n.Right == Nobody:

@@ -243,7 +243,7 @@ func AppendDescribe(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(Describe))
 }
 
-// AppendDescribeSince appends the same question of one who has the answer as of an
+// AppendDescribeSince appends the same question for a caller that has the answer as of an
 // index, not 0: there are no values if nothing has changed since.
 func AppendDescribeSince(b []byte, index uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Describe), index)

@@ -183,7 +183,7 @@ func DecodeSettingInfos(d *codec.Decoder) ([]SettingInfo, error) {
 	return infos, r.Err()
 }
 
-// UserInfo is one who may log in. The result of a Users query has one value, an
+// UserInfo is a user who may log in. The result of a Users query has one value, an
 // array of [name, [right...]].
 type UserInfo struct {
 	Name   string   `json:"name"`

@@ -1,6 +1,6 @@
 // Package doctor looks for what keeps a cluster from working well: on this
 // machine a port that is taken, a slow or full disk and few open files; between
-// the members clocks, versions, architectures, and who can't be reached.
+// the members clocks, versions, architectures, and which of them can't be reached.
 //
 // It changes nothing but a file of 1 MiB that it writes next to the data, times,
 // and removes. Start with Run.

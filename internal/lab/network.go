@@ -24,7 +24,7 @@ const (
 // connection between two processes and ends with either.
 func (w *World) send(from *member, to raft.ID, msg wire.PeerMessage) {
 	target := w.members[to-1]
-	frame := wire.AppendPeer(nil, msg) // who gets it shares no memory with who sent it
+	frame := wire.AppendPeer(nil, msg) // the receiver shares no memory with the sender
 	kind := kindOf(&msg)
 	if !w.reaches(from.id, to) {
 		w.lost(from.name, target.name, kind)

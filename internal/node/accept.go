@@ -23,7 +23,7 @@ const (
 	// of the first two rooms. A program may open hundreds in a moment, and speak after that. One
 	// that stops in the middle of its greeting takes 33 KB.
 	unprovenMax = 1024
-	// streamersMax bounds those of them who speak HTTP/2: each may have a hundred requests
+	// streamersMax bounds those of them that speak HTTP/2: each may have a hundred requests
 	// under way that are refused, and take nothing of the answers.
 	streamersMax = 64
 )
@@ -45,7 +45,7 @@ func (n *Node) unprovenRoom() int {
 }
 
 // unproven are connections that have not said or proven yet who they are. There is
-// room for some of them; who comes when it is full takes the place of the one that is
+// room for some of them; one that comes when it is full takes the place of the one that is
 // there for longest. Members have room of their own: they get in however many others
 // wait.
 type unproven struct {
@@ -167,7 +167,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 	n.log.Debug("connection ended", "from", conn.RemoteAddr(), "role", string(rune(role)), "err", err)
 }
 
-// caller is who has connected.
+// caller is the other side of a connection.
 type caller struct {
 	net.Conn
 	user  access.User // as of the login; empty: a member, an administrator, or anybody while there is no key

@@ -13,8 +13,8 @@ import (
 const (
 	// alarmKept is for how long the status shows an alarm after the last time.
 	alarmKept = time.Hour
-	// alarmLogged is how often the log has an alarm of one kind at most: who causes one
-	// may cause thousands.
+	// alarmLogged is how often the log has an alarm of one kind at most: whatever causes
+	// one may cause thousands.
 	alarmLogged = time.Minute
 )
 

@@ -14,9 +14,9 @@ import (
 
 const (
 	// askTimeout is how long an address to join has to answer at the start. It
-	// delays a start only when no member of the own cluster answers before.
+	// delays a start only when no member of this node's cluster answers before.
 	askTimeout = 2 * time.Second
-	// askPatience is how long members of the own cluster, started at the same time
+	// askPatience is how long members of this node's cluster, started at the same time
 	// perhaps, may take to outweigh one of another cluster.
 	askPatience = 3 * time.Second
 	askPause    = 200 * time.Millisecond
@@ -39,7 +39,7 @@ type answer struct {
 var errNoKey = errors.New("has a key: give --key-file")
 
 // askAround asks the nodes at the addresses to join, before anything is written
-// or served, whether this node can be one of theirs. Who does not answer has no
+// or served, whether this node can be one of theirs. A silent node has no
 // say, and later nobody has: an address that another cluster took over must not
 // end a member that serves.
 func (n *Node) askAround() error {
@@ -60,7 +60,7 @@ func (n *Node) askAround() error {
 	}
 }
 
-// askAll asks all addresses at once, until one of the own cluster has answered.
+// askAll asks all addresses at once, until one of this node's cluster has answered.
 // silent is how many gave no answer.
 func (n *Node) askAll() (answers []answer, silent int) {
 	ctx, cancel := context.WithTimeout(n.ctx, askTimeout)
@@ -94,7 +94,7 @@ func (n *Node) askAll() (answers []answer, silent int) {
 }
 
 // foreign returns ErrRefused if nodes of another cluster, or with another key, answered
-// and none of the own one.
+// and none of this node's cluster.
 func (n *Node) foreign(answers []answer) error {
 	var err error
 	for _, a := range answers {

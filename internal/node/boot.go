@@ -251,7 +251,7 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 }
 
 // machineOptions sends what replicated code prints, and the errors of timers, to the
-// log, or to who wants it.
+// log. With Config.Print, only what the leader prints is passed on, to that function.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
 		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed}
@@ -285,7 +285,7 @@ func (n *Node) startReplica() error {
 		role = raft.Observer
 	}
 	core := raft.Config{ID: n.id, ElectionTicks: replica.ElectionTicks, HeartbeatTicks: replica.HeartbeatTicks, Seed: random64()}
-	if n.cfg.LeaseReads && !n.cfg.Single { // who is alone needs no lease
+	if n.cfg.LeaseReads && !n.cfg.Single { // a single node needs no lease
 		core.PromiseMs, core.LeaseMs = replica.PromiseMs, replica.LeaseMs
 	}
 	d, applier, err := replica.Start(replica.Config{

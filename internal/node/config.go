@@ -35,8 +35,8 @@ type Config struct {
 	// LeaseReads makes promises to leaders, and as leader answers lease reads by
 	// them, on what is said at replica.LeaseMs.
 	LeaseReads bool
-	// KeyFile has the cluster's keys: who knows none is a user that has to log in. It is
-	// read again when it changes. Without it everybody is let in.
+	// KeyFile has the cluster's keys: a client that knows none has to log in as a user.
+	// It is read again when it changes. Without it everybody is let in.
 	KeyFile string
 	// Cert and CertKey are files of a certificate, for browsers and programs that speak
 	// HTTPS. They are read again when they change.

@@ -12,9 +12,9 @@ import (
 )
 
 // A member runs once: the votes and acknowledgements of a copy of its data directory
-// would count for its own. So who starts, and who hears of a run for the first time, asks
-// at the address that is known of the member whether another run answers there. At a
-// restart the new one does itself.
+// would count for its own. So a node that starts, or that hears of a run for the first
+// time, asks at the address that is known of the member whether another run answers
+// there. At a restart the new one does itself.
 const (
 	duplicateText = "node %s already runs at %s: a copy of its data directory can't be started"
 	removedText   = "node %s (%s) was removed from the cluster; to come back it needs an empty data directory"

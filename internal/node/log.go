@@ -20,8 +20,8 @@ const (
 	textsMax = 1000
 )
 
-// fewLines is a handler that limits them. Debug lines are all written: who wants them
-// wants all.
+// fewLines is a handler that limits them. Debug lines are all written: anyone who wants
+// them wants all.
 type fewLines struct {
 	slog.Handler
 	seen *seenLines

@@ -40,7 +40,7 @@ func (c *nonblockingConn) Write(b []byte) (int, error) {
 		defer c.writing.Unlock()
 		c.SetWriteDeadline(time.Now().Add(writeTimeout)) //nolint:errcheck // the write reports it
 		if _, err := c.Conn.Write(rest); err != nil {
-			c.Close() // who reads or writes finds out
+			c.Close() // the next read or write fails
 		}
 	}()
 	return len(b), nil

@@ -18,7 +18,7 @@ const (
 	// share has such moments.
 	paceFloor = 16 * time.Millisecond
 	// paceFactor is how many times slower than the slowest that a majority needs the
-	// own disk is, before leadership is offered. An offer costs an election, and the
+	// local disk is, before leadership is offered. An offer costs an election, and the
 	// next leader must not be the one that hands over again.
 	paceFactor = 8
 	// paceEvery is how often the leader looks, and paceLooks how many looks in a row
@@ -79,7 +79,7 @@ func tooSlow(own time.Duration, others []time.Duration) bool {
 	// Without the leader a majority takes this many of the others.
 	need := (len(others)+1)/2 + 1
 	if need > len(others) {
-		return false // each call needs the own disk, whoever leads
+		return false // each call needs this node's disk, whoever leads
 	}
 	return own >= paceFactor*max(others[need-1], time.Millisecond)
 }

@@ -242,7 +242,7 @@ func sayAlive(conn net.Conn, ended <-chan struct{}) {
 			return
 		}
 		if _, err := conn.Write(appendAlive(nil)); err != nil {
-			return // who reads finds out
+			return // the reader sees the error too
 		}
 	}
 }
@@ -252,9 +252,9 @@ func appendAlive(b []byte) []byte {
 	return wire.EndFrame(wire.AppendAlive(b), mark)
 }
 
-// checkHello refuses who is no peer: nodes of another cluster or version, those that
-// look for somebody else at this address, those that were removed, and the second run of
-// a member. The text of the refusal is empty if it finds nothing.
+// checkHello refuses nodes that are not peers: nodes of another cluster or version, those
+// that look for somebody else at this address, those that were removed, and the second
+// run of a member. The text of the refusal is empty if it finds nothing.
 func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	refuse := func(reason uint64, format string, args ...any) (int, wire.Refusal) {
 		return 0, wire.Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}

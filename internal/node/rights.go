@@ -19,7 +19,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 	switch req.Op {
 	case wire.OpPropose, wire.OpDeploy:
 		return access.OfCommand(head.Command, req.Payload[head.Bytes:])
-	case wire.OpCheck: // also of a call: who may try one out as often as they like learns what a call would tell once
+	case wire.OpCheck: // also of a call: a user who may try one out at will learns what a call would tell once
 		return access.Need{Right: access.Deploy}, nil
 	case wire.OpQuery:
 		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
@@ -102,7 +102,7 @@ func what(req *wire.Request) string {
 	return head.Command.String()
 }
 
-// rights of the user as of now. Who came in with a login that was replaced has none:
+// rights of the user as of now. A user whose login was replaced since has none:
 // the connection is about to end, and the rights are those of the next login.
 func (c *clientConn) rights() access.Rights {
 	u, known := c.node.users().Of(c.login)

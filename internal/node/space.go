@@ -17,7 +17,7 @@ const (
 	handOverTicks = 500
 )
 
-// watchSpace tells the log and the others whether the own disk is full, the replica
+// watchSpace tells the log and the others whether this node's disk is full, the replica
 // whether theirs are, and hands over where that helps (scenario 55).
 func (n *Node) watchSpace() {
 	n.replica.Refuse(n.othersFull(n.replica.Configuration()))

@@ -76,7 +76,7 @@ type statusAnswers struct {
 	result []byte
 }
 
-// reportAsk is who asked what was counted of calls.
+// reportAsk is a request for what was counted of calls.
 type reportAsk struct {
 	to     replica.Replier
 	id     uint64

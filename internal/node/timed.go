@@ -19,7 +19,7 @@ type timed struct {
 	taken time.Time // by the loop; zero if this node did not lead
 }
 
-// measured is who takes the answer to a client's request.
+// measured returns the Replier that takes the answer to a client's request.
 func (n *Node) measured(to replica.Replier, req *wire.Request) replica.Replier {
 	if req.Mode != wire.Timed {
 		return to

@@ -39,7 +39,7 @@ const (
 	replayScanMax   = 10_000
 )
 
-// watch is a subscription of a client. To the replica it is who asks a query,
+// watch is a subscription of a client. To the replica it is the sender of a query,
 // the picture that the watch begins with.
 type watch struct {
 	conn *clientConn

@@ -26,7 +26,7 @@ type WebConn struct {
 	Secure bool // it is under TLS
 
 	known func()
-	leave func() // nil: nobody who speaks HTTP has it
+	leave func() // nil: not handed to the HTTP server
 	ended sync.Once
 }
 

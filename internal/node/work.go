@@ -97,7 +97,7 @@ func (e effects) Replaced(index raft.Index) {
 	e.n.watches.add(func() { e.n.watches.endAll(wire.EndReplaced, index) })
 }
 
-// Users takes who may log in.
+// Users takes the list of users who may log in.
 func (e effects) Users(u access.Users) { e.n.setUsers(u) }
 
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {

@@ -65,7 +65,7 @@ type Asked interface {
 	Ask(ctx context.Context, request []byte) []byte
 }
 
-// Handler serves the page. Who asks needs the secret, as the password of Basic
+// Handler serves the page. A request needs the secret, as the password of Basic
 // authentication.
 func Handler(kind Kind, a Asked, secret string) http.Handler {
 	html, policy := HTML(kind)

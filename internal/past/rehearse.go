@@ -110,7 +110,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 // entryEnd is the end of the entry that an index lies in.
 func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	end = raft.Index(index)
-	p.files.Entries(end, func(e raft.Entry, _ bool) error { //nolint:errcheck // who plays it says what is wrong
+	p.files.Entries(end, func(e raft.Entry, _ bool) error { //nolint:errcheck // the replay reports the error
 		if e.First() <= end {
 			end = e.Index
 		}

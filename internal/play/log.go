@@ -45,7 +45,7 @@ type logs struct {
 
 type rowText struct {
 	text string
-	own  bool // of the cluster, and not of who uses it
+	own  bool // of the cluster, and not of its users
 }
 
 // Row is a command of the log.

@@ -118,7 +118,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 	return false, err
 }
 
-// goesOn is for a line behind which an input is not complete. Who types is told at once if it
+// goesOn is for a line behind which an input is not complete. The user is told at once if it
 // never will be, and with the first empty line how to leave it.
 func (c *Console) goesOn(line string) (more bool, err error) {
 	if c.pretty == nil || c.left > 0 {

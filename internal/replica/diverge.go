@@ -125,7 +125,7 @@ func (r *Replica) tickDigests() {
 	c.askIn = digestTicks
 	for i := range c.checks {
 		x := &c.checks[i]
-		if x.age++; x.age >= 2 { // who has not answered by now is not there
+		if x.age++; x.age >= 2 { // a member that has not answered by now is not there
 			r.undecided(x)
 		}
 	}

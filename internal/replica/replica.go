@@ -186,7 +186,7 @@ type Replica struct {
 	installing  int // snapshots that the applier is to install
 	dumpWanted  bool
 	dumpTickets []Ticket // wait for a dump that has not begun
-	// dumpingTickets wait for the dump under way. Who asks later gets a later
+	// dumpingTickets wait for the dump under way. A later request gets a later
 	// one, with all that was acknowledged before.
 	dumpingTickets []Ticket
 	tickPending    bool       // Ticks were proposed and are not applied yet
@@ -195,7 +195,7 @@ type Replica struct {
 
 	out Output
 
-	full        error  // why the own disk takes no more log than the present segment; nil while it does
+	full        error  // why the local disk takes no more log than the present segment; nil while it does
 	othersFull  string // see Refuse
 	consistency consistency
 	upgrades    upgrades
@@ -267,7 +267,7 @@ func (r *Replica) random() uint64 {
 // The wall clock may jump, and the log clock can't go back: one batch that is stamped
 // a day ahead would end all locks and keep new ones for a day. So from stamp to stamp the
 // log clock goes on by the monotonic one, on each member, and at the leader approaches the
-// wall clock slowly. Only who begins to lead takes the wall clock, if that is ahead
+// wall clock slowly. Only a new leader takes the wall clock, if that is ahead
 // (leadChanged): all may have been down for a night. Stamps never fall, from one entry of
 // the log to the next.
 func (r *Replica) SetClocks(wall int64, monotonic uint64) {

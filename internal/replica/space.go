@@ -12,7 +12,7 @@ import (
 // spaceEveryMs is how often the driver looks whether the disk has space for the log.
 const spaceEveryMs = 1000
 
-// Full is why the own disk has no space for more log than the present segment
+// Full is why the local disk has no space for more log than the present segment
 // takes; nil while it has. What is left is kept for votes and what little else must
 // be stored: entries of a leader are not taken, as if they were lost on the way, but
 // for the one that begins its term. Reads, votes and changes of members and
@@ -34,7 +34,7 @@ func (r *Replica) Refusal() string {
 
 // noSpaceFor tells whether a peer's message is not taken for want of space. The
 // leader goes on probing, and sends a snapshot if its log no longer reaches back.
-// The first entry of a term is as small as the vote for its leader, who answers
+// The first entry of a term is as small as the vote for its leader, which answers
 // no read until it is committed (§6.4): a leader elected while the disks of a
 // majority are full would answer none until one has space.
 func (r *Replica) noSpaceFor(m *raft.Message) bool {

@@ -111,7 +111,7 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 	r.tell(leader, wire.PeerMessage{Forward: &req})
 }
 
-// logged is a request's command as the log has it: with the login of who sent it.
+// logged is a request's command as the log has it: with the login of its sender.
 func logged(req wire.Request) []byte {
 	if req.Login == "" {
 		return req.Payload
@@ -294,8 +294,8 @@ func (r *Replica) proposeEntry(calls []proposal, bytes int) {
 }
 
 // leadChanged follows the term and whether this member leads. Entries that it
-// proposed in an earlier term may still be committed by another leader, so who waits
-// for them goes on waiting: "failed" could be wrong (scenario 26).
+// proposed in an earlier term may still be committed by another leader, so a caller that
+// waits for them goes on waiting: "failed" could be wrong (scenario 26).
 func (r *Replica) leadChanged() {
 	term, state := r.raft.Term(), r.raft.State()
 	if term == r.wasTerm && state == r.wasState {

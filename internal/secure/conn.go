@@ -27,7 +27,7 @@ const FirstByte = 0x16
 // Conn is a connection whose other side has proven who it is.
 type Conn struct {
 	*tls.Conn
-	User string // of who dialed; empty: has the cluster's key
+	User string // of the dialer; empty: has the cluster's key
 
 	exporter []byte
 	what     string // of theirs
@@ -40,7 +40,7 @@ func (c *Conn) Holds(keys Keys) bool {
 	return c.User != "" || keys.proven(c.what, c.exporter, c.theirs)
 }
 
-// Close ends the connection at once. TLS would write a farewell first, and wait 5 s for
+// Close ends the connection at once. TLS would write close_notify first, and wait 5 s for
 // another side that does not read.
 func (c *Conn) Close() error { return c.NetConn().Close() }
 
@@ -148,7 +148,7 @@ func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier
 	return c, err
 }
 
-// readDialer finds out who dials, and returns the own proofs.
+// readDialer finds out who dials, and returns this node's proofs.
 func (c *Conn) readDialer(keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) ([][]byte, error) {
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:1]); err != nil {

@@ -15,12 +15,12 @@
 // e is the exporter of the connection: label EXPORTER-syncsh, no context, 32 bytes.
 // MAC is HMAC with SHA-256, derive is HKDF with SHA-256, without a salt.
 //
-//	who dials, with a key      MAC(derive(key, "syncsh 1 proof"), "dial" + e), for each line of the file
+//	the dialer, with a key     MAC(derive(key, "syncsh 1 proof"), "dial" + e), for each line of the file
 //	a node, to a key           MAC(derive(key, "syncsh 1 proof"), "accept" + e), for each line of the file
-//	who dials, as a user       Ed25519 signature of "user" + e; seed: derive(secret, "syncsh 1 user")
+//	the dialer, as a user      Ed25519 signature of "user" + e; seed: derive(secret, "syncsh 1 user")
 //	a node, to a user          MAC(derive(secret, "syncsh 1 node"), "accept" + e)
 //
-// Who dials speaks first, and a node that finds no proof answers with the number of a
+// The dialer speaks first, and a node that finds no proof answers with the number of a
 // Refusal and nothing else. Until it is proven a connection has cost a node a TLS
 // handshake and taught the other side nothing.
 //

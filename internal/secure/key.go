@@ -22,7 +22,7 @@ const keyBytes = 32
 // KeysMax is how many lines a key file may have: each is tried for each connection.
 const KeysMax = 4
 
-// Key is a line of a cluster's key file. Who knows one is a member and an
+// Key is a line of a cluster's key file. Anyone who knows one is a member and an
 // administrator.
 type Key [keyBytes]byte
 

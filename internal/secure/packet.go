@@ -29,7 +29,7 @@ type Packets struct {
 	open map[[saltBytes]byte]cipher.AEAD
 }
 
-// sealing is under the own key that belongs to a salt.
+// sealing is a salt and the cipher whose key is derived with it.
 type sealing struct {
 	salt [saltBytes]byte
 	cipher.AEAD
@@ -54,7 +54,7 @@ func (p *Packets) SetKeys(keys Keys) {
 	}
 }
 
-// Seal returns the packet sealed under each key: who knows one of them can open one.
+// Seal returns the packet sealed under each key: a node with any of the keys can open one.
 func (p *Packets) Seal(packet []byte) [][]byte {
 	p.mu.Lock()
 	own := p.own

@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// Refusal is what a node answers to who has not proven anything: a number, whose
+// Refusal is what a node answers to a dialer that has proven nothing: a number, whose
 // text the other side knows.
 type Refusal uint8
 
 const (
 	accepted    Refusal = iota
-	NeedsLogin          // who dials has spoken without TLS
+	NeedsLogin          // the dialer has spoken without TLS
 	WrongKey            // no line of the key file is the cluster's
 	WrongLogin          // unknown user or wrong secret
 	Unavailable         // the node doesn't know the user, and nobody can be asked

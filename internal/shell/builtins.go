@@ -195,7 +195,7 @@ var builtins = []builtin{
 	{inClient, "coroutine.running()", "The coroutine that runs."},
 	{inClient, "coroutine.status(co)", `"suspended", "running", "normal" or "dead".`},
 	{inClient, "coroutine.wrap(f)", "A function that resumes a coroutine at each call."},
-	{inClient, "coroutine.yield(...)", "Gives way to who resumed this coroutine."},
+	{inClient, "coroutine.yield(...)", "Gives way to the code that resumed this coroutine."},
 	{inClient, "io.open(file [, mode])", `Opens a file: "r", "w" or "a". f:read("*a"), f:write(text), f:close().`},
 	{inClient, "io.lines([file])", "For loops over the lines of a file."},
 	{inClient, "io.read([what])", "Reads from standard input."},

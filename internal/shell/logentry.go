@@ -13,7 +13,7 @@ import (
 // LogCommand is a command of the log for people and for programs.
 type LogCommand struct {
 	Kind    string `json:"kind"`           // call, deploy, create, drop, setting, user, tick, ...
-	User    string `json:"user,omitempty"` // who sent it; none: a member, or who has the cluster's key
+	User    string `json:"user,omitempty"` // the sender; none: a member, or a holder of the cluster's key
 	Session uint64 `json:"session,omitempty"`
 	Serial  uint64 `json:"serial,omitempty"`
 	Object  string `json:"object,omitempty"`
@@ -62,7 +62,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		}
 		c.Text = "deploy " + strings.Join(sizes, ", ")
 		return c, d.End()
-	case command.SetUser: // without the keys: who has that of the nodes can pose as one
+	case command.SetUser: // without the keys: anyone with the nodes' key can pose as a node
 		r := d.Reader()
 		name, removed := r.String(), len(r.Bytes())+len(r.Bytes()) == 0
 		rights := codec.List(r, (*codec.Reader).String)

@@ -17,7 +17,7 @@ func table(w io.Writer, rows [][]string) {
 	for i, r := range rows {
 		rows[i] = append(r, make([]string, len(rows[0])-len(r))...)
 	}
-	io.WriteString(w, tty.Columns(rows, "", 0)) //nolint:errcheck // who reads is gone
+	io.WriteString(w, tty.Columns(rows, "", 0)) //nolint:errcheck // the reader is gone
 }
 
 // WriteStatus writes the cluster at a glance.

@@ -6,8 +6,8 @@
 //	---@return number value
 //
 // Of gives the signature of a method. A type in it may be a name: Types.Resolve looks up
-// what the scripts declare with @class and @alias. Who asks often keeps the Signatures of
-// a description, which are read once.
+// what the scripts declare with @class and @alias. A frequent caller keeps the Signatures
+// of a description, which are read once.
 //
 // Nothing rests on annotations: the machine does not know them. What is missing,
 // malformed or unknown is of type any, and only Check, for syncsh check, says so.

@@ -279,7 +279,7 @@ func (c *client) enter(o *op) {
 	}
 }
 
-// leave ends a session for the client, who was told that it has expired: what is
+// leave ends a session for the client, which was told that it has expired: what is
 // still unknown of its calls stays so.
 func (c *client) leave(session uint64) {
 	if c.session == session {

@@ -124,8 +124,8 @@ func (w *world) settled() bool {
 	return !config.Joint() && len(config.Voters()) >= 3
 }
 
-// operate is what an operator does again and again: switch off who was removed,
-// remove who is broken, promote learners.
+// operate is what an operator does again and again: switch off removed members,
+// remove broken ones, promote learners.
 func (w *world) operate() {
 	config := w.history.config()
 	for _, m := range slices.Clone(w.members) {

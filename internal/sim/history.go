@@ -406,7 +406,7 @@ func (h *history) wanted(o *op, index raft.Index) []int64 {
 }
 
 // read checks that the index of a read is new enough. It tells whether the read was
-// linearizable, so that who asks from now on must see as much.
+// linearizable, so that every read that begins from now on must see as much.
 func (h *history) read(o *op, index raft.Index) bool {
 	w := h.w
 	if o.stale {

@@ -279,7 +279,7 @@ func (w *world) serves(m *member) {
 }
 
 // timersRang: each timer rings once when the log clock has come to it. That may
-// take long after who had a clock that was behind has led.
+// take long after a member whose clock was behind has led.
 func (w *world) timersRang() {
 	l := w.leader()
 	next, later := l.Applier.State().NextTimer, w.history.states[w.history.top()].later

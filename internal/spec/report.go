@@ -70,7 +70,7 @@ type Result struct {
 	Code    string  `json:"code,omitempty"`  // the line
 	Message string  `json:"message,omitempty"`
 	Output  string  `json:"output,omitempty"`
-	// Timer is the error of a timer that failed: nobody is told but who reads this.
+	// Timer is the error of a timer that failed: it is reported only here.
 	Timer  string `json:"timer,omitempty"`
 	Replay string `json:"replay,omitempty"`
 	// Seconds of virtual time that the longest world took.

@@ -261,7 +261,7 @@ func (p *Process) send(to raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// replier sends the answer to a forwarded request back to who forwarded it.
+// replier sends the answer to a forwarded request back to the member it came from.
 type replier struct {
 	p  *Process
 	to raft.ID

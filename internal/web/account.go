@@ -119,7 +119,7 @@ func (s *Server) memberClient() (*client.Client, error) {
 	return s.asMember(&s.members, "http status", s.node.DialMember)
 }
 
-// selfClient asks the own node and no other one, also when it does not answer.
+// selfClient asks the local node and no other one, also when it does not answer.
 func (s *Server) selfClient() (*client.Client, error) {
 	return s.asMember(&s.self, "http self", func(ctx context.Context, _ string) (net.Conn, error) { return s.node.Dial(ctx) })
 }

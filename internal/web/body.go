@@ -52,8 +52,8 @@ func (j *job) dropped() error {
 	return &client.Error{Code: client.CodeHappened, Message: "the call happened; " + errNotTaken.Message}
 }
 
-// room tells whether another answer may wait to be taken. Small ones always may: who takes
-// nothing is not in the way of the others.
+// room tells whether another answer may wait to be taken. Small ones always may: a client
+// that takes nothing is not in the way of the others.
 func (a *answers) room(n int) bool {
 	return n <= largeBytes || a.held.Load()+int64(n) <= answersBytesMax
 }

@@ -82,7 +82,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	case command.QueryOnly:
 		return &job{returns: returns, op: wire.OpQuery, mode: o.mode, payload: command.AppendQuery(nil, c.object, c.method, args)}, nil
 	case command.Replicated:
-		if o.read != "" { // who says it relies on a query, which may be tried again
+		if o.read != "" { // a client that sets it relies on a query, which may be tried again
 			return nil, badArgument("%s:%s changes the state: it takes no read=%s", c.object, c.method, o.read)
 		}
 		return &job{returns: returns, op: wire.OpPropose, payload: command.AppendCall(nil, 0, 0, c.object, c.method, args)}, nil
@@ -122,7 +122,8 @@ func (a *account) run(j *job, done func(client.Result, error)) {
 }
 
 // callsMax bounds the calls that are under way: a node answers them within a few tens of
-// milliseconds, and who sends more is told so at once instead of waiting in a queue.
+// milliseconds, and a client that sends more is told so at once instead of waiting in a
+// queue.
 const callsMax = 4 * linesMax
 
 // admit lets n calls in, until leave is called. Any number is let in while there are no

@@ -32,8 +32,8 @@ const (
 	idleTimeout = 3 * time.Minute
 	// writeTimeout bounds a write to a client that does not read.
 	writeTimeout = 30 * time.Second
-	// selfTimeout is how long a node that does not answer may hold up who asks whether it is
-	// ready, or for its metrics.
+	// selfTimeout is how long a node that does not answer may hold up a client that asks
+	// whether it is ready, or for its metrics.
 	selfTimeout = 3 * time.Second
 )
 
@@ -42,7 +42,7 @@ type Server struct {
 	// To be set before Serve:
 	Build  string       // version of the program, for OpenAPI
 	Page   http.Handler // of / and /ask; nil: nothing is there
-	Secret string       // password of who may use the client of OfClient
+	Secret string       // password that lets a request use the client of OfClient
 
 	log  *slog.Logger
 	http http.Server
@@ -54,7 +54,7 @@ type Server struct {
 	node *node.Node
 
 	members *client.Client // asks all for the status, as a member
-	self    *client.Client // asks the own node only
+	self    *client.Client // asks the local node only
 	mu      sync.Mutex
 	users   map[string]*account
 	logins  map[string]access.User // by the head Authorization
@@ -242,7 +242,7 @@ func (s *Server) hostIsOurs(hostPort string) bool {
 	return err == nil || !strings.Contains(host, ".") || s.host != "" && strings.EqualFold(host, s.host)
 }
 
-// account finds the account of who sends a request.
+// account finds the account of a request's sender.
 func (s *Server) account(r *http.Request) (*account, error) {
 	if s.node == nil {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(s.Secret)) != 1 {

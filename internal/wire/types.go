@@ -2,7 +2,7 @@
 // clients and nodes, and between peers.
 //
 // A connection starts with a preamble of eight bytes, "SYNCSH", a role (C for a
-// client, P for a peer) and the version of the greeting, sent by the one who dials.
+// client, P for a peer) and the version of the greeting, sent by the dialer.
 // After it both sides send frames: four bytes little-endian length of the body,
 // then the body, a msgpack array whose first value is the frame's type. The
 // first frame of each side is a Hello (client), Welcome (node) or PeerHello.
@@ -119,8 +119,8 @@ type Request struct {
 	TimeoutMs uint32 // after it the node answers CodeTimeout; 0: the node's default
 	head      Head   // see ReadHead; here it takes no memory of its own
 	Payload   []byte
-	// Login of the user who asks, as the node knows it that the user is connected to;
-	// empty: a member, who has the cluster's key, or anybody while there is none.
+	// Login of the user who asks, as known to the node that the user is connected to;
+	// empty: a member, a holder of the cluster's key, or anybody while there is none.
 	Login string
 }
 
@@ -245,7 +245,7 @@ type MemberStatus struct {
 	Alive bool   `msgpack:"alive" json:"alive"` // gossip's opinion
 }
 
-// Peer frames. A peer connection carries frames one way, from the one who
+// Peer frames. A peer connection carries frames one way, from the node that
 // dialed; answers take the other's own connection.
 const (
 	FramePeerHello    = 16 // [16, lowest version, highest version, cluster, from id, to id, name, addr, run]; answered by FramePeerWelcome or FrameRefuse
@@ -285,7 +285,7 @@ type PeerMessage struct {
 
 // JoinRefused is the leader's answer to a Join under a member's name.
 type JoinRefused struct {
-	By   raft.ID // who has the name
+	By   raft.ID // the member that has the name
 	Addr string  // where that one is reached
 }
 

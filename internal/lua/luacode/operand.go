@@ -24,7 +24,7 @@ const Called = 0
 // Operand is where operand n of what the innermost Lua function does stands, as
 // "script:line:column: ", and what it is, as " (field 'x')"; empty when not known.
 func Operand(L *lua.LState, n int) (place, what string) {
-	const levelsMax = 8 // functions of Go between the instruction and who asks
+	const levelsMax = 8 // functions of Go between the instruction and the caller
 	for level := 0; level < levelsMax; level++ {
 		dbg, ok := L.GetStack(level)
 		if !ok {

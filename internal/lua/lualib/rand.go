@@ -3,7 +3,7 @@ package lualib
 import "math/bits"
 
 // Rand is the generator xoshiro256** 1.0 of Blackman and Vigna, its state filled
-// by SplitMix64. It is no source of secrets: who knows the seeds knows the
+// by SplitMix64. It is no source of secrets: anyone who knows the seeds knows the
 // numbers.
 type Rand struct{ s [4]uint64 }
 

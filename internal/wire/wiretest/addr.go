@@ -82,7 +82,7 @@ func unused(addr string) bool {
 		l.Close()
 		return false
 	}
-	p.Close() // first: who has a copy of it has one of the other, too
+	p.Close() // first: a process with a copy of it has one of the other, too
 	l.Close()
 	// A command that another test starts at this moment has, until it runs, a copy of all
 	// that this process has open: the port may be taken for some time yet.
