@@ -217,6 +217,29 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 }
 
+// A leader that has not applied all that is committed may not know a new user yet. It says
+// "try again" then, not "denied".
+func TestUnknownUserWhileApplying(t *testing.T) {
+	applying, goOn := make(chan struct{}), make(chan struct{})
+	n := startNode(t, Config{Name: "solo", Single: true, Print: func(_, _ string) { close(applying); <-goOn }})
+	defer n.Kill()
+	await(t, n)
+	cl := dial(t, n)
+	defer cl.Close()
+	deployNamed(t, cl, "slow.lua", `local S = object "slow" function S.replicated:run() print() end`)
+	answer := func() (code command.Code) {
+		onLoop(n, func() { code, _ = n.denied(&wire.Request{Login: "eve:", Op: wire.OpTransfer}) })
+		return code
+	}
+	cl.Do(wire.OpPropose, wire.Linearizable, 0, command.AppendCall(nil, 0, 0, "slow", "run", nil), func(command.Result, error) {})
+	<-applying
+	if code := answer(); code != command.CodeOverloaded {
+		t.Errorf("while a call is applied: %v", code)
+	}
+	close(goOn)
+	awaitThat(t, "the user to be denied", func() bool { return answer() == command.CodeDenied })
+}
+
 // TestUsersLeaveRoomForAdministrators fills a node with connections of users.
 func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	key, addr := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0]

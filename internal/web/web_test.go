@@ -28,6 +28,7 @@ import (
 	"github.com/syncsh/syncsh/internal/node"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -237,6 +238,37 @@ func TestReadyIsOfThisNode(t *testing.T) {
 	if w.Code != http.StatusServiceUnavailable {
 		t.Errorf("a node without a cluster: %d %s", w.Code, w.Body)
 	}
+}
+
+// A node that has a leader and can't keep up with it is not ready.
+func TestNotReadyWhileLagging(t *testing.T) {
+	t.Parallel()
+	leader, disk := newSite(t, node.Config{}), persist.NewMemFS()
+	n, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Join: []string{leader.node.Addr()}, Data: t.TempDir(), FS: disk})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Kill)
+	s := OfNode(n, nil)
+	t.Cleanup(s.Close)
+	callUntil := func(want int) {
+		t.Helper()
+		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(node.TickInterval) {
+			if _, err := leader.member.Call(t.Context(), "kv", "set", "k", strings.Repeat("x", 32<<10)); err != nil {
+				t.Fatal(err)
+			}
+			w := httptest.NewRecorder()
+			if s.getReady(w, httptest.NewRequest("GET", "/readyz", nil)); w.Code == want {
+				return
+			}
+		}
+		t.Fatalf("/readyz never answers %d", want)
+	}
+	callUntil(http.StatusOK)
+	disk.SetSpace(0)
+	callUntil(http.StatusServiceUnavailable)
+	disk.SetSpace(-1)
+	callUntil(http.StatusOK)
 }
 
 // A deploy changes what methods there are, what they are and what their parameters are
