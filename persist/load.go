@@ -356,7 +356,11 @@ func (r *replay) unfinished(i int) bool {
 // highest offset that one of them knew to be synced.
 func (r *replay) laterSynced(i int, from int64) (synced int64) {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number}
-	for at.offset = from; at.offset < int64(len(r.buf)); at.offset += recordAlign {
+	end := int64(len(r.buf))
+	for end >= sectorBytes && allZero(r.buf[end-sectorBytes:end]) { // most of the last segment; no head is all zeros
+		end -= sectorBytes
+	}
+	for at.offset = from; at.offset < end; at.offset += recordAlign {
 		if h, _, ok := parseRecordHead(r.buf, at); ok {
 			synced = max(synced, h.synced)
 		}
