@@ -11,7 +11,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE := ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/replica/... ./internal/node/...
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test check race sim specs mutants storage chaos arch bench site screenshots docs man clean
+.PHONY: help build run test loaded check race sim specs mutants storage chaos arch bench site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -29,9 +29,19 @@ man: ## write the man pages to man/
 run: build ## build, then open the REPL (or run what is piped in)
 	@bin/syncsh
 
-# Twice as many packages at a time as there are cores: tests of clusters mostly wait.
+# Twice as many packages at a time as there are cores, the longest first: tests of clusters
+# mostly wait. Without cgo, as the binary that tests build, so that all is compiled once. Most
+# tests have a small heap and much garbage, which is collected less often.
 test: ## run all tests
-	$(GO) test -timeout 20m -p $$((2 * $(CORES))) ./...
+	CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB $(GO) test -timeout 20m -p $$((2 * $(CORES))) ./internal/e2e ./internal/node ./luafsm ./...
+
+loaded: ## make test beside four busy loops, RUNS=10 times in a row
+	@for i in 1 2 3 4; do (while kill -0 $$$$; do :; done) 2>/dev/null & done; \
+	for run in $$(seq $${RUNS:-10}); do \
+		began=$$(date +%s); \
+		GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test || exit; \
+		echo "run $$run passed in $$(($$(date +%s) - began)) s"; \
+	done
 
 check: ## gofmt, vet, staticcheck, imports, time of hostile scripts, js/wasm, race tests, short simulation
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go' 2>/dev/null || find . -name '*.go')); \

@@ -13,11 +13,11 @@ const Patience = 5 * time.Minute
 
 // ForgetEnv removes the variables that stand for flags of syncsh, and hides saved
 // logins: the commands that a test starts are not to connect to the cluster of
-// whoever runs it.
+// whoever runs it. Nor do they get the settings of make test for the garbage collector.
 func ForgetEnv() {
 	os.Setenv("XDG_CONFIG_HOME", "/nonexistent") //nolint:errcheck // it has a name
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") || name == "GOGC" || name == "GOMEMLIMIT" {
 			os.Unsetenv(name) //nolint:errcheck // it has a name
 		}
 	}
