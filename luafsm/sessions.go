@@ -1,7 +1,6 @@
 package luafsm
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -66,8 +65,10 @@ func sessionNumber(t *state.Table, slot int) uint64 {
 
 // sure panics on an error of a write that can't be refused.
 func sure(errs ...error) {
-	if err := cmp.Or(errs...); err != nil {
-		panic(fmt.Sprintf("luafsm: the machine's own data: %v", err))
+	for _, err := range errs {
+		if err != nil {
+			panic(fmt.Sprintf("luafsm: the machine's own data: %v", err))
+		}
 	}
 }
 

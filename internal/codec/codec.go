@@ -310,6 +310,16 @@ func (d *Decoder) Bool() (bool, error) {
 // integer reads an integer: its 64 bits, and whether they are to be read as
 // negative.
 func (d *Decoder) integer() (v uint64, negative bool, err error) {
+	if p := d.buf[d.off:]; len(p) > 4 { // indexes, sessions, serials and timeouts
+		switch p[0] {
+		case msgpcode.Uint16:
+			d.off += 3
+			return uint64(binary.BigEndian.Uint16(p[1:])), false, nil
+		case msgpcode.Uint32:
+			d.off += 5
+			return uint64(binary.BigEndian.Uint32(p[1:])), false, nil
+		}
+	}
 	if d.Peek() != KindInt {
 		return 0, false, d.wrong()
 	}

@@ -94,6 +94,9 @@ func (d *Driver) Next() (*Output, error) {
 	for _, a := range out.answers {
 		a.ticket.To.Reply(a.ticket.ID, a.result)
 	}
+	if d.out.peer == nil && d.out.answers == nil { // else sending has begun the next output
+		d.out.peer, d.out.answers = emptied(out.peer), emptied(out.answers)
+	}
 	if out.Compacted != 0 {
 		return &out, d.store.compact(out.Compacted)
 	}

@@ -257,16 +257,26 @@ func codeOf(err error) command.Code {
 
 // flush closes the open batch into log entries.
 func (r *Replica) flush() {
-	for len(r.open) > 0 {
+	for open := r.open; len(open) > 0; {
 		n, bytes := 0, command.BatchHeadBytesMax
-		for n < len(r.open) && n < BatchCallsMax && (n == 0 || bytes < BatchBytesMax) {
-			bytes += len(r.open[n].payload) + 5
+		for n < len(open) && n < BatchCallsMax && (n == 0 || bytes < BatchBytesMax) {
+			bytes += len(open[n].payload) + 5
 			n++
 		}
-		r.proposeEntry(r.open[:n], bytes)
-		r.open = r.open[n:]
+		r.proposeEntry(open[:n], bytes)
+		open = open[n:]
 	}
-	r.open, r.openBytes = nil, 0
+	r.open, r.openBytes = emptied(r.open), 0
+}
+
+// emptied is a list ready for its next use. The memory of an unusually long one is not kept.
+func emptied[T any](list []T) []T {
+	const keptMax = 4096
+	if cap(list) > keptMax {
+		return nil
+	}
+	clear(list)
+	return list[:0]
 }
 
 // proposeEntry makes one entry of calls. The buffer belongs to the log from then

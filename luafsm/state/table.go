@@ -181,8 +181,12 @@ func (t *Table) Get(v *Version, k lua.LValue) lua.LValue {
 
 // GetIndex is Get of a number.
 func (t *Table) GetIndex(v *Version, i int) lua.LValue {
+	c := t.at(v)
+	if 0 < i && i <= c.arr.n && !t.forked { // each call reads its session so, and no key is needed
+		return c.arr.get(i)
+	}
 	k := numberKey(float64(i))
-	return t.out(k, orNil(t.at(v).get(k, i)))
+	return t.out(k, orNil(c.get(k, i)))
 }
 
 // GetString is Get of a string.

@@ -180,7 +180,9 @@ func plain(v lua.LValue) bool {
 }
 
 func (c *check) reset() {
-	c.mark++
+	if c.mark++; len(c.nodes)+len(c.deltas)+len(c.edges)+len(c.queue) == 0 { // after most calls
+		return
+	}
 	c.nodes, c.deltas, c.edges, c.queue = dropAll(c.nodes), dropAll(c.deltas), dropAll(c.edges), dropAll(c.queue)
 }
 
