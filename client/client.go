@@ -27,14 +27,16 @@ const (
 )
 
 // Backoff gives the pauses between the tries of one request. The zero value is ready for use.
-type Backoff struct{ mean time.Duration }
+type Backoff struct{ last time.Duration }
 
-// Next returns the next pause: about 10 ms, then twice as long each time, up to about half a
-// second. Each is up to a half shorter or longer, so that clients don't all try at once.
+// Next returns the next pause: 10 ms, then twice as long each time, up to half a second.
 func (b *Backoff) Next() time.Duration {
-	b.mean = min(max(2*b.mean, retryMin), retryMax)
-	return b.mean/2 + rand.N(b.mean)
+	b.last = min(max(2*b.last, retryMin), retryMax)
+	return b.last
 }
+
+// jitter makes a pause up to a half shorter or longer, so that clients don't all try at once.
+func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause) }
 
 // Mode of reads.
 type Mode = wire.Mode
@@ -228,7 +230,7 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 			return res, err
 		}
 		last = err
-		pause := backoff.Next()
+		pause := jitter(backoff.Next())
 		if time.Until(end) <= pause || !c.pause(ctx, pause) {
 			return res, err
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -249,7 +248,7 @@ func (c *Client) keep() {
 			if now >= c.retryAt {
 				c.redial()
 				// Clients of a node that died don't all come at once.
-				c.retryAt = now + int64(c.backoff/2+rand.N(c.backoff))
+				c.retryAt = now + int64(jitter(c.backoff))
 				c.backoff = min(2*c.backoff, reconnectMax)
 			} else {
 				wake = min(wake, c.retryAt)

@@ -204,7 +204,7 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 // retry has a call tried again after a pause, if there is time.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
-	at := now + int64(r.backoff.Next())
+	at := now + int64(jitter(r.backoff.Next()))
 	if c.closed || at+int64(retryMin) >= r.limit {
 		return false
 	}

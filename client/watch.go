@@ -196,7 +196,13 @@ func (w *watch) run(ctx context.Context) error {
 		// them must not be asked in a loop.
 		if first || w.live.After(live) && w.since.Sub(w.live) > reconnectMax {
 			backoff = Backoff{}
-		} else if !w.c.pause(ctx, backoff.Next()) {
+			continue
+		}
+		pause := jitter(backoff.Next())
+		if !w.blind { // the outage is reported in time
+			pause = min(pause, w.o.Timeout-time.Since(w.since))
+		}
+		if !w.c.pause(ctx, pause) {
 			return err
 		}
 	}
