@@ -144,7 +144,7 @@ func callNames(req *wire.Request) []byte {
 	d := codec.NewDecoder(fields)
 	r := d.Reader()
 	switch {
-	case head.Command == command.Call, head.Query == command.Query:
+	case req.Op == wire.OpPropose && head.Command == command.Call, head.Query == command.Query:
 		r.Bytes()
 		r.Bytes()
 	case head.Query == command.Get:

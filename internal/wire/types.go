@@ -133,7 +133,7 @@ type Head struct {
 }
 
 // ReadHead decodes the head of the payload and keeps it: rights, counters and the leader
-// all ask for it, and it is decoded once.
+// all ask for it, and it is decoded once. A command or query must not be changed afterwards.
 func (r *Request) ReadHead() (Head, error) {
 	if r.head.Bytes > 0 {
 		return r.head, nil
