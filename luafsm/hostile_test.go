@@ -139,7 +139,7 @@ const manyObjects = ` end object "a" object "b" object "c" object "d" object "e"
 const (
 	hostileStepsMax = 1_200_000 // a call, and deploying it
 	hostileBytesMax = 256 << 20
-	hostileLoopsMax = 15 // times what an endless loop takes until its budget ends
+	hostileLoopsMax = 10 // times what an endless loop takes until its budget ends
 	hostileTries    = 4
 )
 
