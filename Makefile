@@ -37,7 +37,7 @@ test: ## run all tests
 
 loaded: ## make test beside four busy loops, RUNS=10 times in a row
 	@for i in 1 2 3 4; do (while kill -0 $$$$; do :; done) 2>/dev/null & done; \
-	for run in $$(seq $${RUNS:-10}); do \
+	runs=$$(seq $${RUNS:-10}) && for run in $$runs; do \
 		began=$$(date +%s); \
 		GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test || exit; \
 		echo "run $$run passed in $$(($$(date +%s) - began)) s"; \

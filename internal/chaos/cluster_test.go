@@ -38,11 +38,13 @@ func TestMain(m *testing.M) {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if os.Getenv("CHAOS_RACE") != "" { // wants a C compiler
 		build = exec.Command("go", "build", "-buildvcs=false", "-race", "-tags", "chaos", "-o", binary, "../../cmd/syncsh")
+		build.Env = append(os.Environ(), "CGO_ENABLED=1")
 	}
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
 		os.Exit(1)
 	}
+	wiretest.ForgetEnv()
 	code := m.Run()
 	os.RemoveAll(dir)
 	os.Exit(code)
