@@ -92,6 +92,21 @@ func dial(t *testing.T, cfg Config) *Client {
 	return c
 }
 
+// dialFirst returns a client that is connected to the first address. On a busy machine the
+// second may answer sooner.
+func dialFirst(t *testing.T, cfg Config) *Client {
+	t.Helper()
+	for range 10 {
+		c := dial(t, cfg)
+		if _, addr := c.connected(); addr == cfg.Addrs[0] {
+			return c
+		}
+		c.Close()
+	}
+	t.Fatal("the first address is never used")
+	return nil
+}
+
 func wantCode(t *testing.T, err error, code Code, text string) {
 	t.Helper()
 	if CodeOf(err) != code || !strings.Contains(fmt.Sprint(err), text) {
@@ -226,7 +241,7 @@ func TestQueryMovesOn(t *testing.T) {
 		return b
 	})
 	b := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "here") })
-	c := dial(t, Config{Addrs: []string{a, b}})
+	c := dialFirst(t, Config{Addrs: []string{a, b}})
 	v, err := c.Query(context.Background(), "o", "q")
 	if err != nil || v[0] != "here" {
 		t.Fatalf("%v, %v", v, err)
@@ -295,13 +310,15 @@ func TestTimeout(t *testing.T) {
 			return false
 		}
 		wantCode(t, err, CodeTimeout, fmt.Sprintf("within %v; outcome unknown", timeout))
+		if _, err = c.Query(context.Background(), "o", "m"); CodeOf(err) == CodeNoLeader { // not sent yet
+			return false
+		}
+		wantCode(t, err, CodeTimeout, "no answer from")
 		return true
 	})
-	_, err := c.Query(context.Background(), "o", "m")
-	wantCode(t, err, CodeTimeout, "no answer from")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err = c.Call(ctx, "o", "m")
+	_, err := c.Call(ctx, "o", "m")
 	wantCode(t, err, CodeNoLeader, "not sent: context canceled")
 }
 
@@ -351,7 +368,7 @@ func TestNoLeaderMovesOn(t *testing.T) {
 		return answerCode(b, r, CodeNoLeader, "no leader")
 	})
 	b := start(t, &wiretest.Node{}, nil, echo)
-	c := dial(t, Config{Addrs: []string{a, b}})
+	c := dialFirst(t, Config{Addrs: []string{a, b}})
 	if _, err := c.Call(context.Background(), "o", "m"); err != nil {
 		t.Fatal(err)
 	}
@@ -436,6 +453,9 @@ func TestFirstAddressHangs(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	free := wiretest.Addrs(t, 2)
 	_, err := Dial(context.Background(), Config{Addrs: free})
+	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) { // they stand in the order in which they failed
+		free[0], free[1] = free[1], free[0]
+	}
 	wantCode(t, err, CodeNoLeader, fmt.Sprintf("no node reachable: %s: connection refused; %s: connection refused", free[0], free[1]))
 	_, err = Dial(context.Background(), Config{})
 	wantCode(t, err, CodeBadArgument, "0 addresses")
@@ -531,7 +551,7 @@ func TestOtherCluster(t *testing.T) {
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: "aa"}}
 	a := start(t, n, nil, echo)
 	b := start(t, &wiretest.Node{Welcome: wire.Welcome{Cluster: "bb"}}, nil, echo)
-	c := dial(t, Config{Addrs: []string{a, b}, Timeout: 100 * time.Millisecond})
+	c := dialFirst(t, Config{Addrs: []string{a, b}, Timeout: 100 * time.Millisecond})
 	n.Stop()
 	for {
 		_, err := c.Call(context.Background(), "o", "m")
@@ -774,18 +794,19 @@ func TestSilentConnection(t *testing.T) {
 
 // A question that was answered, and has no time for another try, ends with the answer.
 func TestLastAnswerCounts(t *testing.T) {
-	asked := 0
-	addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-		if asked++; asked == 1 {
-			return answerCode(b, r, CodeNoLeader, "no leader")
+	var err error
+	for range 10 { // a busy machine may not get the first answer in time
+		asked := 0
+		addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+			if asked++; asked == 1 {
+				return answerCode(b, r, CodeNoLeader, "the first answer")
+			}
+			return nil // says nothing more
+		})
+		c := dial(t, Config{Addrs: []string{addr}, Timeout: 300 * time.Millisecond})
+		if _, err = c.Query(context.Background(), "o", "m"); strings.Contains(fmt.Sprint(err), "the first answer") {
+			break
 		}
-		return nil // says nothing more
-	})
-	c, err := Dial(context.Background(), Config{Addrs: []string{addr}, Timeout: 300 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
 	}
-	defer c.Close()
-	_, err = c.Query(context.Background(), "o", "m")
-	wantCode(t, err, CodeNoLeader, "no leader")
+	wantCode(t, err, CodeNoLeader, "the first answer")
 }

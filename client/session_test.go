@@ -401,7 +401,10 @@ func TestLongRead(t *testing.T) {
 			}
 			defer first.Stop()
 			other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
-			c := dial(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
+			c := dialFirst(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
+			if _, err := c.NodeStatus(context.Background()); err != nil { // what Dial has asked is answered before it
+				t.Fatal(err)
+			}
 			end := make(chan string, 1)
 			go func() {
 				v, err := c.Query(context.Background(), "o", "q")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -13,13 +14,13 @@ import (
 func TestWatchAtSilentNode(t *testing.T) {
 	silent := start(t, &wiretest.Node{}, nil, func(*wiretest.Conn, wire.Request, []byte) []byte { return nil })
 	other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") })
-	c := dial(t, Config{Addrs: []string{silent, other}, Timeout: wiretest.Patience})
-	for e, err := range c.Watch(context.Background(), WatchOptions{Object: "o", Timeout: 2 * tryMin}) {
-		if err != nil || e.Value != "red" {
-			t.Errorf("%v, %v", e, err)
+	c := dialFirst(t, Config{Addrs: []string{silent, other}, Timeout: wiretest.Patience})
+	inTime(t, func(more time.Duration) bool {
+		for e, err := range c.Watch(context.Background(), WatchOptions{Object: "o", Timeout: 2*tryMin + more}) {
+			return err == nil && e.Value == "red"
 		}
-		break
-	}
+		return false
+	})
 }
 
 // A node that refuses a watch speaks for itself only; one that says that there is

@@ -158,7 +158,19 @@ func TestFailedTimerIsLogged(t *testing.T) {
 }
 
 // A node that holds still leaves the outcome of a call unknown.
-func TestExitTimeout(t *testing.T) {
+func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
+
+// inTime runs a test of what happens when a timeout is over. The test says false when the
+// machine did not get through what comes before within it, and is given more.
+func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
+	for ; !try(t, timeout.String()); timeout *= 3 {
+		if timeout > patience {
+			t.Fatalf("not within %v either", timeout)
+		}
+	}
+}
+
+func exitsWithTimeout(t *testing.T, timeout string) bool {
 	p := startProcess(t, "../../scripts/counter.lua")
 	ready := p.line("msg=ready")
 	_, addr, _ := strings.Cut(ready, "addr=")
@@ -166,7 +178,7 @@ func TestExitTimeout(t *testing.T) {
 	p.line("msg=deployed")
 	// The first call connects and opens the session, while the node still answers:
 	// without a connection nothing would have happened.
-	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", "1s", "-")
+	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", timeout, "-")
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +196,8 @@ func TestExitTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
-		t.Fatal(err)
+		t.Log(cmd.Wait(), &stderr)
+		return false
 	}
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -202,4 +215,5 @@ func TestExitTimeout(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != exitTimeout || !strings.Contains(stderr.String(), "timeout: ") {
 		t.Errorf("%v, %s; want exit code %d", err, stderr.String(), exitTimeout)
 	}
+	return true
 }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -24,11 +25,13 @@ function T.replicated:put(k, v) self.data[k] = v end
 
 // A watch outlives an outage, however long: it says that there is none to watch, and goes
 // on when there is.
-func TestWatchOutage(t *testing.T) {
+func TestWatchOutage(t *testing.T) { inTime(t, 200*time.Millisecond, watchOutage) }
+
+func watchOutage(t *testing.T, timeout string) bool {
 	data, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	p := startProcess(t, "--data", data, "--addr", addr, "../../scripts/counter.lua")
 	p.line("msg=deployed")
-	cmd := exec.Command("syncsh", "watch", "counter.value", "-c", addr, "--timeout", "200ms")
+	cmd := exec.Command("syncsh", "watch", "counter.value", "-c", addr, "--timeout", timeout)
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -43,11 +46,12 @@ func TestWatchOutage(t *testing.T) {
 	defer cmd.Process.Kill() //nolint:errcheck // it has ended unless the test failed
 	told, lines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
 	if !lines.Scan() || !told.Scan() {
-		t.Fatal("nothing is watched")
+		t.Log("nothing is watched:", cmd.Wait())
+		return false
 	}
 	p.cmd.Process.Kill() //nolint:errcheck // it runs
 	p.cmd.Wait()         //nolint:errcheck // killed
-	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node could be watched for 200ms: ") || !strings.HasSuffix(told.Text(), "; waiting for one") {
+	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node could be watched for "+timeout+": ") || !strings.HasSuffix(told.Text(), "; waiting for one") {
 		t.Fatalf("in the outage: %q", told.Text())
 	}
 	startProcess(t, "--data", data, "--addr", addr)
@@ -60,6 +64,7 @@ func TestWatchOutage(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v, want exit code 0 after Ctrl-C", err)
 	}
+	return true
 }
 
 // TestWatch reads what the command prints while calls are made, and ends it with

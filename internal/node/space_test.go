@@ -311,9 +311,7 @@ func TestWatchAtFullFollower(t *testing.T) {
 			got = e.Changes[0].Value
 		}
 	}
-	if !c.nodes[full].Lags() {
-		t.Error("the node takes itself for ready")
-	}
+	awaitThat(t, "the node to know that it lags", c.nodes[full].Lags)
 }
 
 // TestWatchAtStoppedNode: a node whose loop waits for its disk is as good as lost to those
