@@ -30,6 +30,7 @@ type counter struct {
 	value  atomic.Int64
 	calls  atomic.Int64
 	answer func(n int64, r wire.Request, b []byte) ([]byte, bool)
+	enough func() // see load
 }
 
 var described = command.AppendDescription(codec.AppendArrayLen(nil, 1), command.Description{Objects: []command.Object{{
@@ -52,6 +53,9 @@ func (k *counter) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return appendNumber(b, r.ID, 1)
 	case r.Op == wire.OpPropose:
 		n := k.calls.Add(1)
+		if n == 1000 && k.enough != nil {
+			k.enough()
+		}
 		if k.answer != nil {
 			if b, ok := k.answer(n, r, b); ok {
 				return b
@@ -73,11 +77,18 @@ func appendNumber(b []byte, id uint64, n int64) []byte {
 	return codec.AppendInt(codec.AppendArrayLen(b, 1), n)
 }
 
+// load runs until the counter has got a thousand calls, however long that takes.
+func (k *counter) load(t *testing.T, clients, pipeline int) (*Report, error) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	k.enough = cancel
+	return Run(ctx, Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: clients, Pipeline: pipeline, Duration: wiretest.Patience})
+}
+
 func TestRun(t *testing.T) {
 	k := &counter{}
-	addr := k.start(t)
 	k.value.Store(7)
-	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "inc", Clients: 3, Pipeline: 4, Duration: 100 * time.Millisecond})
+	r, err := k.load(t, 3, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +119,7 @@ func TestCheckFails(t *testing.T) {
 				}
 				return nil, false
 			}
-			r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2, Duration: 100 * time.Millisecond})
+			r, err := k.load(t, 2, 2)
 			if !errors.Is(err, ErrCheck) || r.Check != CheckFailed || r.Grew != float64(r.Acknowledged)+float64(by) {
 				t.Errorf("%+v, %v", r, err)
 			}
@@ -169,7 +180,7 @@ func TestErrorsAreCounted(t *testing.T) {
 		}
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeOverloaded, "full", "", nil)), true
 	}
-	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2, Duration: 100 * time.Millisecond})
+	r, err := k.load(t, 2, 2)
 	if err != nil || r.Check != CheckOK || r.Errors["overloaded"] == 0 || r.Unknown != 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -285,7 +296,9 @@ func TestInterrupt(t *testing.T) {
 
 func TestProgress(t *testing.T) {
 	var told []Progress
-	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{(&counter{}).start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: 1100 * time.Millisecond, Progress: func(p Progress) { told = append(told, p) }})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r, err := Run(ctx, Options{Config: client.Config{Addrs: []string{(&counter{}).start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: wiretest.Patience, Progress: func(p Progress) { told = append(told, p); cancel() }})
 	if err != nil || len(told) == 0 {
 		t.Fatalf("%v, %+v", err, told)
 	}
