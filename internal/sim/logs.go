@@ -150,6 +150,9 @@ func (h *history) commits(m *member, out *replica.Output) {
 			at = position{w.Entry.Index, w.Entry.Term}
 		}
 	}
+	if m.State() == raft.Leader && at.term == m.Term() { // also when a newer leader has committed more by now
+		h.logs.began[at.term] = true
+	}
 	if at.index <= h.logs.committed.index || m.State() != raft.Leader {
 		return
 	}
@@ -161,7 +164,6 @@ func (h *history) commits(m *member, out *replica.Output) {
 		h.w.fail(commitDurable, "%v commits %d/%d in term %d, which is not on the disks of a majority of {%v}", m, at.index, at.term, m.Term(), now)
 	}
 	h.logs.committed, h.logs.committedIn = at, m.Term()
-	h.logs.began[at.term] = true
 }
 
 // changes looks at the configurations that a leader appends: each when the one before

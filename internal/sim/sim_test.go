@@ -53,6 +53,15 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// A leader that stood still commits the first entry of its term after the next leader has,
+// and changes the members. The checks took that for a change before such a commit.
+func TestLateCommitOfAPausedLeader(t *testing.T) {
+	const seed = 7295
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // A seed that fails must fail again: two worlds of one seed tell the same story,
 // whether anybody listens or not.
 func TestEqualSeedsTellEqualStories(t *testing.T) {
