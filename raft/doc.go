@@ -65,8 +65,8 @@
 // # Caveats
 //
 //   - Entries of the log are in memory from the last compaction on.
-//   - Entry, Configuration and Message have no format for the network; only what
-//     is in the log has one (AppendConfiguration).
+//   - Entry and Message have no format for the network: that is the caller's. A
+//     Configuration has one, as it is in the log (AppendConfiguration).
 //   - ReadByLease asks more of the clocks than ticks do: see Config.PromiseMs.
 //   - A cluster whose voters are all Untrusted elects no leader.
 //
