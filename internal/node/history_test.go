@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/past"
@@ -32,7 +31,7 @@ end
 `
 
 // TestPastMeetsDigests: what three nodes under load said of their states while it went on
-// is met again by who plays their directories, beside them.
+// is met again when their directories are played, beside them.
 func TestPastMeetsDigests(t *testing.T) {
 	ctx := context.Background()
 	data := make([]string, 3)
@@ -45,10 +44,25 @@ func TestPastMeetsDigests(t *testing.T) {
 	}
 	defer cl.Close()
 	deployNamed(t, cl, "lively.lua", lively)
+	seen, direct := make([]map[uint64]string, 3), make([]*client.Client, 3)
+	for i, n := range nodes {
+		seen[i], direct[i] = map[uint64]string{}, dial(t, n)
+		defer direct[i].Close()
+	}
+	look := func() {
+		for i := range nodes {
+			if s, err := direct[i].NodeStatus(ctx); err == nil && s.DigestIndex > 0 {
+				seen[i][s.DigestIndex] = s.Digest
+			}
+		}
+	}
 	var calls sync.WaitGroup
 	for c := range 8 {
 		calls.Go(func() {
 			for i := range 400 {
+				if c == 0 && i%8 == 0 { // not by the clock: a slow machine would have more to play
+					look()
+				}
 				_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(c, i%20))
 				if err != nil && client.CodeOf(err) != client.CodeScript {
 					t.Error(err)
@@ -57,30 +71,9 @@ func TestPastMeetsDigests(t *testing.T) {
 			}
 		})
 	}
-	seen := make([]map[uint64]string, 3)
-	done := make(chan struct{})
-	var polls sync.WaitGroup
-	for i, n := range nodes {
-		seen[i] = map[uint64]string{}
-		direct := dial(t, n)
-		defer direct.Close()
-		polls.Go(func() {
-			for more := true; more; {
-				select {
-				case <-done:
-					more = false // once more, of the end
-				case <-time.After(TickInterval):
-				}
-				if s, err := direct.NodeStatus(ctx); err == nil && s.DigestIndex > 0 {
-					seen[i][s.DigestIndex] = s.Digest
-				}
-			}
-		})
-	}
 	calls.Wait()
 	awaitStatus(t, cl, "equal nodes", converged(3))
-	close(done)
-	polls.Wait()
+	look()
 	for i := range nodes {
 		p, err := past.Open(data[i], nil)
 		if err != nil {
