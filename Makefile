@@ -8,7 +8,7 @@ CORES       := $(shell getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 
 # Packages whose goroutines share memory, or whose callers' do.
-RACE := ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/replica/... ./internal/node/...
+RACE := ./internal/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/replica/...
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test loaded check race sim specs mutants storage chaos arch bench site screenshots docs man clean
@@ -29,11 +29,16 @@ man: ## write the man pages to man/
 run: build ## build, then open the REPL (or run what is piped in)
 	@bin/syncsh
 
+# Without cgo, as the binary that tests build, so that all is compiled once. The compiler and
+# most tests have a small heap and much garbage, which is collected less often.
+test check: export CGO_ENABLED := 0
+test check: export GOGC := 400
+test check: export GOMEMLIMIT := 2GiB
+
 # Twice as many packages at a time as there are cores, the longest first: tests of clusters
-# mostly wait. Without cgo, as the binary that tests build, so that all is compiled once. Most
-# tests have a small heap and much garbage, which is collected less often.
+# mostly wait.
 test: ## run all tests
-	CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB $(GO) test -timeout 20m -p $$((2 * $(CORES))) ./internal/e2e ./internal/node ./luafsm ./...
+	$(GO) test -timeout 20m -p $$((2 * $(CORES))) ./internal/e2e ./internal/node ./luafsm ./...
 
 loaded: ## make test beside four busy loops, RUNS=10 times in a row
 	@for i in 1 2 3 4; do (while kill -0 $$$$; do :; done) 2>/dev/null & done; \
@@ -59,7 +64,7 @@ race: ## race tests of the packages with goroutines
 ifeq ($(CC_FOUND),)
 	@echo "race tests skipped: no C compiler"
 else
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 10m $(RACE)
+	CGO_ENABLED=1 GOGC=100 $(GO) test -race -short -timeout 10m $(RACE)
 endif
 
 sim: ## long simulation: SEEDS=10000 clusters, PROGRAMS=10000 generated scripts, LUA=100000 against real Lua

@@ -47,6 +47,9 @@ func (r *rig) steps(object, method string, values ...any) int {
 // At their limits the objects still work within the budget of a call, and refuse
 // one more.
 func TestLibraryAtItsLimits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("seconds of work on one goroutine")
+	}
 	const most = 100_000
 	r := newRig(t)
 	for _, name := range []string{"list", "dict", "set", "queue", "ledger"} {
@@ -115,6 +118,9 @@ func TestLedgerForgetsOldKeys(t *testing.T) {
 // A change of a leaderboard costs about the same with many players as with few,
 // and a rank far less than a step for each player.
 func TestLeaderboardCosts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("seconds of work on one goroutine")
+	}
 	r := newRig(t)
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
 	// As a replicated method runs the same code as a query, its steps can be counted.

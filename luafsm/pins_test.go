@@ -9,6 +9,9 @@ import (
 
 // What outlives a call takes about its own length, wherever it was cut from.
 func TestNothingKeptPinsWhatItWasCutFrom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("seconds of work on one goroutine")
+	}
 	const text = `local s = "=y" .. ("x"):rep(4e6) `
 	for _, c := range []struct{ name, body string }{
 		{"sub", text + `keep(s:sub(1, 2))`},
