@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"strings"
@@ -175,40 +177,60 @@ func (b *browser) must(method string, params, result any) {
 	}
 }
 
-// eval runs JavaScript in the page and returns its value.
-func (b *browser) eval(js string) any {
-	b.t.Helper()
+// try runs JavaScript in the page and returns its value.
+func (b *browser) try(js string) (any, error) {
 	var r struct {
 		Result           struct{ Value any }
 		ExceptionDetails json.RawMessage
 	}
-	b.must("Runtime.evaluate", map[string]any{"expression": js, "returnByValue": true, "awaitPromise": true}, &r)
+	err := b.do("Runtime.evaluate", map[string]any{"expression": js, "returnByValue": true, "awaitPromise": true}, &r)
 	if r.ExceptionDetails != nil {
-		b.t.Fatalf("%s: %s", js, r.ExceptionDetails)
+		err = fmt.Errorf("%s", r.ExceptionDetails)
 	}
-	return r.Result.Value
+	return r.Result.Value, err
+}
+
+// eval is try for what must not fail.
+func (b *browser) eval(js string) any {
+	b.t.Helper()
+	value, err := b.try(js)
+	if err != nil {
+		b.t.Fatalf("%s: %v", js, err)
+	}
+	return value
+}
+
+// await waits until JavaScript gives a value other than null or false, and returns it. An
+// error means "not yet": the browser may be between two pages, or an element still to come.
+func (b *browser) await(js string) any {
+	b.t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		value, err := b.try(js)
+		if err == nil && value != nil && value != false {
+			return value
+		}
+		if time.Now().After(end) {
+			b.t.Errorf("not so in %v: %s (error: %v)", patience, js, err)
+			b.save("failed.png")
+			b.t.Fatal(b.eval("document.body.innerText"))
+		}
+	}
 }
 
 // until waits until JavaScript says true.
 func (b *browser) until(js string) {
 	b.t.Helper()
-	for end := time.Now().Add(patience); b.eval("Boolean("+js+")") != true; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			b.save("failed.png")
-			b.t.Fatalf("not so in %v: %s\n%v", patience, js, b.eval("document.body.innerText"))
-		}
-	}
+	b.await("Boolean(" + js + ")")
 }
 
 // place is JavaScript's element in the middle, in pixels, once it is there and nothing
 // covers it.
 func (b *browser) place(element string) (x, y float64) {
 	b.t.Helper()
-	b.until(`(e => { if (!e) return false; const r = e.getBoundingClientRect(), f = document.elementFromPoint(r.x + r.width / 2, r.y + r.height / 2); return f && (e.contains(f) || f.contains(e)); })(` + element + `)`)
-	at, _ := b.eval(`(r => [r.x + r.width / 2, r.y + r.height / 2])((` + element + `).getBoundingClientRect())`).([]any)
-	if len(at) != 2 {
-		b.t.Fatalf("%s is nowhere", element)
-	}
+	at := b.await(`(e => {
+		const r = e.getBoundingClientRect(), at = [r.x + r.width / 2, r.y + r.height / 2], top = document.elementFromPoint(...at);
+		return (e.contains(top) || top.contains(e)) && at;
+	})(` + element + `)`).([]any)
 	return at[0].(float64), at[1].(float64)
 }
 
@@ -258,5 +280,19 @@ func (b *browser) clean() {
 	defer b.mu.Unlock()
 	for _, text := range b.bad {
 		b.t.Errorf("the browser's console: %s", text)
+	}
+}
+
+// A question that is under way while the browser goes to another page gets an error.
+// That is no failure of the page.
+func TestAwaitOutlastsThePage(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewServer(http.NotFoundHandler())
+	defer s.Close()
+	b := openBrowser(t, s.URL, 1280, 720, false)
+	b.until(`document.body?.textContent.includes("404")`)
+	b.await(`location.pathname === "/next" || new Promise(() => location.assign("/next"))`)
+	if got := b.eval(`location.pathname`); got != "/next" {
+		t.Errorf("the page is %v", got)
 	}
 }

@@ -350,7 +350,8 @@ func TestStrangersPage(t *testing.T) {
 	defer stranger.Close()
 	b := openBrowser(t, stranger.URL, 1280, 720, false)
 	b.until(`document.body?.textContent.includes("404")`)
-	b.eval(fmt.Sprintf(`(async at => {
+	// Its end is not waited for: the form replaces the page.
+	b.eval(fmt.Sprintf(`void (async at => {
 		const login = {Authorization: "Basic " + btoa(":SECRET")};
 		for (const how of [{}, {headers: login}, {mode: "no-cors", headers: login}, {mode: "no-cors", credentials: "include"}])
 			await fetch(at + "/ask", {method: "POST", body: "{}", ...how}).catch(() => {});
