@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,8 @@ import (
 )
 
 const patience = wiretest.Patience
+
+var errEnded = errors.New("the browser has ended")
 
 // browser is a headless Chromium with one page, driven over a pipe by its DevTools
 // protocol.
@@ -152,13 +155,13 @@ func (b *browser) do(method string, params, result any) error {
 	_, err := b.to.Write(append(text, 0))
 	b.mu.Unlock()
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %w: %w", method, errEnded, err)
 	}
 	select {
 	case got, ok := <-answer:
 		switch {
 		case !ok:
-			return fmt.Errorf("%s: the browser has ended", method)
+			return fmt.Errorf("%s: %w", method, errEnded)
 		case got.Error != nil:
 			return fmt.Errorf("%s: %s", method, got.Error.Message)
 		case result != nil:
@@ -209,8 +212,8 @@ func (b *browser) await(js string) any {
 		if err == nil && value != nil && value != false {
 			return value
 		}
-		if time.Now().After(end) {
-			b.t.Errorf("not so in %v: %s (error: %v)", patience, js, err)
+		if errors.Is(err, errEnded) || time.Now().After(end) {
+			b.t.Errorf("never so: %s (error: %v)", js, err)
 			b.save("failed.png")
 			b.t.Fatal(b.eval("document.body.innerText"))
 		}
@@ -221,6 +224,16 @@ func (b *browser) await(js string) any {
 func (b *browser) until(js string) {
 	b.t.Helper()
 	b.await("Boolean(" + js + ")")
+}
+
+// notice has the page look out for a state that passes, which until could miss. It
+// returns JavaScript that is true once the state has been.
+func (b *browser) notice(js string) (noticed string) {
+	b.t.Helper()
+	noticed = fmt.Sprintf("window[%q]", js)
+	b.eval(fmt.Sprintf(`new MutationObserver((_, o) => { if (%s) { %s = true; o.disconnect(); } })
+		.observe(document.body, {subtree: true, childList: true, attributes: true})`, js, noticed))
+	return noticed
 }
 
 // place is JavaScript's element in the middle, in pixels, once it is there and nothing

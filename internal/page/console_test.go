@@ -49,7 +49,7 @@ func TestConsole(t *testing.T) {
 				b.click(`document.getElementById("deploy")`)
 				b.until(`document.getElementById("said").textContent === "Every node runs it now."`)
 				kill := slices.IndexFunc(d.Commands(), func(c repl.DotCommand) bool { return c.Name == ".kill" })
-				if err := d.Commands()[kill].Run(t.Context(), nil, b.eval(`leader().name`).(string)); err != nil {
+				if err := d.Commands()[kill].Run(t.Context(), nil, b.await(`leader().name`).(string)); err != nil {
 					t.Fatal(err)
 				}
 				b.run(`counter:inc()`)

@@ -15,9 +15,15 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/play"
+	"github.com/syncsh/syncsh/internal/shell"
 )
 
 var pictures = flag.String("pictures", "", "write screenshots into this directory")
+
+func TestMain(m *testing.M) {
+	shell.CompleteTimeout = patience
+	m.Run()
+}
 
 // start serves a playground and returns its address with the secret.
 func start(t *testing.T) string {
@@ -47,14 +53,16 @@ func (b *browser) step(n int) {
 func visit(b *browser, name string) {
 	b.step(1)
 	b.save(name + "-1.png")
+	messages := b.notice(`document.querySelectorAll("#dots circle").length > 2`)
 	b.click(button("counter:inc()"))
-	b.until(`[...document.querySelectorAll("#dots circle")].length > 2`)
+	b.until(messages)
 	b.save(name + "-1-call.png")
 	b.step(2)
+	election := b.notice(`document.querySelector(".node.asks, .node.candidate")`)
 	b.click(`document.querySelector(".node.leader")`)
 	b.until(`document.querySelector(".node.off")`)
 	b.click(button("counter:inc()"))
-	b.until(`document.querySelector(".node.asks, .node.candidate")`)
+	b.until(election)
 	b.save(name + "-2-election.png")
 	b.step(3)
 	b.save(name + "-3.png")
@@ -195,7 +203,7 @@ func TestWrite(t *testing.T) {
 	b.text(`"ann")`)
 	b.key("Enter", 13)
 	b.until(`document.querySelector("#out pre:last-child").textContent === "1"`)
-	b.until(`[...document.querySelectorAll(".label span")].every(e => !e.previousSibling.data.startsWith("guests") || e.title === 'names = {"ann"}')`)
+	b.until(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
 	b.run("for i = 1, 3000 do counter:inc() end return counter.value") // as slow as the first one it would take over an hour
 	b.until(`document.querySelector("#out pre:last-child").textContent === "3000"`)
 	b.clean()

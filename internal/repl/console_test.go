@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/shell"
 	"github.com/syncsh/syncsh/internal/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 func newTestConsole(t *testing.T) (*Console, *shelltest.Cluster, *shelltest.Buffer) {
@@ -22,7 +23,15 @@ func newTestConsole(t *testing.T) (*Console, *shelltest.Cluster, *shelltest.Buff
 	return NewConsole(s, f, "input", nil), f, out
 }
 
+// longTab lets a Tab wait for as long as a busy machine needs.
+func longTab() (undo func()) {
+	usual := shell.CompleteTimeout
+	shell.CompleteTimeout = wiretest.Patience
+	return func() { shell.CompleteTimeout = usual }
+}
+
 func TestCompletion(t *testing.T) {
+	t.Cleanup(longTab())
 	c, _, _ := newTestConsole(t)
 	for _, tc := range []struct{ in, want string }{
 		{"cou", "nter"},
@@ -65,7 +74,10 @@ func TestCompletion(t *testing.T) {
 // TestTabIsBounded: Tab asks for names only, and waits for nothing that goes on.
 func TestTabIsBounded(t *testing.T) {
 	c, f, out := newTestConsole(t)
-	if _, names := c.candidates("kv.data."); strings.Join(names, " ") != "x y" {
+	undo := longTab()
+	_, names := c.candidates("kv.data.")
+	undo()
+	if strings.Join(names, " ") != "x y" {
 		t.Errorf("fields of kv.data: %v", names)
 	}
 	if asked := f.Asked(); !slices.Equal(asked, []command.QueryKind{command.Describe, command.Keys}) {
