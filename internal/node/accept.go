@@ -63,6 +63,10 @@ const (
 func (u *unproven) enter(conn net.Conn, which, most int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.add(conn, which, most)
+}
+
+func (u *unproven) add(conn net.Conn, which, most int) {
 	room := &u.rooms[which]
 	if len(*room) >= most {
 		(*room)[0].Close()
@@ -71,10 +75,27 @@ func (u *unproven) enter(conn net.Conn, which, most int) {
 	*room = append(*room, conn)
 }
 
-// leave ends that, also if it has ended before.
+// stream moves a connection to those that speak HTTP/2. If they are too many it refuses,
+// unless it must: then it closes the oldest.
+func (u *unproven) stream(conn net.Conn, must bool) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !must && len(u.rooms[streamers]) >= streamersMax {
+		return false
+	}
+	u.remove(conn)
+	u.add(conn, streamers, streamersMax)
+	return true
+}
+
+// leave forgets a connection, also if it has left before.
 func (u *unproven) leave(conn net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.remove(conn)
+}
+
+func (u *unproven) remove(conn net.Conn) {
 	for i := range u.rooms {
 		if at := slices.Index(u.rooms[i], conn); at >= 0 {
 			u.rooms[i] = slices.Delete(u.rooms[i], at, at+1)

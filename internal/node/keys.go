@@ -196,16 +196,15 @@ func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave fu
 		refuse(peeked, wire.Refusal{Text: secure.NeedsLogin.Error()})
 		return nil, user, leave, secure.NeedsLogin
 	}
-	var web *tls.Config
-	if n.web.served.Load() {
-		web = n.certificate.config
+	var web func([]string) *tls.Config
+	if n.web.served.Load() && n.certificate.config != nil {
+		web = func(offered []string) *tls.Config { return n.webConfig(conn, offered) }
 	}
 	w := &WebConn{Conn: peeked, known: known, Secure: true}
 	greeted, isWeb, err := secure.Greet(w, web)
 	if err == nil && isWeb {
 		if greeted.ConnectionState().NegotiatedProtocol == "h2" {
-			known()
-			n.unproven.enter(conn, streamers, streamersMax)
+			n.unproven.stream(conn, true)
 		}
 		n.giveWeb(w, greeted)
 		return nil, user, leave, errWeb

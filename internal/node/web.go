@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -161,6 +162,18 @@ func (n *Node) loadCertificate() error {
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.now.Load(), nil },
 	}
 	return nil
+}
+
+// webConfig is the TLS for a client that offers these protocols. While too many speak
+// HTTP/2 without a login, a client that can speak HTTP/1.1 gets that, so that none of
+// them is closed: they may be its own, opened a moment ago.
+func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
+	config := n.certificate.config
+	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
+		config = config.Clone()
+		config.NextProtos = []string{"http/1.1"}
+	}
+	return config
 }
 
 // rereadCertificate takes over files that were renewed. Those that can't be read change

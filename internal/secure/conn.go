@@ -104,15 +104,15 @@ func Dial(conn net.Conn, c *Credentials) (*Conn, error) {
 }
 
 // Greet is the first part of a node's side, the TLS of a connection. Those who don't
-// speak syncsh, such as browsers, are served by web, and the connection is theirs; with
-// nil they are refused.
-func Greet(conn net.Conn, web *tls.Config) (t *tls.Conn, isWeb bool, err error) {
+// speak syncsh, such as browsers, get what web returns for the protocols that they offer,
+// and the connection is theirs; with nil they are refused.
+func Greet(conn net.Conn, web func(offered []string) *tls.Config) (t *tls.Conn, isWeb bool, err error) {
 	config := serverConfig()
 	if web != nil {
 		config = config.Clone()
 		config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			if isWeb = !slices.Contains(hello.SupportedProtos, alpn); isWeb {
-				return web, nil
+				return web(hello.SupportedProtos), nil
 			}
 			return nil, nil
 		}

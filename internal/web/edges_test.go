@@ -236,6 +236,7 @@ func TestBodiesThatNeverCome(t *testing.T) {
 // gone, or of watches that failed.
 func TestHTTP2(t *testing.T) {
 	s := secured(t).user("anna", "call")
+	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16 // more at once: TestBurstOfConnections
 	s.expect(200, `/values`, "POST /v1/call/counter/set", `[0]`)
 	before := runtime.NumGoroutine()
 	const streams = 300 // more than are open at a time
@@ -279,6 +280,35 @@ func TestHTTP2(t *testing.T) {
 		if time.Now().After(by) {
 			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), before)
 		}
+	}
+}
+
+// A client may open many connections before it logs in on any: Go's does so when many
+// requests begin together. None is closed; those beyond the limit speak HTTP/1.1.
+func TestBurstOfConnections(t *testing.T) {
+	s := secured(t).user("anna", "call")
+	var conns []*http.ClientConn
+	for range 80 {
+		conn, err := s.http.Transport.(*http.Transport).NewClientConn(t.Context(), "https", s.node.Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
+	byVersion := map[int]int{}
+	for i, conn := range conns {
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
+		r.SetBasicAuth(s.login.User, s.login.Secret)
+		answer, err := conn.RoundTrip(r)
+		if err != nil || answer.StatusCode != 200 {
+			t.Fatalf("connection %d: %v, %v", i, answer, err)
+		}
+		answer.Body.Close()
+		byVersion[answer.ProtoMajor]++
+	}
+	if byVersion[2] != 64 {
+		t.Errorf("connections by version of HTTP: %v", byVersion)
 	}
 }
 
