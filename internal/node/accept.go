@@ -51,6 +51,8 @@ func (n *Node) unprovenRoom() int {
 type unproven struct {
 	mu    sync.Mutex
 	rooms [3][]net.Conn // the oldest first
+
+	lastStreamer time.Time // when the newest of the streamers came
 }
 
 // The rooms of unproven connections.
@@ -76,15 +78,16 @@ func (u *unproven) add(conn net.Conn, which, most int) {
 }
 
 // stream moves a connection to those that speak HTTP/2. If they are too many it refuses,
-// unless it must: then it closes the oldest.
+// unless it must or all have had time to log in: then it closes the oldest.
 func (u *unproven) stream(conn net.Conn, must bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !must && len(u.rooms[streamers]) >= streamersMax {
+	if !must && len(u.rooms[streamers]) >= streamersMax && time.Since(u.lastStreamer) < helloTimeout {
 		return false
 	}
 	u.remove(conn)
 	u.add(conn, streamers, streamersMax)
+	u.lastStreamer = time.Now()
 	return true
 }
 

@@ -87,6 +87,7 @@ func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 		n.clients.Add(-1)
 		if time.Now().After(by) || n.ctx.Err() != nil {
 			n.log.Debug("no room for a client that speaks HTTP", "from", w.RemoteAddr())
+			w.known()
 			w.Conn.Close()
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -297,7 +298,7 @@ func TestBurstOfConnections(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	byVersion := map[int]int{}
-	for i, conn := range conns {
+	for i, conn := range slices.Backward(conns) { // HTTP/1.1 first: it has headTimeout
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)
 		answer, err := conn.RoundTrip(r)

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Connections that never log in keep HTTP/2 from others for a short time only.
+func TestIdleStreamersGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var u unproven
+		comes := func() bool {
+			conn, _ := net.Pipe()
+			return u.stream(conn, false)
+		}
+		for i := range streamersMax + 1 {
+			if got := comes(); got != (i < streamersMax) {
+				t.Fatalf("connection %d gets HTTP/2: %v", i, got)
+			}
+		}
+		time.Sleep(helloTimeout)
+		if got := comes(); !got || len(u.rooms[streamers]) != streamersMax {
+			t.Errorf("a later one gets HTTP/2: %v, as one of %d", got, len(u.rooms[streamers]))
+		}
+	})
+}
