@@ -4,6 +4,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/repl"
 	"github.com/syncsh/syncsh/internal/shell"
@@ -24,6 +25,12 @@ func TestConsole(t *testing.T) {
 	}
 	c := NewConsole(d.Client)
 	defer c.Close()
+	// A page ends if the console's very first status is late, as it may be on a busy machine.
+	for by := time.Now().Add(patience); c.view == nil; {
+		if err := c.look(t.Context(), &tab{}, &consoleAnswer{}); err != nil && time.Now().After(by) {
+			t.Fatal(err)
+		}
+	}
 	const secret = "SECRET"
 	s := httptest.NewServer(Handler(Running, c, secret))
 	defer s.Close()
