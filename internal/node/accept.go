@@ -20,7 +20,7 @@ const (
 	clientsMax    = 12_000
 	filesReserved = 96
 	// unprovenMax bounds connections that have not said or proven who they are, in each
-	// of the first two rooms. A program may open hundreds in a moment, and speak after that. One
+	// of the first two queues. A program may open hundreds in a moment, and speak after that. One
 	// that stops in the middle of its greeting takes 33 KB.
 	unprovenMax = 1024
 	// streamersMax bounds those of them that speak HTTP/2: each may have a hundred requests
@@ -29,33 +29,36 @@ const (
 )
 
 // unprovenLimit is how many unproven connections there may be in each of the first two
-// rooms, and clientsRoom how many clients.
+// queues, and clientsLimit how many clients.
 func unprovenLimit() int { return min(unprovenMax, max(FilesMax()-filesReserved, 8)/8) }
 
-func clientsRoom() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
+func clientsLimit() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
 
-// unprovenRoom is the limit of now: without a key an unproven connection takes 5 KB and may be
-// a client's, so they also have what clients leave.
-func (n *Node) unprovenRoom() int {
-	room := unprovenLimit()
+// usersLimit is how many of the clients may be users or speak HTTP. The rest is kept for
+// administrators: else one user could keep out the one who wants to remove it.
+func usersLimit() int { return clientsLimit() - clientsLimit()/8 }
+
+// unprovenLimitNow is higher than unprovenLimit while the cluster has no key. Then an unproven
+// connection takes 5 KB and may be a client's, so they also get what clients leave.
+func (n *Node) unprovenLimitNow() int {
+	limit := unprovenLimit()
 	if n.keys() == nil {
-		room = max(room, (clientsRoom()-int(n.clients.Load()))/2)
+		limit = max(limit, (clientsLimit()-int(n.clients.Load()))/2)
 	}
-	return room
+	return limit
 }
 
-// unproven are connections that have not said or proven yet who they are. There is
-// room for some of them; one that comes when it is full takes the place of the one that is
-// there for longest. Members have room of their own: they get in however many others
-// wait.
+// unproven are connections that have not said or proven yet who they are. They wait in
+// queues of limited length; one that comes to a full queue closes the oldest in it.
+// Members have a queue of their own: they get in however many others wait.
 type unproven struct {
-	mu    sync.Mutex
-	rooms [3][]net.Conn // the oldest first
+	mu     sync.Mutex
+	queues [3][]net.Conn // the oldest first
 
 	lastStreamer time.Time // when the newest of the streamers came
 }
 
-// The rooms of unproven connections.
+// The queues of unproven connections.
 const (
 	fromAnywhere = iota
 	fromMember   // from the address of one
@@ -69,12 +72,12 @@ func (u *unproven) enter(conn net.Conn, which, most int) {
 }
 
 func (u *unproven) add(conn net.Conn, which, most int) {
-	room := &u.rooms[which]
-	if len(*room) >= most {
-		(*room)[0].Close()
-		*room = slices.Delete(*room, 0, 1)
+	queue := &u.queues[which]
+	if len(*queue) >= most {
+		(*queue)[0].Close()
+		*queue = slices.Delete(*queue, 0, 1)
 	}
-	*room = append(*room, conn)
+	*queue = append(*queue, conn)
 }
 
 // stream moves a connection to those that speak HTTP/2. If they are too many it refuses,
@@ -82,7 +85,7 @@ func (u *unproven) add(conn net.Conn, which, most int) {
 func (u *unproven) stream(conn net.Conn, must bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !must && len(u.rooms[streamers]) >= streamersMax && time.Since(u.lastStreamer) < helloTimeout {
+	if !must && len(u.queues[streamers]) >= streamersMax && time.Since(u.lastStreamer) < helloTimeout {
 		return false
 	}
 	u.remove(conn)
@@ -99,9 +102,9 @@ func (u *unproven) leave(conn net.Conn) {
 }
 
 func (u *unproven) remove(conn net.Conn) {
-	for i := range u.rooms {
-		if at := slices.Index(u.rooms[i], conn); at >= 0 {
-			u.rooms[i] = slices.Delete(u.rooms[i], at, at+1)
+	for i := range u.queues {
+		if at := slices.Index(u.queues[i], conn); at >= 0 {
+			u.queues[i] = slices.Delete(u.queues[i], at, at+1)
 		}
 	}
 }
@@ -121,11 +124,11 @@ func (n *Node) accept() {
 			time.Sleep(TickInterval)
 			continue
 		}
-		room := fromAnywhere
+		queue := fromAnywhere
 		if n.book.isOf(conn.RemoteAddr()) {
-			room = fromMember
+			queue = fromMember
 		}
-		n.unproven.enter(conn, room, n.unprovenRoom())
+		n.unproven.enter(conn, queue, n.unprovenLimitNow())
 		n.group.Go(func() { n.serve(conn, nil) })
 	}
 }

@@ -242,12 +242,12 @@ func (n *Node) flushReplies() {
 // serveClient speaks with a client until the connection ends.
 func (n *Node) serveClient(conn *caller) error {
 	defer n.clients.Add(-1)
-	room := clientsRoom()
-	if conn.user.Name != "" { // else one user could keep out the administrator who wants to remove it
-		room -= room / 8
+	limit := clientsLimit()
+	if conn.user.Name != "" {
+		limit = usersLimit()
 	}
-	if n.clients.Add(1) > int64(room) {
-		why := fmt.Sprintf("node %s has %d clients, as many as its files allow", n.cfg.Name, room)
+	if n.clients.Add(1) > int64(limit) {
+		why := fmt.Sprintf("node %s has %d clients, as many as its files allow", n.cfg.Name, limit)
 		refuse(conn, wire.Refusal{Text: why})
 		return errors.New(why)
 	}

@@ -255,7 +255,7 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.clients.Add(int64(clientsRoom() * 7 / 8))
+	n.clients.Add(int64(clientsLimit() * 7 / 8))
 	if _, err := dialWith(client.Config{Addrs: []string{addr}, User: "anna", Secret: secret}); client.CodeOf(err) != client.CodeDenied {
 		t.Errorf("one more user: %v", err)
 	}

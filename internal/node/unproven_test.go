@@ -21,8 +21,8 @@ func TestIdleStreamersGiveWay(t *testing.T) {
 			}
 		}
 		time.Sleep(helloTimeout)
-		if got := comes(); !got || len(u.rooms[streamers]) != streamersMax {
-			t.Errorf("a later one gets HTTP/2: %v, as one of %d", got, len(u.rooms[streamers]))
+		if got := comes(); !got || len(u.queues[streamers]) != streamersMax {
+			t.Errorf("a later one gets HTTP/2: %v, as one of %d", got, len(u.queues[streamers]))
 		}
 	})
 }

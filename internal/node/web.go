@@ -78,10 +78,8 @@ var errWeb = errors.New("it speaks HTTP")
 // giveWeb hands a connection over, once there is room for another client: a page that
 // asks for much at once waits, as its browser would not try again.
 func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
-	room := clientsRoom()
-	room -= room / 8 // as for all who are no members
 	for by := time.Now().Add(helloTimeout); ; {
-		if n.clients.Add(1) <= int64(room) {
+		if n.clients.Add(1) <= int64(usersLimit()) {
 			break
 		}
 		n.clients.Add(-1)

@@ -38,8 +38,8 @@ type bodies struct{ held atomic.Int64 }
 // answers counts the memory of all answers that are being written.
 type answers struct{ held atomic.Int64 }
 
-// errNoRoom is what becomes of a request when there is no room for it.
-var errNoRoom = &client.Error{Code: client.CodeOverloaded, Message: "the node is receiving too many large requests"}
+// errTooManyBodies refuses a request while the bodies of others take bodiesBytesMax.
+var errTooManyBodies = &client.Error{Code: client.CodeOverloaded, Message: "the node is receiving too many large requests"}
 
 // errNotTaken is what becomes of a large answer when there is no room for it.
 var errNotTaken = &client.Error{Code: client.CodeOverloaded, Message: "the answer was dropped: clients have not taken too many others"}
@@ -76,7 +76,7 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 			more := int64(cap(body))
 			if b.held.Add(more) > bodiesBytesMax {
 				b.held.Add(-more)
-				return nil, release, errNoRoom
+				return nil, release, errTooManyBodies
 			}
 			held += more
 			body = slices.Grow(body, cap(body))
@@ -113,7 +113,7 @@ func (b *bodies) parse(text []byte) (v any, release func(), err error) {
 	}
 	release = func() { b.held.Add(-held) }
 	if b.held.Add(held) > bodiesBytesMax {
-		return nil, release, errNoRoom
+		return nil, release, errTooManyBodies
 	}
 	if v, err = jsonvalue.Parse(text); err != nil {
 		err = badArgument("this is no JSON: %v", err)
