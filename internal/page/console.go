@@ -53,7 +53,7 @@ type tab struct {
 
 // NewConsole returns a Console; Close ends it.
 func NewConsole(c *client.Client) *Console {
-	return &Console{client: c, pages: map[int]*tab{}}
+	return &Console{client: c, pages: map[int]*tab{}, view: &top.View{}}
 }
 
 // Close ends what runs in the pages.
@@ -116,12 +116,11 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 	a.World = r.World
 	switch r.Op {
 	case "new", "move":
-		err := c.look(ctx, p, a)
+		c.look(ctx, p, a)
 		a.Lines = p.Take()
 		if r.Name != "" {
 			a.State = c.state(ctx, r.Name)
 		}
-		return err
 	case "input":
 		p.Input(r.Text)
 	case "interrupt":
@@ -151,22 +150,19 @@ func (c *Console) open() int {
 }
 
 // look tells how the cluster is.
-func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
+func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.looked) >= lookEvery {
 		ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 		defer cancel()
 		now, err := c.client.StatusWithCalls(ctx)
-		if err != nil && c.view == nil {
-			return err
-		}
 		if err != nil {
 			a.Health = "No node answers: " + err.Error()
 			for _, n := range c.view.Nodes {
 				a.Nodes = append(a.Nodes, play.Node{Name: n.Name, Role: "off"})
 			}
-			return nil
+			return
 		}
 		c.view, c.status, c.looked = top.New(c.status, now), now, time.Now()
 		if d, index, err := c.client.DescribeSince(ctx, client.Linearizable, c.known); err == nil && d != nil {
@@ -189,7 +185,6 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 		}
 		a.Calls = append(a.Calls, call{name, m.CallsPerSecond, m.FailedPerSecond, m.P50Ms, m.P99Ms})
 	}
-	return nil
 }
 
 // health is the cluster in a sentence.

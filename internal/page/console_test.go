@@ -1,10 +1,12 @@
 package page
 
 import (
+	"context"
+	"fmt"
 	"net/http/httptest"
 	"slices"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/internal/repl"
 	"github.com/syncsh/syncsh/internal/shell"
@@ -25,12 +27,6 @@ func TestConsole(t *testing.T) {
 	}
 	c := NewConsole(d.Client)
 	defer c.Close()
-	// A page ends if the console's very first status is late, as it may be on a busy machine.
-	for by := time.Now().Add(patience); c.view == nil; {
-		if err := c.look(t.Context(), &tab{}, &consoleAnswer{}); err != nil && time.Now().After(by) {
-			t.Fatal(err)
-		}
-	}
 	const secret = "SECRET"
 	s := httptest.NewServer(Handler(Running, c, secret))
 	defer s.Close()
@@ -66,4 +62,44 @@ func TestConsole(t *testing.T) {
 			b.clean()
 		})
 	}
+}
+
+// inTurn answers as one Asked until another takes over.
+type inTurn struct{ atomic.Pointer[Asked] }
+
+func (a *inTurn) set(next Asked) { a.Store(&next) }
+
+func (a *inTurn) Ask(ctx context.Context, request []byte) []byte {
+	return (*a.Load()).Ask(ctx, request)
+}
+
+// A page stays open when its first status fails, and while nodes join and leave.
+func TestConsoleFollowsTheMembers(t *testing.T) {
+	t.Parallel()
+	findBrowser(t)
+	d, err := repl.StartDev(t.Context(), 1, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Close()
+	c := NewConsole(d.Client)
+	defer c.Close()
+	var cluster inTurn
+	cluster.set(c)
+	s := httptest.NewServer(Handler(Running, &cluster, "SECRET"))
+	defer s.Close()
+	b := openBrowser(t, s.URL+"/#SECRET", 1280, 720, false)
+	shows := func(condition string) {
+		t.Helper()
+		b.until(`document.querySelector("#over button") || ` + condition)
+		if why := b.eval(`over ? $("over").textContent : ""`); why != "" {
+			t.Fatalf("the page has ended: %v", why)
+		}
+	}
+	shows(`document.querySelector("#say p")?.textContent.includes("No node answers")`)
+	for _, n := range []int{3, 4, 2} {
+		cluster.set(manyNodes(n))
+		shows(fmt.Sprintf(`document.querySelectorAll(".label").length === %d`, n))
+	}
+	b.clean()
 }
