@@ -34,11 +34,11 @@ func unprovenLimit() int { return min(unprovenMax, max(FilesMax()-filesReserved,
 
 func clientsLimit() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
 
-// usersLimit is how many of the clients may be users or speak HTTP. The rest is kept for
+// usersLimit is the number of clients at which users and HTTP are refused. The rest is for
 // administrators: else one user could keep out the one who wants to remove it.
 func usersLimit() int { return clientsLimit() - clientsLimit()/8 }
 
-// unprovenLimitNow is higher than unprovenLimit while the cluster has no key. Then an unproven
+// unprovenLimitNow may be higher than unprovenLimit while the cluster has no key. Then an unproven
 // connection takes 5 KB and may be a client's, so they also get what clients leave.
 func (n *Node) unprovenLimitNow() int {
 	limit := unprovenLimit()

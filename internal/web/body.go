@@ -38,7 +38,7 @@ type bodies struct{ held atomic.Int64 }
 // answers counts the memory of all answers that are being written.
 type answers struct{ held atomic.Int64 }
 
-// errTooManyBodies refuses a request while the bodies of others take bodiesBytesMax.
+// errTooManyBodies refuses a request when all bodies, with its own, would exceed bodiesBytesMax.
 var errTooManyBodies = &client.Error{Code: client.CodeOverloaded, Message: "the node is receiving too many large requests"}
 
 // errNotTaken is what becomes of a large answer when there is no room for it.
