@@ -116,11 +116,12 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 	a.World = r.World
 	switch r.Op {
 	case "new", "move":
-		c.look(ctx, p, a)
+		err := c.look(ctx, p, a)
 		a.Lines = p.Take()
 		if r.Name != "" {
 			a.State = c.state(ctx, r.Name)
 		}
+		return err
 	case "input":
 		p.Input(r.Text)
 	case "interrupt":
@@ -150,19 +151,22 @@ func (c *Console) open() int {
 }
 
 // look tells how the cluster is.
-func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) {
+func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.looked) >= lookEvery {
 		ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 		defer cancel()
 		now, err := c.client.StatusWithCalls(ctx)
+		if client.CodeOf(err) == client.CodeDenied { // asking again does not help
+			return err
+		}
 		if err != nil {
 			a.Health = "No node answers: " + err.Error()
 			for _, n := range c.view.Nodes {
 				a.Nodes = append(a.Nodes, play.Node{Name: n.Name, Role: "off"})
 			}
-			return
+			return nil
 		}
 		c.view, c.status, c.looked = top.New(c.status, now), now, time.Now()
 		if d, index, err := c.client.DescribeSince(ctx, client.Linearizable, c.known); err == nil && d != nil {
@@ -185,6 +189,7 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) {
 		}
 		a.Calls = append(a.Calls, call{name, m.CallsPerSecond, m.FailedPerSecond, m.P50Ms, m.P99Ms})
 	}
+	return nil
 }
 
 // health is the cluster in a sentence.

@@ -4,11 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/node"
 	"github.com/syncsh/syncsh/internal/repl"
+	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/shell"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -97,9 +104,52 @@ func TestConsoleFollowsTheMembers(t *testing.T) {
 		}
 	}
 	shows(`document.querySelector("#say p")?.textContent.includes("No node answers")`)
+	if tabs := b.eval(`$("tabs").textContent`); tabs != "Calls+" {
+		t.Errorf("tabs without objects: %q", tabs)
+	}
 	for _, n := range []int{3, 4, 2} {
 		cluster.set(manyNodes(n))
 		shows(fmt.Sprintf(`document.querySelectorAll(".label").length === %d`, n))
 	}
 	b.clean()
+}
+
+// A user who may not see the status is told so. That is no outage, and the page ends.
+func TestConsoleIsDenied(t *testing.T) {
+	t.Parallel()
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1, KeyFile: key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Kill()
+	<-n.Ready()
+	dial := func(cfg client.Config) *client.Client {
+		cfg.Addrs, cfg.Timeout = []string{n.Addr()}, patience
+		c, err := client.Dial(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	admin := dial(client.Config{KeyFile: key})
+	defer admin.Close()
+	secret, err := admin.AddUser(t.Context(), "anna", "call:counter")
+	if err != nil {
+		t.Fatal(err)
+	}
+	anna := dial(client.Config{User: "anna", Secret: secret})
+	defer anna.Close()
+	c := NewConsole(anna)
+	defer c.Close()
+	var answer string
+	for by := time.Now().Add(patience); !strings.Contains(answer, "denied") && time.Now().Before(by); { // a status may be late
+		answer = string(c.Ask(t.Context(), []byte(`{"op": "new"}`)))
+	}
+	if !strings.Contains(answer, `"error":"denied`) {
+		t.Error(answer)
+	}
 }
