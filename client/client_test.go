@@ -523,7 +523,7 @@ func TestRefused(t *testing.T) {
 	wantCode(t, err, CodeDenied, "refused by "+addr+": this node is of another cluster")
 	addr = start(t, &wiretest.Node{Welcome: wire.Welcome{Version: 9}}, nil, echo)
 	_, err = Dial(context.Background(), Config{Addrs: []string{addr}})
-	wantCode(t, err, CodeDenied, "protocol 4-5 here, 9 there: upgrade one version at a time")
+	wantCode(t, err, CodeDenied, "protocol 4-6 here, 9 there: no protocol version in common")
 }
 
 func TestNotSyncsh(t *testing.T) {

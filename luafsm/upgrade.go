@@ -16,7 +16,7 @@ import (
 // MachineVersion is the highest version of the machine's semantics that this
 // program runs. Machines of different versions may give different results for
 // the same entry.
-const MachineVersion = 2
+const MachineVersion = 3
 
 const firstVersion = 1
 

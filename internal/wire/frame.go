@@ -28,7 +28,7 @@ var (
 	ErrPreamble = errors.New("not a syncsh connection")
 	// ErrVersion is returned when the other side speaks no version of the protocol
 	// that this one does.
-	ErrVersion = errors.New("upgrade one version at a time")
+	ErrVersion = errors.New("no protocol version in common; upgrade the older side")
 	// ErrFrameLength is returned when a frame's length is 0 or above the limit.
 	ErrFrameLength = errors.New("bad frame length")
 )

@@ -8,7 +8,7 @@ import (
 )
 
 // Version of the protocol of clients and that of peers.
-const Version = 5
+const Version = 6
 
 // greeting is the version of the preamble and of where hellos have their Versions. It
 // does not change: by it two sides find out that they can't talk.
@@ -17,15 +17,15 @@ const greeting = 4
 // Versions of the protocol that a side speaks, both included.
 type Versions struct{ Lowest, Highest int }
 
-// Spoken is what this program speaks: its own version and the one before, so that a
-// cluster is upgraded node by node. The first version that can be negotiated is 4.
+// oldest is the version of the first release. Released nodes and clients must keep working,
+// so it never rises.
+const oldest = 4
+
+// Spoken returns the protocol versions that this program supports: those of every release.
 //
-// What a version adds is sent only to a side that speaks it.
-// docs/ARCHITECTURE.md tells what a new message needs.
-func Spoken() Versions {
-	highest := Version + len(ahead)
-	return Versions{max(greeting, highest-1), highest}
-}
+// What a version adds is sent only to a side that speaks it. docs/ARCHITECTURE.md lists
+// what a new message needs.
+func Spoken() Versions { return Versions{oldest, Version + len(ahead)} }
 
 // ahead has a letter for each version that a test build is ahead of this one.
 var ahead string

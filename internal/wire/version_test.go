@@ -15,10 +15,9 @@ func TestPick(t *testing.T) {
 	}{
 		{"", Versions{4, 4}, 4},
 		{"", Versions{4, 5}, 5},
-		{"", Versions{5, 6}, 5},
-		{"x", Versions{4, 5}, 5}, // the next release speaks with this one
-		{"x", Versions{5, 6}, 6},
-		{"xx", Versions{4, 5}, 0}, // and the one after it does not
+		{"", Versions{4, Version + 1}, Version},
+		{"x", Versions{4, Version + 1}, Version + 1},
+		{"xx", Versions{4, 4}, 4}, // later releases still speak with the first
 		{"", Versions{3, 3}, 0},
 		{"", Versions{9, 8}, 0},
 	} {
@@ -27,8 +26,7 @@ func TestPick(t *testing.T) {
 			t.Errorf("%v with %v: %d, %v", Spoken(), c.theirs, got, err)
 		}
 	}
-	ahead = "x"
-	if _, err := Pick(Versions{4, 4}); !strings.HasPrefix(err.Error(), "protocol 5-6 here, 4 there: upgrade one version at a time") {
+	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "protocol 4-6 here, 3 there: no protocol version in common") {
 		t.Error(err)
 	}
 }

@@ -127,7 +127,7 @@ var alarmAdvice = map[string]string{
 	"undecided":        "start the voters that are down; if that does not decide it, remove one of those that differ",
 	"second_run":       "stop one of the two; another node needs a name and a data directory of its own",
 	"unknown_key":      "copy the key file to all nodes and administrators; if it is none of them, check who can reach the port",
-	"old_protocol":     "upgrade one version at a time, node by node",
+	"old_protocol":     "upgrade the older nodes, one at a time",
 	"log_missing":      "if a majority of the voters have their data, restart this one with an empty directory; if not, run 'syncsh backup' before any node stops",
 	"snapshot_failed":  "check the space and permissions of its data directory: the log grows until a snapshot succeeds",
 	"apply_lag":        "check its CPU, disk and link to the leader; 'syncsh top' shows slow calls",
