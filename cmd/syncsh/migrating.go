@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
@@ -60,7 +61,7 @@ func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *clie
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {
 		for _, a := range n.Alarms {
-			some = some || a.Name == "migration_halted"
+			some = some || a.Name == wire.AlarmMigrationHalted
 		}
 	}
 	if !some {

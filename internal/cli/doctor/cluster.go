@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/gossip"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
@@ -113,32 +114,13 @@ func health(s *client.Status) Check {
 func alarms(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		for _, a := range n.Alarms {
-			checks = append(checks, Check{"alarm", n.Name + " " + a.Name, Fail, a.Text, cmp.Or(alarmAdvice[a.Name], otherAdvice)})
+			checks = append(checks, Check{"alarm", n.Name + " " + a.Name, Fail, a.Text, cmp.Or(wire.AlarmRemedies[a.Name], otherAdvice)})
 		}
 	}
 	return checks
 }
 
 const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; if others may know the key, replace it"
-
-var alarmAdvice = map[string]string{
-	"disk_full":        "free space on the full disks; a node with log_missing counts as full",
-	"diverged":         "it heals itself from a snapshot; if not, keep its directory and report it",
-	"undecided":        "start the voters that are down; if that does not decide it, remove one of those that differ",
-	"second_run":       "stop one of the two; another node needs a name and a data directory of its own",
-	"unknown_key":      "copy the key file to all nodes and administrators; if it is none of them, check who can reach the port",
-	"old_protocol":     "upgrade the older nodes, one at a time",
-	"log_missing":      "if a majority of the voters have their data, restart this one with an empty directory; if not, run 'syncsh backup' before any node stops",
-	"snapshot_failed":  "check the space and permissions of its data directory: the log grows until a snapshot succeeds",
-	"apply_lag":        "check its CPU, disk and link to the leader; 'syncsh top' shows slow calls",
-	"migration_halted": "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration",
-	"state_quota":      "delete data, raise the setting state_bytes, or give all voters more memory; 'syncsh status' names the largest objects",
-	"backup_failed":    "check that --backup-to exists and that the node may list, write, read and delete there; it keeps retrying",
-	"clock_skew":       "run NTP on every node; if the log clock is far ahead, back up and 'syncsh restore --reset-clock'; if it is behind, 'syncsh transfer'",
-	"key_file":         "restore the key file: the node would not start again",
-	"certificate":      "install a valid certificate; the node reloads it",
-	"removed":          "stop it; to come back it needs an empty data directory",
-}
 
 // reach asks each member over TCP, which a status has done, and UDP, and looks at
 // what gossip says of it.

@@ -18,6 +18,35 @@ const (
 	alarmLogged = time.Minute
 )
 
+// conditions are the alarms that the loop checks on every tick. A check describes what is
+// wrong, or returns "" to clear its alarm.
+var conditions = []struct {
+	alarm string
+	check func(*loop) string
+}{
+	{wire.AlarmApplyLag, (*loop).lagging},
+	{wire.AlarmClockSkew, func(l *loop) string { return l.replica.ClockSkew() }},
+	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
+	{wire.AlarmStateQuota, (*loop).nearQuota},
+}
+
+func (l *loop) checkConditions() {
+	for _, c := range conditions {
+		if text := c.check(l); text != "" {
+			l.setAlarm(c.alarm, text)
+		} else {
+			l.clearAlarm(c.alarm)
+		}
+	}
+}
+
+func (l *loop) haltedMigrations() string {
+	if halted := l.replica.Applied().Halted; halted > 0 {
+		return fmt.Sprintf("objects that are unavailable because a step of their migration failed: %d", halted)
+	}
+	return ""
+}
+
 // raised are the alarms of a node, one for each kind.
 type raised struct {
 	mu   sync.Mutex
@@ -32,8 +61,8 @@ type raisedAlarm struct {
 
 func (a *raisedAlarm) active(now time.Time) bool { return a.held || now.Sub(a.last) <= alarmKept }
 
-// alarm tells people of something that no well-run cluster has, by the log and the
-// status. Kind is one of the program's own words. Any goroutine may call it.
+// alarm reports an event in the log and the status. Kind is one of wire's alarms or a
+// raft.AlarmKind. Any goroutine may call it.
 func (n *Node) alarm(kind, text string) { n.raise(kind, text, false) }
 
 // setAlarm raises the alarm of a condition, which stays until clearAlarm. Calling it
@@ -93,16 +122,16 @@ func (n *Node) addAlarms(s *wire.NodeStatus) {
 		s.Alarms = append(s.Alarms, wire.Alarm{Name: kind, Text: fmt.Sprintf(format, args...), Count: 1})
 	}
 	if s.Diverged {
-		is("diverged", "its state differs from that of a majority since index %d to %d: out of service until a snapshot has replaced it", s.Divergence.After+1, s.Divergence.At)
+		is(wire.AlarmDiverged, "its state differs from that of a majority since index %d to %d: out of service until a snapshot has replaced it", s.Divergence.After+1, s.Divergence.At)
 	}
 	if s.Undecided {
-		is("undecided", "the states of the voters differ, and none is that of a majority")
+		is(wire.AlarmUndecided, "the states of the voters differ, and none is that of a majority")
 	}
 	if s.Role == "removed" {
-		is("removed", "it was removed from the cluster; to come back it needs an empty data directory")
+		is(wire.AlarmRemoved, "it was removed from the cluster; to come back it needs an empty data directory")
 	}
 	if s.DiskFull != "" {
-		is("disk_full", "%s", s.DiskFull)
+		is(wire.AlarmDiskFull, "%s", s.DiskFull)
 	}
 	slices.SortFunc(s.Alarms, func(a, b wire.Alarm) int { return cmp.Compare(a.Name, b.Name) })
 }

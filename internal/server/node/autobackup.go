@@ -65,10 +65,10 @@ func (n *Node) ReportBackup(b wire.BackupStatus) { n.backups.newest.Store(&b) }
 // BackupFailed raises the alarm backup_failed, or clears it if err is nil.
 func (n *Node) BackupFailed(err error) {
 	if err == nil {
-		n.clearAlarm("backup_failed")
+		n.clearAlarm(wire.AlarmBackupFailed)
 		return
 	}
-	n.setAlarm("backup_failed", err.Error())
+	n.setAlarm(wire.AlarmBackupFailed, err.Error())
 }
 
 // backupStatus is nil if the node has no schedule.

@@ -40,13 +40,13 @@ func (l *loop) watchFiles() error {
 	if f.missing = l.replica.CheckFiles(); f.missing == nil {
 		f.repairedAt = 0
 		l.rescue.dir.Store(nil)
-		l.clearAlarm("log_missing")
+		l.clearAlarm(wire.AlarmLogMissing)
 		return nil
 	}
 	if !errors.Is(f.missing, persist.ErrMissing) {
 		return f.missing
 	}
-	l.setAlarm("log_missing", f.missing.Error())
+	l.setAlarm(wire.AlarmLogMissing, f.missing.Error())
 	if l.rescue.dir.Load() != nil {
 		return nil
 	}
@@ -76,10 +76,10 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 	}
 	meta, err := n.store.Dump(v, meta)
 	if err != nil {
-		n.setAlarm("snapshot_failed", err.Error())
+		n.setAlarm(wire.AlarmSnapshotFailed, err.Error())
 		return meta, err
 	}
-	n.clearAlarm("snapshot_failed")
+	n.clearAlarm(wire.AlarmSnapshotFailed)
 	n.log.Info("snapshot written", "index", meta.Index, "bytes", meta.Bytes)
 	return meta, nil
 }

@@ -69,18 +69,17 @@ func (b barrier) Reply(_ uint64, result []byte) {
 	b.n.inbox.do(func(l *loop) { l.progress.reading, l.progress.caughtUp = false, served })
 }
 
-// watchLag raises and clears the alarm for a node that stays behind.
-func (l *loop) watchLag() {
+// lagging describes a node that stays behind the log.
+func (l *loop) lagging() string {
 	p := &l.progress
 	if p.lag < lagAlarmAfter {
-		l.clearAlarm("apply_lag")
-		return
+		return ""
 	}
 	text := fmt.Sprintf("%v behind the log, at index %d", p.lag.Round(time.Second), l.replica.Applied().Index)
 	if p.transferErr != nil {
 		text += fmt.Sprintf("; the leader's snapshot was not installed: %v", p.transferErr)
 	}
-	l.setAlarm("apply_lag", text)
+	return text
 }
 
 // notReady explains why clients should use another node; it is empty if they need not.

@@ -84,7 +84,7 @@ func (n *Node) rereadKeys() {
 	keys, err := secure.ReadKeys(n.cfg.KeyFile)
 	if err != nil {
 		if why := err.Error(); why == n.guard.unread { // not a file that is being replaced
-			n.setAlarm("key_file", why)
+			n.setAlarm(wire.AlarmKeyFile, why)
 		} else { // once, not each second
 			n.guard.unread = why
 			n.log.Warn("the key file can't be read: the node keeps its current keys", "err", err)
@@ -92,7 +92,7 @@ func (n *Node) rereadKeys() {
 		return
 	}
 	n.guard.unread = ""
-	n.clearAlarm("key_file")
+	n.clearAlarm(wire.AlarmKeyFile)
 	if slices.Equal(keys, n.keys()) {
 		return
 	}
@@ -220,7 +220,7 @@ func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave fu
 		return verifier(user), err
 	})
 	if errors.Is(err, secure.WrongKey) {
-		n.alarm("unknown_key", fmt.Sprintf("authentication failed: a different cluster key was presented by %s", hostOf(conn.RemoteAddr().String())))
+		n.alarm(wire.AlarmUnknownKey, fmt.Sprintf("authentication failed: a different cluster key was presented by %s", hostOf(conn.RemoteAddr().String())))
 	}
 	if err != nil {
 		return nil, user, leave, err

@@ -339,12 +339,9 @@ func (l *loop) everyTick() error {
 		if err := l.watchFiles(); err != nil {
 			return err
 		}
-		l.watchLag()
-		l.watchMigrations()
-		l.watchClocks()
 	}
 	l.watchProgress()
-	l.watchQuota()
+	l.checkConditions()
 	if full := l.replica.Full() != nil; full != l.isFull || l.ticks%spaceTicks == 0 {
 		l.watchSpace()
 	}

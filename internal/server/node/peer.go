@@ -199,7 +199,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	}
 	version, err := wire.Pick(h.Versions)
 	if err != nil {
-		n.alarm("old_protocol", fmt.Sprintf("node %s is refused: %v", h.Name, err))
+		n.alarm(wire.AlarmOldProtocol, fmt.Sprintf("node %s is refused: %v", h.Name, err))
 		return refuse(0, "%v", err)
 	}
 	switch mine := n.Cluster(); {
@@ -216,7 +216,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	}
 	if at := n.duplicateOf(h); at != "" {
 		if n.incoming.refusedBefore(h.From, h.Run) { // and may not be a late word of a run that has ended
-			n.alarm("second_run", fmt.Sprintf("node %s runs at %s, and a copy of it at %s is refused", h.Name, at, h.Addr))
+			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s runs at %s, and a copy of it at %s is refused", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)
 	}

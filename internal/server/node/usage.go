@@ -68,15 +68,14 @@ func (l *loop) usage() *wire.Usage {
 	return u
 }
 
-// watchQuota raises and clears the alarm for a state that nears its quota.
-func (l *loop) watchQuota() {
+// nearQuota describes a state that nears its quota.
+func (l *loop) nearQuota() string {
 	u := l.replica.Applied().Usage
 	if u.Quota == 0 || u.Bytes*100 < u.Quota*quotaAlarmPercent {
-		l.clearAlarm("state_quota")
-		return
+		return ""
 	}
-	l.setAlarm("state_quota", fmt.Sprintf("the state takes %d %% of its quota, %d of %d bytes (state_bytes); beyond it, calls that grow the state fail",
-		u.Bytes*100/u.Quota, u.Bytes, u.Quota))
+	return fmt.Sprintf("the state takes %d %% of its quota, %d of %d bytes (state_bytes); beyond it, calls that grow the state fail",
+		u.Bytes*100/u.Quota, u.Bytes, u.Quota)
 }
 
 // logBytesMax is the size of the log in memory at which a snapshot is due.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // The node's port also takes those who speak HTTP. The node knows the connections,
@@ -190,14 +191,14 @@ func (n *Node) rereadCertificate() {
 		c.unread = ""
 		c.now.Store(&loaded)
 		if leaf := loaded.Leaf; leaf != nil && n.cfg.Now().After(leaf.NotAfter) {
-			n.setAlarm("certificate", fmt.Sprintf("%s expired at %s", n.cfg.Cert, leaf.NotAfter.Format(time.RFC3339)))
+			n.setAlarm(wire.AlarmCertificate, fmt.Sprintf("%s expired at %s", n.cfg.Cert, leaf.NotAfter.Format(time.RFC3339)))
 		} else {
-			n.clearAlarm("certificate")
+			n.clearAlarm(wire.AlarmCertificate)
 		}
 	} else if why := err.Error(); why != c.unread {
 		c.unread = why
 		n.log.Warn("the certificate can't be read: the node keeps its current one", "err", err)
 	} else { // not a file that is being replaced
-		n.setAlarm("certificate", why)
+		n.setAlarm(wire.AlarmCertificate, why)
 	}
 }

@@ -68,7 +68,7 @@ var allowed = map[string][]string{
 	"internal/cli/tty":        {},
 	"internal/cli/top":        {"client", "internal/wire", "internal/cli/tty"},
 	"internal/server/backup":  {"raft", "persist", "client", "internal/server/node"},
-	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/server/node", "internal/cli/tty"},
+	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/wire", "internal/server/node", "internal/cli/tty"},
 	"cmd/syncsh":              {"*"},
 	"examples":                {".", "client"},
 }

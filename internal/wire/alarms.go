@@ -1,0 +1,31 @@
+package wire
+
+// AlarmRemedies has the name of every alarm below, and what doctor advises for it.
+// The alarms that raft raises about a peer's messages (raft.AlarmKind) have no remedy of their own.
+var AlarmRemedies = map[string]string{}
+
+func alarm(name, remedy string) string {
+	AlarmRemedies[name] = remedy
+	return name
+}
+
+// The alarms of a node. Their names appear in the status and in metrics, so they never
+// change. A new one also needs a row in docs/MONITORING.md.
+var (
+	AlarmApplyLag        = alarm("apply_lag", "check its CPU, disk and link to the leader; 'syncsh top' shows slow calls")
+	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete there; it keeps retrying")
+	AlarmCertificate     = alarm("certificate", "install a valid certificate; the node reloads it")
+	AlarmClockSkew       = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, back up and 'syncsh restore --reset-clock'; if it is behind, 'syncsh transfer'")
+	AlarmDiskFull        = alarm("disk_full", "free space on the full disks; a node with log_missing counts as full")
+	AlarmDiverged        = alarm("diverged", "it heals itself from a snapshot; if not, keep its directory and report it")
+	AlarmKeyFile         = alarm("key_file", "restore the key file: the node would not start again")
+	AlarmLogMissing      = alarm("log_missing", "if a majority of the voters have their data, restart this one with an empty directory; if not, run 'syncsh backup' before any node stops")
+	AlarmMigrationHalted = alarm("migration_halted", "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration")
+	AlarmOldProtocol     = alarm("old_protocol", "upgrade the older nodes, one at a time")
+	AlarmRemoved         = alarm("removed", "stop it; to come back it needs an empty data directory")
+	AlarmSecondRun       = alarm("second_run", "stop one of the two; another node needs a name and a data directory of its own")
+	AlarmSnapshotFailed  = alarm("snapshot_failed", "check the space and permissions of its data directory: the log grows until a snapshot succeeds")
+	AlarmStateQuota      = alarm("state_quota", "delete data, raise the setting state_bytes, or give all voters more memory; 'syncsh status' names the largest objects")
+	AlarmUndecided       = alarm("undecided", "start the voters that are down; if that does not decide it, remove one of those that differ")
+	AlarmUnknownKey      = alarm("unknown_key", "copy the key file to all nodes and administrators; if it is none of them, check who can reach the port")
+)
