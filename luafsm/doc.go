@@ -21,14 +21,30 @@
 // gopher-lua is one too, and the Lua state is replaced after it. What remains
 // panics with its reason: the machine's own data can't be committed.
 //
-// # Where to start reading
+// # Files
 //
-// machine.go has Apply; exec.go the budget and what a running call knows;
-// source.go, dialect.go, code.go, program.go and define.go how a script becomes code;
-// meta.go what operators do with our tables; raise.go errors on their way up;
-// deploy.go and timers.go the other commands; sessions.go why a command that is in
-// the log twice happens once; users.go who may log in; events.go what subscribers read;
-// upgrade.go the version of the semantics, quirks.go how earlier ones differ; version.go readers, dumps and
-// queries. The tables are in luafsm/state, the compiler and the library's pure
-// functions in internal/lua.
+// Start with Apply in machine.go. The files form these groups:
+//
+//   - State machine: machine.go applies commands and roots.go indexes objects. limits.go,
+//     quota.go, autopilot.go and users.go hold the replicated configuration. upgrade.go raises
+//     the machine version, and quirks.go lists how earlier versions differ.
+//   - Runtime: source.go, dialect.go, code.go and memo.go compile scripts; program.go,
+//     define.go and modules.go load them. exec.go holds the budget and context of a running
+//     call, meta.go the operators, and owner.go the object that a call acts for. raise.go,
+//     errors.go and remedy.go turn failures into results.
+//   - Library: sandbox.go is the allowlist. base.go, tables.go, ordered.go, json.go and own.go
+//     implement the functions that need the state or the call, and host.go connects the pure
+//     ones in internal/lua.
+//   - Deploys: deploy.go deploys, creates and drops. scriptname.go validates names,
+//     instances.go selects the instances that a deploy affects, startup.go handles startup
+//     files, and stepwise.go runs migrations in steps.
+//   - Sessions: sessions.go makes a retried command take effect once, chosen.go handles ids
+//     that clients choose, and streak.go batches the writes of consecutive calls.
+//   - Timers: timers.go sets and fires them, and failed.go keeps those that failed.
+//   - Readers: version.go has versions, snapshots and queries, of which describe.go, page.go
+//     and explain.go implement some. watch.go and events.go feed subscribers.
+//   - Offline tools: rehearse.go and compare.go examine history; rebase.go and resetclock.go
+//     prepare a restored state for a new cluster.
+//
+// The tables are in luafsm/state, and the compiler is in internal/lua.
 package luafsm
