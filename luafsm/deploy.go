@@ -34,14 +34,7 @@ func (m *Machine) writeMeta(o *object) error {
 
 // deploy makes scripts active: those of the same name are replaced, the others
 // stay.
-func (m *Machine) deploy(b []byte, d *codec.Decoder) []byte {
-	scripts, err := command.DecodeScripts(d)
-	if err == nil {
-		err = d.End()
-	}
-	if err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable deploy: %v", err)
-	}
+func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
 	if err := checkScripts(scripts, len(m.code.scripts)); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
 	}
@@ -360,22 +353,8 @@ func readScripts(store *state.Store) (out []command.Script, err error) {
 	return out, err
 }
 
-// lastTexts reads the texts with which a command or query ends.
-func lastTexts(d *codec.Decoder, to ...*string) (err error) {
-	for _, s := range to {
-		if *s, err = d.String(); err != nil {
-			return err
-		}
-	}
-	return d.End()
-}
-
 // create makes an object with the methods of another.
-func (m *Machine) create(b []byte, d *codec.Decoder) []byte {
-	var name, proto string
-	if err := lastTexts(d, &name, &proto); err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
-	}
+func (m *Machine) create(b []byte, name, proto string) []byte {
 	if why := BadName(name); why != "" {
 		return m.refuse(b, command.CodeBadArgument, "%s", why)
 	}
@@ -413,11 +392,7 @@ func (m *Machine) create(b []byte, d *codec.Decoder) []byte {
 
 // drop removes an object and its state, and its script when it defines nothing
 // else.
-func (m *Machine) drop(b []byte, d *codec.Decoder) []byte {
-	var name string
-	if err := lastTexts(d, &name); err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
-	}
+func (m *Machine) drop(b []byte, name string) []byte {
 	o := m.roots.named(name)
 	if o == nil {
 		return m.refuse(b, command.CodeNotFound, "no object %q", clip([]byte(name)))
@@ -467,18 +442,7 @@ func (m *Machine) drop(b []byte, d *codec.Decoder) []byte {
 }
 
 // setting changes one of the limits.
-func (m *Machine) setting(b []byte, d *codec.Decoder) []byte {
-	name, err := d.String()
-	value := 0.0
-	if err == nil {
-		value, err = d.Number()
-	}
-	if err == nil {
-		err = d.End()
-	}
-	if err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
-	}
+func (m *Machine) setting(b []byte, name string, value float64) []byte {
 	if (name == settingQuota || name == command.DerivedQuota) && !m.limits.has(quirkFewerSettings) {
 		return m.setQuota(b, name, value)
 	}

@@ -204,14 +204,8 @@ func (p *program) losesMethods(next *program) bool {
 	return false
 }
 
-// resolveTimers retries or discards one failed timer or all, and returns how many.
-func (m *Machine) resolveTimers(b []byte, d *codec.Decoder) []byte {
-	r := d.Reader()
-	action := command.TimerAction(r.UintIn("action", uint64(command.RetryTimers), uint64(command.DiscardTimers)))
-	only := int64(r.UintIn("timer", 0, serialMax))
-	if err := r.End(); err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
-	}
+// resolveTimers retries or discards one failed timer, or all if only is 0, and returns how many.
+func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
 	n := 0
 	resolve := func(id int64, _ *state.Table) bool {
 		if n++; action == command.RetryTimers {

@@ -376,24 +376,39 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	switch h.Kind {
 	case command.Call:
 		return m.call(b, d)
-	case command.Deploy:
-		return m.deploy(b, d)
-	case command.Startup:
-		return m.startup(b, d)
-	case command.Timers:
-		return m.resolveTimers(b, d)
-	case command.Create:
-		return m.create(b, d)
-	case command.Drop:
-		return m.drop(b, d)
-	case command.Setting:
-		return m.setting(b, d)
 	case command.Open:
 		return m.openSession(b, h)
-	case command.SetUser:
-		return m.setUser(b, d)
+	case command.Tick:
+		return m.tick(b)
 	}
-	return m.tick(b)
+	return m.administer(b, h, d)
+}
+
+// administer decodes and runs a command that changes code, objects or configuration.
+func (m *Machine) administer(b []byte, h command.Head, d *codec.Decoder) []byte {
+	c, err := command.DecodeFields(h, d)
+	if err != nil && h.Kind.Deploys() {
+		return m.refuse(b, command.CodeBadArgument, "unreadable deploy: %v", err)
+	} else if err != nil {
+		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
+	}
+	switch c.Kind {
+	case command.Deploy:
+		return m.deploy(b, c.Scripts)
+	case command.Startup:
+		return m.startup(b, c.Node, c.Scripts)
+	case command.Timers:
+		return m.resolveTimers(b, c.Action, int64(c.Timer))
+	case command.Create:
+		return m.create(b, c.Object, c.Prototype)
+	case command.Drop:
+		return m.drop(b, c.Object)
+	case command.Setting:
+		return m.setting(b, c.Name, c.Value)
+	case command.SetUser:
+		return m.setUser(b, c.Name, c.PublicKey, c.NodeKey, c.Rights)
+	}
+	panic(fmt.Sprintf("luafsm: no case for command kind %d", c.Kind))
 }
 
 // begins a call in x: budget, clock and what seeds the randomness.

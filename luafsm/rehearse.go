@@ -1,7 +1,6 @@
 package luafsm
 
 import (
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -87,9 +86,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		return
 	}
 	r.cmd = nil
-	_, bare := command.DecodeBy(cmd)
-	d := codec.NewDecoder(bare)
-	if h, err := command.DecodeHead(&d); err != nil || h.Kind != command.Call && h.Kind != command.Tick {
+	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Tick {
 		return
 	}
 	r.index, r.cmd = index, cmd

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -100,15 +99,7 @@ func (l lineage) stale(node, offered, deployed string) string {
 }
 
 // startup deploys those of a node's startup files that are new or edited.
-func (m *Machine) startup(b []byte, d *codec.Decoder) []byte {
-	var node string
-	scripts, err := command.DecodeScripts(d)
-	if err == nil {
-		err = lastTexts(d, &node)
-	}
-	if err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable deploy: %v", err)
-	}
+func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byte {
 	if err := checkScripts(scripts, len(m.code.scripts)); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/access"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -37,13 +36,7 @@ func newUser(name string, public, node []byte, rights []string) (u access.User, 
 }
 
 // setUser adds, replaces or removes a user.
-func (m *Machine) setUser(b []byte, d *codec.Decoder) []byte {
-	r := d.Reader()
-	name, public, node := r.String(), r.Binary(), r.Binary()
-	rights := codec.List(r, (*codec.Reader).String)
-	if err := r.End(); err != nil {
-		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
-	}
+func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []string) []byte {
 	users := maps.Clone(*m.users)
 	_, known := users[name]
 	var value lua.LValue = lua.LNil

@@ -319,8 +319,9 @@ func (q *Querier) keys(v *Version, d *codec.Decoder, dst []byte) ([]byte, error)
 	if err != nil {
 		return dst, err
 	}
-	var prefix string
-	if err := lastTexts(d, &prefix); err != nil {
+	r := d.Reader()
+	prefix := r.String()
+	if err := r.End(); err != nil {
 		return dst, err
 	}
 	var found []string

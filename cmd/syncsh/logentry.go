@@ -8,7 +8,6 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -88,20 +87,12 @@ func decodeEntry(e raft.Entry, commit raft.Index) logEntry {
 }
 
 func (l *logEntry) decodeBatch(e raft.Entry) error {
-	d := codec.NewDecoder(e.Data)
-	head, err := command.DecodeBatchHead(&d)
+	batch, err := command.ReadBatch(e.Data, e.Span)
 	if err != nil {
 		return err
 	}
-	l.Clock, l.clock = head.Clock, time.UnixMilli(head.Clock).UTC()
-	if head.Count != int(e.Span) {
-		return fmt.Errorf("batch of %d commands in an entry of %d", head.Count, e.Span)
-	}
-	for i := range head.Count {
-		b, err := d.Bytes()
-		if err != nil {
-			return err
-		}
+	l.Clock, l.clock = batch.Clock, time.UnixMilli(batch.Clock).UTC()
+	for i, b := range batch.Commands() {
 		index := l.First + uint64(i)
 		c, err := shell.DecodeLogCommand(b)
 		if err != nil {
@@ -109,7 +100,7 @@ func (l *logEntry) decodeBatch(e raft.Entry) error {
 		}
 		l.Commands = append(l.Commands, logCommand{index, c})
 	}
-	return d.End()
+	return batch.Err()
 }
 
 // write prints an entry for people: a line, and one for each command.

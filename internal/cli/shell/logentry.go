@@ -6,7 +6,6 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -22,88 +21,56 @@ type LogCommand struct {
 	Text    string `json:"text"`           // in Lua notation
 }
 
-var commandNames = map[command.Kind]string{
-	command.Call: "call", command.Deploy: "deploy", command.Create: "create", command.Drop: "drop",
-	command.Setting: "setting", command.Tick: "tick", command.Open: "open", command.SetUser: "user",
-	command.Startup: "deploy", command.Timers: "timers",
-}
-
-// DecodeLogCommand reads a command of the log.
+// DecodeLogCommand decodes a log command for display.
 func DecodeLogCommand(b []byte) (LogCommand, error) {
-	login, b := command.DecodeBy(b)
-	if to, ok := command.DecodeUpgrade(b); ok {
-		return LogCommand{Kind: "upgrade", Args: []any{to}, Text: fmt.Sprint("machine version ", to)}, nil
-	}
-	if member, demoted, ok := command.DecodeDemoted(b); ok {
-		id := fmt.Sprintf("%016x", member)
-		return LogCommand{Kind: "demoted", Args: []any{id, demoted}, Text: fmt.Sprintf("member %s: %v", id, demoted)}, nil
-	}
-	d := codec.NewDecoder(b)
-	head, err := command.DecodeHead(&d)
+	c, err := command.Decode(b)
 	if err != nil {
 		return LogCommand{}, err
 	}
-	c := LogCommand{Kind: commandNames[head.Kind], User: command.UserOf(login), Session: head.Session, Serial: head.Serial}
-	if c.Kind == "" {
-		c.Kind = fmt.Sprintf("kind %d", head.Kind)
+	l := LogCommand{Kind: c.Kind.String(), User: command.UserOf(c.Login), Session: c.Session, Serial: c.Serial, Object: c.Object, Method: c.Method}
+	fields := func(values ...lua.LValue) {
+		l.Args, l.Text = plainList(values), l.Kind
+		for _, v := range values {
+			l.Text += " " + Format(v)
+		}
 	}
-	switch head.Kind {
+	switch c.Kind {
 	case command.Call:
-		if c.Object, err = d.String(); err != nil {
-			return c, err
-		}
-		if c.Method, err = d.String(); err != nil {
-			return c, err
-		}
-		args, err := decodeValues(d.Rest())
-		c.Args, c.Text = plainList(args), fmt.Sprintf("%s:%s(%s)", c.Object, c.Method, formatList(args))
-		return c, err
+		var args []lua.LValue
+		args, err = decodeValues(c.Args)
+		l.Args, l.Text = plainList(args), fmt.Sprintf("%s:%s(%s)", c.Object, c.Method, formatList(args))
 	case command.Deploy, command.Startup:
-		scripts, err := command.DecodeScripts(&d)
-		if err != nil {
-			return c, err
-		}
 		var sizes []string
-		for _, s := range scripts {
+		for _, s := range c.Scripts {
 			sizes = append(sizes, fmt.Sprintf("%s (%d bytes)", s.Name, len(s.Source)))
-			c.Args = append(c.Args, s.Name)
+			l.Args = append(l.Args, s.Name)
 		}
-		c.Text = "deploy " + strings.Join(sizes, ", ")
-		if head.Kind == command.Startup {
-			node, err := d.String()
-			if c.Text += " at the start of " + Format(lua.LString(node)); err != nil {
-				return c, err
-			}
+		l.Kind, l.Text = "deploy", "deploy "+strings.Join(sizes, ", ")
+		if c.Kind == command.Startup {
+			l.Text += " at the start of " + Format(lua.LString(c.Node))
 		}
-		return c, d.End()
-	case command.SetUser: // without the keys: anyone with the nodes' key can pose as a node
-		r := d.Reader()
-		name, removed := r.String(), len(r.Bytes())+len(r.Bytes()) == 0
-		rights := codec.List(r, (*codec.Reader).String)
-		c.Args, c.Text = []any{name, rights}, fmt.Sprintf("user %s: %s", name, strings.Join(rights, " "))
-		if removed {
-			c.Args, c.Text = []any{name}, fmt.Sprintf("user %s: removed", name)
+	case command.Create:
+		names := []lua.LValue{lua.LString(c.Object), lua.LString(c.Prototype)}
+		l.Args, l.Text = plainList(names[1:]), "object("+formatList(names)+")"
+	case command.Drop:
+		fields()
+		l.Text += " " + c.Object
+	case command.Setting:
+		fields(lua.LString(c.Name), lua.LNumber(c.Value))
+	case command.Timers:
+		fields(lua.LNumber(c.Action), lua.LNumber(c.Timer))
+	case command.SetUser: // without the keys: anyone with the node key can pose as a node
+		l.Args, l.Text = []any{c.Name, c.Rights}, fmt.Sprintf("user %s: %s", c.Name, strings.Join(c.Rights, " "))
+		if len(c.PublicKey)+len(c.NodeKey) == 0 {
+			l.Args, l.Text = []any{c.Name}, fmt.Sprintf("user %s: removed", c.Name)
 		}
-		return c, r.End()
+	case command.Upgrade:
+		l.Args, l.Text = []any{c.Version}, fmt.Sprint("machine version ", c.Version)
+	case command.Demoted:
+		id := fmt.Sprintf("%016x", c.Member)
+		l.Kind, l.Args, l.Text = "demoted", []any{id, c.Demoted}, fmt.Sprintf("member %s: %v", id, c.Demoted)
+	default:
+		fields()
 	}
-	var fields []lua.LValue
-	c.Text = c.Kind
-	for d.Left() > 0 {
-		v, err := decodeValue(&d, 0)
-		if err != nil {
-			return c, err
-		}
-		fields = append(fields, v)
-		c.Text += " " + Format(v)
-	}
-	switch {
-	case head.Kind == command.Create && len(fields) == 2:
-		c.Text = "object(" + formatList(fields) + ")"
-		c.Object, fields = lua.LVAsString(fields[0]), fields[1:]
-	case head.Kind == command.Drop && len(fields) == 1:
-		c.Object, fields = lua.LVAsString(fields[0]), nil
-		c.Text = "drop " + c.Object
-	}
-	c.Args = plainList(fields)
-	return c, nil
+	return l, err
 }

@@ -6,7 +6,6 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
@@ -84,13 +83,11 @@ func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 
 // commandOf is the command at an index of an entry.
 func commandOf(e raft.Entry, index raft.Index) []byte {
-	d := codec.NewDecoder(e.Data)
-	if _, err := command.DecodeBatchHead(&d); err != nil {
-		return nil
+	batch, _ := command.ReadBatch(e.Data, e.Span) // the machine has read it
+	for i, cmd := range batch.Commands() {
+		if e.First()+raft.Index(i) == index {
+			return cmd
+		}
 	}
-	for i := e.First(); i < index; i++ {
-		d.Bytes() //nolint:errcheck // the machine has read it
-	}
-	cmd, _ := d.Bytes()
-	return cmd
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -189,19 +188,16 @@ func (p *Past) expect(n uint64) { p.done, p.total = 0, n }
 
 // cut is the part of an entry up to an index.
 func cut(e raft.Entry, to raft.Index) raft.Entry {
-	d := codec.NewDecoder(e.Data)
-	h, err := command.DecodeBatchHead(&d)
-	if err != nil || h.Count != int(e.Span) {
+	batch, err := command.ReadBatch(e.Data, e.Span)
+	if err != nil {
 		return e // it has no effect anyway
 	}
-	e.Span -= uint32(e.Index - to)
-	e.Index, h.Count = to, int(e.Span)
-	b := command.AppendBatchHead(nil, h)
-	for range h.Count {
-		c, _ := d.Bytes()
-		b = codec.AppendBytes(b, c)
+	e.Index, e.Span = to, e.Span-uint32(e.Index-to)
+	commands := make([][]byte, batch.Count)
+	for i, cmd := range batch.Commands() {
+		commands[i] = cmd
 	}
-	e.Data = b
+	e.Data = command.AppendBatch(nil, batch.BatchHead, commands[:e.Span]...)
 	return e
 }
 
@@ -314,9 +310,8 @@ func clockOf(e raft.Entry) int64 {
 	if e.Kind != raft.EntryBatch {
 		return 0
 	}
-	d := codec.NewDecoder(e.Data)
-	h, _ := command.DecodeBatchHead(&d)
-	return h.Clock
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	return batch.Clock
 }
 
 // IndexAt is the last index that was there at a time, in ms since 1970 by the log clock. Its

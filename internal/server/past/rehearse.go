@@ -135,7 +135,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 	}
 	refused := error(nil)
 	results := luafsm.Results{Each: func(_ int, result []byte) { refused = decode(result).Err() }}
-	data := codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: m.Clock(), Count: 1}), command.AppendDeploy(nil, 0, 0, scripts))
+	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
 	if second.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results); refused != nil {
 		return refused
 	}
@@ -165,34 +165,25 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 
 // redeployed is an entry whose deploys of scripts of the same names bring the new ones.
 func redeployed(e raft.Entry, scripts []command.Script) raft.Entry {
-	d := codec.NewDecoder(e.Data)
-	h, err := command.DecodeBatchHead(&d)
+	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
 		return e
 	}
-	data, changed := command.AppendBatchHead(nil, h), false
-	for range h.Count {
-		cmd, _ := d.Bytes()
-		_, bare := command.DecodeBy(cmd)
-		c := codec.NewDecoder(bare)
-		if head, err := command.DecodeHead(&c); err == nil && head.Kind.Deploys() {
-			if was, err := command.DecodeScripts(&c); err == nil {
-				for i := range was {
-					if k := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == was[i].Name }); k >= 0 {
-						was[i] = scripts[k]
-					}
-				}
-				cmd, changed = command.AppendDeploy(nil, 0, 0, was), true
-				if node, err := c.String(); err == nil && head.Kind == command.Startup {
-					cmd = command.AppendStartup(nil, node, was)
+	commands := make([][]byte, batch.Count)
+	for i, cmd := range batch.Commands() {
+		if c, err := command.Decode(cmd); err == nil && c.Kind.Deploys() {
+			for at, was := range c.Scripts {
+				if k := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == was.Name }); k >= 0 {
+					c.Scripts[at] = scripts[k]
 				}
 			}
+			if cmd = command.AppendDeploy(nil, 0, 0, c.Scripts); c.Kind == command.Startup {
+				cmd = command.AppendStartup(nil, c.Node, c.Scripts)
+			}
 		}
-		data = codec.AppendBytes(data, cmd)
+		commands[i] = cmd
 	}
-	if changed {
-		e.Data = data
-	}
+	e.Data = command.AppendBatch(nil, batch.BatchHead, commands...)
 	return e
 }
 
@@ -211,12 +202,8 @@ func reportOf(result []byte) (report []string, err error) {
 // methodOf is what is known of the method that a command calls.
 func methodOf(methods map[string]*Method, cmd []byte) *Method {
 	name := "timers"
-	_, cmd = command.DecodeBy(cmd)
-	d := codec.NewDecoder(cmd)
-	if h, err := command.DecodeHead(&d); err == nil && h.Kind == command.Call {
-		object, _ := d.Bytes()
-		method, _ := d.Bytes()
-		name = string(object) + ":" + string(method)
+	if c, _ := command.Decode(cmd); c.Kind == command.Call {
+		name = c.Object + ":" + c.Method
 	}
 	m := methods[name]
 	if m == nil {

@@ -116,17 +116,15 @@ func (a *Applier) Do(w *Work, done *Done) {
 // is that of the earlier try, whose index has been applied: lint is not asked.
 func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	result := a.machine.DryRun(payload, clock, nil)
-	_, cmd := command.DecodeBy(payload)
-	d, answer := codec.NewDecoder(cmd), codec.NewDecoder(result)
-	h, err := command.DecodeHead(&d)
-	if err != nil || !h.Kind.Deploys() {
+	c, err := command.Decode(payload)
+	if err != nil || !c.Kind.Deploys() {
 		return result
 	}
-	scripts, err := command.DecodeScripts(&d)
-	if r, rerr := command.DecodeResult(&answer); err != nil || rerr != nil || r.Code == command.CodeBudget || r.Index <= uint64(a.machine.Index()) {
+	answer := codec.NewDecoder(result)
+	if r, err := command.DecodeResult(&answer); err != nil || r.Code == command.CodeBudget || r.Index <= uint64(a.machine.Index()) {
 		return result
 	}
-	findings := lint.Check(scripts, a.machine.Has)
+	findings := lint.Check(c.Scripts, a.machine.Has)
 	if len(findings) == 0 {
 		return result
 	}

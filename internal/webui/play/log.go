@@ -8,7 +8,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/persist"
@@ -116,15 +115,8 @@ func textsOf(e raft.Entry) []rowText {
 	case raft.EntryConfig:
 		texts[0].text = "members"
 	case raft.EntryBatch:
-		d := codec.NewDecoder(e.Data)
-		if _, err := command.DecodeBatchHead(&d); err != nil {
-			break
-		}
-		for i := range texts {
-			b, err := d.Bytes()
-			if err != nil {
-				break
-			}
+		batch, _ := command.ReadBatch(e.Data, e.Span) // what is unreadable keeps its placeholder
+		for i, b := range batch.Commands() {
 			texts[i] = textOf(b)
 		}
 	}

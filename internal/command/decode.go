@@ -1,0 +1,139 @@
+package command
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// Command is a decoded log command. Only the fields of its kind are set, and byte slices
+// alias the encoded command.
+type Command struct {
+	Head
+	Login string // of the user who sent it; empty for a member or a holder of the cluster key
+
+	Object    string // Call, Create, Drop
+	Method    string // Call
+	Args      []byte // Call: a msgpack array, not validated
+	Prototype string // Create
+
+	Scripts []Script // Deploy, Startup
+	Node    string   // Startup
+
+	Name  string  // Setting, SetUser
+	Value float64 // Setting
+
+	PublicKey, NodeKey []byte   // SetUser
+	Rights             []string // SetUser
+
+	Action TimerAction // Timers
+	Timer  uint64      // Timers: 0 for all failed timers
+
+	Version int // Upgrade
+
+	Member  uint64 // Demoted
+	Demoted bool   // Demoted
+}
+
+// Decode decodes a command as it appears in the log, including the kinds that only a leader
+// proposes.
+func Decode(b []byte) (Command, error) {
+	login, b := DecodeBy(b)
+	if version, ok := DecodeUpgrade(b); ok {
+		return Command{Head: Head{Kind: Upgrade}, Login: login, Version: version}, nil
+	}
+	if member, demoted, ok := DecodeDemoted(b); ok {
+		return Command{Head: Head{Kind: Demoted}, Login: login, Member: member, Demoted: demoted}, nil
+	}
+	d := codec.NewDecoder(b)
+	h, err := DecodeHead(&d)
+	if err != nil {
+		return Command{}, err
+	}
+	c, err := DecodeFields(h, &d)
+	c.Login = login
+	return c, err
+}
+
+// timerIDMax is the largest integer that a Lua number holds exactly.
+const timerIDMax = 1<<53 - 1
+
+// DecodeFields decodes the rest of a command after DecodeHead. The state machine puts the
+// errors into replicated results, so their text must not change.
+func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
+	c, r := Command{Head: h}, d.Reader()
+	switch h.Kind {
+	case Call:
+		c.Object, c.Method = r.String(), r.String()
+		c.Args = d.Rest()
+		return c, r.Err()
+	case Deploy, Startup:
+		var err error
+		if c.Scripts, err = DecodeScripts(d); err != nil {
+			return c, err
+		}
+		if h.Kind == Startup {
+			c.Node = r.String()
+		}
+	case Create:
+		c.Object, c.Prototype = r.String(), r.String()
+	case Drop:
+		c.Object = r.String()
+	case Setting:
+		c.Name, c.Value = r.String(), r.Number()
+	case SetUser:
+		c.Name, c.PublicKey, c.NodeKey = r.String(), r.Binary(), r.Binary()
+		c.Rights = codec.List(r, (*codec.Reader).String)
+	case Timers:
+		c.Action = TimerAction(r.UintIn("action", uint64(RetryTimers), uint64(DiscardTimers)))
+		c.Timer = r.UintIn("timer", 0, timerIDMax)
+	}
+	return c, r.End()
+}
+
+// Batch iterates over the commands of a log entry.
+type Batch struct {
+	BatchHead
+	d   codec.Decoder
+	err error
+}
+
+// ReadBatch decodes the header of the batch in an entry that spans so many indexes.
+func ReadBatch(data []byte, span uint32) (*Batch, error) {
+	b := &Batch{d: codec.NewDecoder(data)}
+	b.BatchHead, b.err = DecodeBatchHead(&b.d)
+	if b.err == nil && b.Count != int(span) {
+		b.err = fmt.Errorf("batch of %d commands in an entry of %d", b.Count, span)
+	}
+	return b, b.err
+}
+
+// Commands yields each encoded command with its position, and stops at the first error. It
+// can be used once.
+func (b *Batch) Commands() iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		for i := 0; i < b.Count && b.err == nil; i++ {
+			var cmd []byte
+			if cmd, b.err = b.d.Bytes(); b.err != nil || !yield(i, cmd) {
+				return
+			}
+		}
+		if b.err == nil {
+			b.err = b.d.End()
+		}
+	}
+}
+
+// Err returns the error that ended the iteration, including bytes after the last command.
+func (b *Batch) Err() error { return b.err }
+
+// AppendBatch appends a batch of encoded commands; h.Count is ignored.
+func AppendBatch(b []byte, h BatchHead, commands ...[]byte) []byte {
+	h.Count = len(commands)
+	b = AppendBatchHead(b, h)
+	for _, cmd := range commands {
+		b = codec.AppendBytes(b, cmd)
+	}
+	return b
+}
