@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -31,7 +31,7 @@ other scripts are known only if those scripts are listed too.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeScripts,
 		RunE: func(_ *cobra.Command, files []string) error {
-			given, err := shell.ReadScripts(files)
+			given, err := deploy.ReadScripts(files)
 			if err != nil {
 				return err
 			}
@@ -71,10 +71,10 @@ func findingText(f luafsm.Finding) string {
 // not deployed: what is wrong with them as objects tells their authors nothing.
 func clientHint(refused []command.Script) {
 	for _, s := range refused {
-		if !shell.IsClient(s.Source) || lint.IsModule(s) {
+		if !deploy.IsClient(s.Source) || lint.IsModule(s) {
 			continue
 		}
-		if w, err := shell.WordsOf(s.Source); err == nil && w.Calls["test"] {
+		if w, err := deploy.WordsOf(s.Source); err == nil && w.Calls["test"] {
 			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a spec, syncsh test runs it")
 		} else {
 			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a client of objects, syncsh run runs it")

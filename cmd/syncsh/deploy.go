@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
@@ -37,23 +37,23 @@ of that name exists. 'syncsh scripts --library' lists the library.`,
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
 	cmd.ValidArgsFunction = completeScripts
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
-		given, err := shell.ReadScripts(files)
+		given, err := deploy.ReadScripts(files)
 		if err != nil {
 			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			given, err := shell.AsDeployed(ctx, c, files, given)
+			given, err := deploy.AsDeployed(ctx, c, files, given)
 			if err != nil {
 				return err
 			}
 			if dryRun {
 				return printDryRun(ctx, c, given, f.json)
 			}
-			warnings := shell.Warnings(ctx, c, given)
+			warnings := deploy.Warnings(ctx, c, given)
 			for _, line := range warnings {
 				fmt.Fprintln(tty.Stderr, line)
 			}
-			report, err := shell.Deploy(ctx, c, given)
+			report, err := deploy.Run(ctx, c, given)
 			if err != nil {
 				return err
 			}
@@ -66,9 +66,9 @@ of that name exists. 'syncsh scripts --library' lists the library.`,
 				return err
 			}
 			if f.json {
-				return printJSON(map[string]any{"deployed": shell.ScriptNames(given), "report": report})
+				return printJSON(map[string]any{"deployed": deploy.ScriptNames(given), "report": report})
 			}
-			fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(shell.ScriptNames(given), ", "))
+			fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(deploy.ScriptNames(given), ", "))
 			return nil
 		})
 	}
@@ -78,11 +78,11 @@ of that name exists. 'syncsh scripts --library' lists the library.`,
 // printDryRun prints what a deploy would report. Warnings make it fail, so that a pipeline
 // can stop before the deploy.
 func printDryRun(ctx context.Context, c *client.Client, given []command.Script, asJSON bool) error {
-	report, err := shell.DryRun(ctx, c, given)
+	report, err := deploy.DryRun(ctx, c, given)
 	if err != nil {
 		return err
 	}
-	safe, names := !slices.ContainsFunc(report, shell.IsWarning), shell.ScriptNames(given)
+	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
 	if asJSON {
 		return failUnless(safe, printJSON(map[string]any{"deployed": []string{}, "report": report, "scripts": names}))
 	}
@@ -99,10 +99,10 @@ func deployFirst(ctx context.Context, c *client.Client, given []command.Script) 
 		if err != nil || len(d.Scripts) > 0 {
 			return nil, err
 		}
-		return shell.Deploy(ctx, c, scripts.Default())
+		return deploy.Run(ctx, c, scripts.Default())
 	}
-	err = shell.DeployAtStart(ctx, c, "local", given, func(line string) {
-		if shell.IsWarning(line) {
+	err = deploy.AtStart(ctx, c, "local", given, func(line string) {
+		if deploy.IsWarning(line) {
 			fmt.Fprintln(tty.Stderr, line)
 		} else {
 			report = append(report, line)

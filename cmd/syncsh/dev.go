@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
 // devNodesMax bounds the nodes of one process.
@@ -30,7 +30,7 @@ a REPL with commands to control them: .kill n2, .restart n2, .partition n1,
 			if nodes < 1 || nodes > devNodesMax {
 				return usage("--nodes %d: 1 to %d are possible", nodes, devNodesMax)
 			}
-			given, err := shell.ReadScripts(files)
+			given, err := deploy.ReadScripts(files)
 			if err != nil {
 				return err
 			}

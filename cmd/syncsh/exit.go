@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -38,6 +39,7 @@ func failUnless(well bool, err error) error {
 func exitCode(err error) int {
 	var exit *shell.ExitError
 	var refused *shell.UsageError
+	var badFile *deploy.ArgumentError
 	var call *command.Error
 	switch {
 	case err == nil:
@@ -46,7 +48,7 @@ func exitCode(err error) int {
 		return exit.Code
 	case errors.Is(err, shell.ErrInterrupted):
 		return exitInterrupted
-	case errors.As(err, &refused):
+	case errors.As(err, &refused), errors.As(err, &badFile):
 		return exitUsage
 	case errors.As(err, &call):
 		switch {

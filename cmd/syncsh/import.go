@@ -149,7 +149,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 		if err != nil {
 			return err
 		}
-		return f.print(map[string]any{"rows": l.Applied}, "imported %s", shell.Count(l.Applied, "row"))
+		return f.print(map[string]any{"rows": l.Applied}, "imported %s", tty.Count(l.Applied, "row"))
 	}
 	if f.json {
 		if err := printJSON(map[string]any{"rows": l.Applied, "line": stopped.Resume.Line, "resume": stopped.Resume.String()}); err != nil {
@@ -164,7 +164,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 }
 
 func resumeAdvice(applied int, s *transfer.Stopped) string {
-	done := fmt.Sprintf("imported %s before line %d", shell.Count(applied, "row"), s.Resume.Line)
+	done := fmt.Sprintf("imported %s before line %d", tty.Count(applied, "row"), s.Resume.Line)
 	switch {
 	case s.Resume.Session == 0:
 		return fmt.Sprintf("%s and none after; to continue from there, run the same command with --resume %v", done, s.Resume)
@@ -225,7 +225,7 @@ func (p *importProgress) show(quiet bool) {
 		return
 	}
 	p.shown = now
-	share, text := -1.0, shell.Count(p.loader.Applied, "row")
+	share, text := -1.0, tty.Count(p.loader.Applied, "row")
 	if p.size > 0 {
 		share = min(float64(p.in.read.Load())/float64(p.size), 1)
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/memory"
@@ -31,7 +32,7 @@ func run() int {
 		text := shell.ErrorText(err, json != nil && json.Value.String() == "true")
 		text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
 		fmt.Fprintln(tty.Stderr, "syncsh: "+text+shell.DeployPlace(err)+shell.TracebackLines(err))
-		var refused *shell.DeployError
+		var refused *deploy.Error
 		if errors.As(err, &refused) {
 			clientHint(refused.Scripts)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -165,20 +166,20 @@ func (c *testCluster) found(ts *testscript.TestScript, files []string) error {
 		return err
 	}
 	ts.Setenv("SYNCSH_CONNECT", c.addr)
-	deploy := scripts.Default()
+	first := scripts.Default()
 	if len(files) > 0 {
 		for i := range files {
 			files[i] = ts.MkAbs(files[i])
 		}
-		given, err := shell.ReadScripts(files)
+		given, err := deploy.ReadScripts(files)
 		if err != nil {
 			return err
 		}
-		deploy = given
+		first = given
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := deployWhenReady(ctx, c.node, deploy)
+	err := deployWhenReady(ctx, c.node, first)
 	return err
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
 func newMembers() *cobra.Command {
@@ -32,7 +32,7 @@ Exits with 3 if no node responds.`,
 			if f.json {
 				return api.WriteJSON(w, m)
 			}
-			shell.WriteMembers(w, m)
+			render.WriteMembers(w, m)
 			return nil
 		})
 	})

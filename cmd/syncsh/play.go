@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/webui/page"
@@ -43,7 +43,7 @@ host. Press Ctrl-C to stop.`,
 			if !node.Loopback(addr) {
 				return usage("--addr %s: want a loopback address, such as 127.0.0.1:8080", addr)
 			}
-			given, err := shell.ReadScripts(files)
+			given, err := deploy.ReadScripts(files)
 			if err != nil {
 				return err
 			}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/past"
 )
@@ -44,7 +46,7 @@ Exits with 1 if a call that originally succeeded now fails.
 		if last != "" && from != "" {
 			return usage("--last and --from both say where to begin: give one of them")
 		}
-		scripts, err := shell.ReadScripts(files)
+		scripts, err := deploy.ReadScripts(files)
 		if err != nil {
 			return err
 		}
@@ -70,7 +72,7 @@ Exits with 1 if a call that originally succeeded now fails.
 			}
 			r, err := p.Rehearse(ctx, scripts, begin, end)
 			if err != nil {
-				return &shell.DeployError{Err: err, Scripts: scripts}
+				return &deploy.Error{Err: err, Scripts: scripts}
 			}
 			p.bar.Clear()
 			if f.json {
@@ -104,7 +106,7 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	differ := false
 	for _, m := range r.Methods {
 		calls += m.Calls
-		fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, shell.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
+		fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
 		for _, d := range m.Differences {
 			differ = true
 			command, err := shell.DecodeLogCommand(d.Command)
@@ -121,7 +123,7 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 			}
 		}
 	}
-	fmt.Fprintf(w, "%s from index %d to %d", shell.Count(int(calls), "call"), r.From, r.To)
+	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(calls), "call"), r.From, r.To)
 	if !differ {
 		fmt.Fprint(w, ": none differs")
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -52,7 +52,7 @@ Exit codes:
 			if err := noSuchCommand(cmd, files); err != nil {
 				return err
 			}
-			given, err := shell.ReadScripts(files)
+			given, err := deploy.ReadScripts(files)
 			if err != nil {
 				return err
 			}

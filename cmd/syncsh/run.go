@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 )
 
 func newRun() *cobra.Command {
@@ -35,7 +35,7 @@ script's return value is printed only with --json, as one JSON value.`,
 		if err != nil {
 			return usage("%v", err)
 		}
-		if shell.DefinesObjects(string(source)) {
+		if deploy.DefinesObjects(string(source)) {
 			return usage("%s defines objects: 'syncsh %s' opens a REPL with them, 'syncsh deploy %s' sends them to the cluster", args[0], args[0], args[0])
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {

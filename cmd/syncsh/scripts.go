@@ -10,7 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -38,7 +38,7 @@ func newScripts() *cobra.Command {
 			if f.json {
 				return printJSON(list)
 			}
-			shell.WriteScripts(tty.Stdout, list)
+			render.WriteScripts(tty.Stdout, list)
 			return nil
 		})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -43,7 +43,7 @@ node.`,
 				err = printSettings(ctx, c, f.json, args)
 			}
 			if err != nil && strings.Contains(err.Error(), "no setting") && beforeUpgrade(ctx, c) {
-				return fmt.Errorf("%w; a new setting %s", err, shell.NeedsUpgrade)
+				return fmt.Errorf("%w; a new setting %s", err, deploy.NeedsUpgrade)
 			}
 			return err
 		})

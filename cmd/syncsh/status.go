@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -64,7 +65,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 		if f.json {
 			return api.WriteJSON(w, s)
 		}
-		shell.WriteStatus(w, s)
+		render.WriteStatus(w, s)
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -11,13 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
 // errTimersNotKept is returned under machine version 1, where "0 failed" would be misleading.
-var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "failed timers are dropped; keeping them " + shell.NeedsUpgrade}
+var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "failed timers are dropped; keeping them " + deploy.NeedsUpgrade}
 
 func newTimers() *cobra.Command {
 	cmd := &cobra.Command{
@@ -74,7 +75,7 @@ func newTimersAction(verb, done, short string, act func(*client.Client, context.
 			if err != nil {
 				return err
 			}
-			return f.print(map[string]any{done: n}, "%s %s", done, shell.Count(int(n), "timer"))
+			return f.print(map[string]any{done: n}, "%s %s", done, tty.Count(int(n), "timer"))
 		})
 	}
 	return cmd

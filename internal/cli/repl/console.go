@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
@@ -19,7 +20,7 @@ import (
 // Node is a Cluster that also tells about itself: a client.Client.
 type Node interface {
 	shell.Cluster
-	shell.Deployer
+	deploy.Deployer
 	NodeStatus(ctx context.Context) (*client.NodeStatus, error)
 	Status(ctx context.Context) (*client.Status, error)
 	Snapshot(ctx context.Context) (index uint64, err error)
@@ -92,7 +93,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 			c.line++
 			return false, err
 		}
-		if c.pretty != nil && shell.DefinesObjects(line) {
+		if c.pretty != nil && deploy.DefinesObjects(line) {
 			c.script = true
 			fmt.Fprintln(c.err, "a script begins here: .deploy ends it and sends it to the cluster, Ctrl-C drops it")
 		}
@@ -141,7 +142,7 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
 	lines := strings.Split(text, "\n")
 	c.left = 0
-	if script := strings.TrimSuffix(text, "\n"+deployLine); len(lines) > 1 && len(c.pending) == 0 && shell.DefinesObjects(script) {
+	if script := strings.TrimSuffix(text, "\n"+deployLine); len(lines) > 1 && len(c.pending) == 0 && deploy.DefinesObjects(script) {
 		return false, c.deployTyped(ctx, script)
 	}
 	for i, line := range lines {
@@ -176,11 +177,12 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) error {
 	for lines.Scan() {
 		if _, err := c.Line(ctx, strings.TrimPrefix(lines.Text(), "\xef\xbb\xbf")); err != nil {
 			var usage *shell.UsageError
+			var badFile *deploy.ArgumentError
 			switch {
 			case errors.Is(err, errQuit):
 				return nil
-			case errors.As(err, &usage): // of a dot-command: the script is wrong, not the command line
-				return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, usage.Text)}
+			case errors.As(err, &usage), errors.As(err, &badFile): // of a dot-command: the script is wrong, not the command line
+				return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, err)}
 			}
 			return err
 		}

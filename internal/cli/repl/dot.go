@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -96,7 +98,7 @@ func dotObjects(ctx context.Context, c *Console, _ string) error {
 	if err := c.Session.Refresh(ctx); err != nil {
 		return err
 	}
-	shell.WriteObjects(c.out, c.Session.Description(), c.width())
+	render.WriteObjects(c.out, c.Session.Description(), c.width())
 	if c.Session.Partial() {
 		fmt.Fprintln(c.out, "... and more instances; 'syncsh scripts' lists all")
 	}
@@ -106,7 +108,7 @@ func dotObjects(ctx context.Context, c *Console, _ string) error {
 func dotStatus(ctx context.Context, c *Console, _ string) error {
 	s, err := c.node.Status(ctx)
 	if err == nil {
-		shell.WriteStatus(c.out, s)
+		render.WriteStatus(c.out, s)
 	}
 	return err
 }
@@ -114,7 +116,7 @@ func dotStatus(ctx context.Context, c *Console, _ string) error {
 func dotMembers(ctx context.Context, c *Console, _ string) error {
 	s, err := c.node.NodeStatus(ctx)
 	if err == nil {
-		shell.WriteMembers(c.out, s.Members)
+		render.WriteMembers(c.out, s.Members)
 	}
 	return err
 }
@@ -229,7 +231,7 @@ func (c *Console) showSource(ctx context.Context, name string) error {
 	if err := c.Session.Refresh(ctx, shell.ObjectIn(name)); err != nil {
 		return err
 	}
-	text, err := shell.SourceOf(c.Session.Description(), name)
+	text, err := deploy.SourceOf(c.Session.Description(), name)
 	if err != nil {
 		return err
 	}

@@ -309,7 +309,7 @@ func (t *terminal) report(err error) {
 		text += "\n" + advice
 	}
 	if left := t.console.left; left > 0 {
-		text += fmt.Sprintf("\n%s behind it did not run", shell.Count(left, "line"))
+		text += fmt.Sprintf("\n%s behind it did not run", tty.Count(left, "line"))
 	}
 	fmt.Fprintln(t.err, text)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -69,11 +70,11 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 	if arg == "" {
 		return &shell.UsageError{Text: ".load needs a file"}
 	}
-	read, err := shell.ReadScripts([]string{arg})
+	read, err := deploy.ReadScripts([]string{arg})
 	if err != nil {
 		return &shell.LuaError{Text: err.Error()}
 	}
-	if s := read[0]; !shell.DefinesObjects(s.Source) {
+	if s := read[0]; !deploy.DefinesObjects(s.Source) {
 		return c.Session.Run(ctx, s.Name, s.Source, nil)
 	}
 	c.CameFrom(arg)
@@ -94,16 +95,16 @@ func isFile(name string) bool {
 }
 
 func (c *Console) deploy(ctx context.Context, scripts []command.Script) error {
-	warnings := shell.Warnings(ctx, c.node, scripts)
+	warnings := deploy.Warnings(ctx, c.node, scripts)
 	for _, line := range warnings {
 		fmt.Fprintln(c.err, line)
 	}
-	lines, err := shell.Deploy(ctx, c.node, scripts)
+	lines, err := deploy.Run(ctx, c.node, scripts)
 	if err != nil {
 		return err
 	}
 	lines = slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(warnings, line) })
-	lines = append(lines, "deployed "+strings.Join(shell.ScriptNames(scripts), ", "))
+	lines = append(lines, "deployed "+strings.Join(deploy.ScriptNames(scripts), ", "))
 	fmt.Fprintln(c.out, strings.Join(lines, "\n"))
 	return c.Session.Refresh(ctx)
 }
@@ -115,7 +116,7 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	script := command.Script{Name: newScript}
 	var err error
 	if arg != newScript {
-		script, err = shell.ScriptOf(c.Session.Description(), arg)
+		script, err = deploy.ScriptOf(c.Session.Description(), arg)
 	}
 	if err != nil {
 		return err

@@ -3,12 +3,9 @@ package shell
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -53,65 +50,4 @@ func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mod
 			done(c.Exec(ctx, op, mode, payload))
 		}()
 	})
-}
-
-// Deployer is a client.Client, or a fake.
-type Deployer interface {
-	Describe(ctx context.Context) (command.Description, error)
-	Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error)
-}
-
-// Deploy proposes scripts and returns what the leader says that will change. A
-// new script that neither defines an object nor is a module is refused: it could
-// only be a mistake.
-func Deploy(ctx context.Context, c Deployer, scripts []command.Script) (report []string, err error) {
-	if err = refuseEmpty(ctx, c, scripts); err == nil {
-		report, _, err = c.Deploy(ctx, scripts)
-	}
-	if err != nil {
-		explainUpgrade(err)
-		return nil, &DeployError{err, scripts}
-	}
-	return report, nil
-}
-
-// dryRun is a client whose deploys change nothing.
-type dryRun struct{ *client.Client }
-
-func (c dryRun) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
-	report, err := c.Check(ctx, scripts)
-	return report, 0, err
-}
-
-// DryRun returns what Deploy would, and deploys nothing.
-func DryRun(ctx context.Context, c *client.Client, scripts []command.Script) (report []string, err error) {
-	return Deploy(ctx, dryRun{c}, scripts)
-}
-
-func refuseEmpty(ctx context.Context, c Deployer, scripts []command.Script) error {
-	i := slices.IndexFunc(scripts, func(s command.Script) bool { return !namesObject(s) })
-	if i < 0 {
-		return nil
-	}
-	d, err := c.Describe(ctx)
-	if err != nil {
-		return err
-	}
-	for _, s := range scripts[i:] {
-		replaces := slices.ContainsFunc(d.Scripts, func(old command.Script) bool { return old.Name == s.Name })
-		if !replaces && !namesObject(s) && !lint.IsModule(s) {
-			return &command.Error{Code: command.CodeBadArgument, Message: s.Name + " defines no object"}
-		}
-	}
-	return nil
-}
-
-// namesObject tells whether a script can define an object: whether it names the
-// function object anywhere. What has findings is left to the leader.
-func namesObject(s command.Script) bool {
-	if len(lint.Check([]command.Script{s}, nil)) > 0 {
-		return true
-	}
-	w, err := WordsOf(s.Source)
-	return err != nil || w.Names["object"]
 }

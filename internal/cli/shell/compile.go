@@ -10,6 +10,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
@@ -80,11 +81,11 @@ func CompileScript(name, source string) (*lua.FunctionProto, error) {
 	if err != nil {
 		return nil, err
 	}
-	return compile(stmts, luacode.Tokens(plainSource(source)), name)
+	return compile(stmts, luacode.Tokens(deploy.PlainSource(source)), name)
 }
 
 func parseChunk(src, name string) ([]ast.Stmt, error) {
-	src = plainSource(src)
+	src = deploy.PlainSource(src)
 	// The newline makes an unfinished string end at its line, not at the end.
 	stmts, err := parse.Parse(strings.NewReader(src+"\n"), name)
 	if err != nil {

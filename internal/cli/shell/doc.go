@@ -1,5 +1,5 @@
 // Package shell is client-side Lua: code that has the objects of a cluster as
-// globals, and the text forms of values, errors and cluster status. It needs no
+// globals, and the text forms of values and errors. It needs no
 // terminal and no node, and builds for js/wasm; internal/cli/repl has the terminal.
 //
 // # What it promises

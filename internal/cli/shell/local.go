@@ -9,6 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -41,7 +42,7 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 		return nil, err
 	}
 	o, _ := d.Object(name)
-	deployed, err := ScriptOf(d, name)
+	deployed, err := deploy.ScriptOf(d, name)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
@@ -183,11 +184,11 @@ func withLibrary(t *testing.T) *client.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() }) //nolint:errcheck // always nil
-	given, err := ReadScripts([]string{"queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election"})
+	given, err := deploy.ReadScripts([]string{"queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Deploy(ctx, c, given); err != nil {
+	if _, err := deploy.Run(ctx, c, given); err != nil {
 		t.Fatal(err)
 	}
 	return c

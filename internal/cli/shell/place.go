@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -18,20 +19,10 @@ const placeColumnsMax = 200
 // placeName finds the script, the line and perhaps the column in a message.
 var placeName = regexp.MustCompile(`([A-Za-z0-9_.-]+):(\d+)(?::(\d+))?:`)
 
-// DeployError is returned for scripts that were not deployed: a place in its text is
-// one in these scripts, not in those that are deployed.
-type DeployError struct {
-	Err     error
-	Scripts []command.Script
-}
-
-func (e *DeployError) Error() string { return e.Err.Error() }
-func (e *DeployError) Unwrap() error { return e.Err }
-
 // DeployPlace is the line that the error of a deploy names, on lines of its own
 // behind the error's text; empty for other errors.
 func DeployPlace(err error) string {
-	var d *DeployError
+	var d *deploy.Error
 	if errors.As(err, &d) {
 		if place := PlaceOf(err, "", &command.Description{}); place != "" {
 			return "\n" + place
@@ -61,7 +52,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 		source = input
 	}
 	scripts := d.Scripts
-	var refused *DeployError
+	var refused *deploy.Error
 	if errors.As(err, &refused) {
 		scripts = slices.Concat(scripts, refused.Scripts)
 	}

@@ -191,7 +191,7 @@ func (w *printer) inColumns(lead string, t *lua.LTable, trail string, depth int)
 	if total < columnsValuesMin || len(cells) == 0 {
 		return false
 	}
-	w.line(strings.Repeat("  ", depth) + w.lua(lead+"{  -- "+Count(max(total, w.sizes[t]), "value")))
+	w.line(strings.Repeat("  ", depth) + w.lua(lead+"{  -- "+tty.Count(max(total, w.sizes[t]), "value")))
 	for row := range slices.Chunk(cells, room/widest) {
 		line := strings.Repeat("  ", depth+1)
 		for i, cell := range row {

@@ -162,7 +162,7 @@ func (v *View) rates(r Rate, known bool) []tty.Cell {
 func (v *View) nodeRows() [][]tty.Cell {
 	rows := [][]tty.Cell{heading("NODE", "ROLE", ">TERM", ">APPLIED", ">LAG", ">CALLS/S", ">FAILED/S", ">P50 MS", ">P99 MS", "HEALTH")}
 	for i, n := range v.Nodes {
-		// Two of one name stand beside each other: see shell.WriteStatus.
+		// Two of one name stand beside each other: see render.WriteStatus.
 		name := tty.Cell{Text: n.Name}
 		if i > 0 && v.Nodes[i-1].Name == n.Name || i+1 < len(v.Nodes) && v.Nodes[i+1].Name == n.Name {
 			name.Text += " " + n.ID

@@ -3,6 +3,7 @@
 package tty
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"unicode"
@@ -73,4 +74,12 @@ func Cut(text string, columns int) string {
 func Joins(character, next string) bool {
 	g := displaywidth.StringGraphemes(character + next)
 	return g.Next() && len(g.Value()) == len(character)+len(next)
+}
+
+// Count returns n followed by a noun, in the plural unless n is 1.
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

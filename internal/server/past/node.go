@@ -55,7 +55,7 @@ func (n *Node) Exec(_ context.Context, op wire.Op, _ wire.Mode, payload []byte) 
 	return n.answer(op, payload)
 }
 
-// Describe is part of shell.Deployer.
+// Describe is part of deploy.Deployer.
 func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	r, err := n.answer(wire.OpQuery, command.AppendDescribe(nil))
 	if err != nil {
@@ -68,7 +68,7 @@ func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	return out, err
 }
 
-// Deploy is part of shell.Deployer.
+// Deploy is part of deploy.Deployer.
 func (n *Node) Deploy(context.Context, []command.Script) ([]string, uint64, error) {
 	return nil, 0, refused("this is the past, in which nothing is deployed; 'syncsh rehearse' tries scripts on it")
 }

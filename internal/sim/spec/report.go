@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -310,7 +311,7 @@ func (c *Config) Lines(tests []Result) {
 	if skipped > 0 {
 		more = fmt.Sprintf(", %d skipped", skipped)
 	}
-	fmt.Fprintf(c.Out, "ok    %s: %s%s\n", tests[0].File, shell.Count(len(tests), "test"), more)
+	fmt.Fprintf(c.Out, "ok    %s: %s%s\n", tests[0].File, tty.Count(len(tests), "test"), more)
 	for _, t := range tests {
 		if t.Timer != "" {
 			fmt.Fprintf(c.Out, "      %s: %s\n", t.Test, t.Timer)
@@ -366,14 +367,14 @@ func (c *Config) Summary(r *Report) {
 		with = fmt.Sprintf("seed %d", c.Seed)
 	}
 	if failed > 0 {
-		fmt.Fprintf(c.Out, "%d of %s failed, %s\n", failed, shell.Count(len(r.Tests), "test"), with)
+		fmt.Fprintf(c.Out, "%d of %s failed, %s\n", failed, tty.Count(len(r.Tests), "test"), with)
 		return
 	}
 	if r.Problem != "" {
 		fmt.Fprintf(c.Out, "FAIL  %s\n", r.Problem)
 		return
 	}
-	fmt.Fprintf(c.Out, "%s passed, %s\n", shell.Count(len(r.Tests), "test"), with)
+	fmt.Fprintf(c.Out, "%s passed, %s\n", tty.Count(len(r.Tests), "test"), with)
 	if c.Verbose {
 		fmt.Fprintf(c.Out, "what went wrong by itself: %v\n", r.Faults)
 	}

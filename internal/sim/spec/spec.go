@@ -27,6 +27,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -57,7 +58,7 @@ func Load(paths []string) ([]*File, error) {
 	var names []string
 	var files []*File
 	for _, path := range paths {
-		read, err := shell.ReadScripts([]string{path})
+		read, err := deploy.ReadScripts([]string{path})
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +72,7 @@ func Load(paths []string) ([]*File, error) {
 			names = append(names, path)
 		}
 	}
-	given, err := shell.ReadScripts(names)
+	given, err := deploy.ReadScripts(names)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func isSpec(path, source string) (bool, error) {
 		}
 		return false, nil // the check of scripts says what is wrong with it
 	}
-	words, err := shell.WordsOf(source)
+	words, err := deploy.WordsOf(source)
 	if err != nil {
 		return false, err
 	}
@@ -168,7 +169,7 @@ func (f *File) choose(given []command.Script, names []string) error {
 		for _, at := range []string{filepath.Join(dir, stem+".lua"), filepath.Join(dir, "..", stem+".lua")} {
 			if source, err := os.ReadFile(at); ok && err == nil && !has(stem+".lua") {
 				s := command.Script{Name: stem + ".lua", Source: string(source)}
-				if f.Scripts, err = shell.WithModules(append(f.Scripts, s), s, filepath.Dir(at)); err != nil {
+				if f.Scripts, err = deploy.WithModules(append(f.Scripts, s), s, filepath.Dir(at)); err != nil {
 					return err
 				}
 			}
@@ -177,10 +178,10 @@ func (f *File) choose(given []command.Script, names []string) error {
 	// What can't be read defines nothing; the check below says what is wrong with it.
 	defined := map[string]bool{}
 	for _, s := range f.Scripts {
-		words, _ := shell.WordsOf(s.Source)
+		words, _ := deploy.WordsOf(s.Source)
 		maps.Copy(defined, words.Objects)
 	}
-	words, _ := shell.WordsOf(f.Source)
+	words, _ := deploy.WordsOf(f.Source)
 	for _, name := range slices.Sorted(maps.Keys(words.Names)) {
 		if s, ok := scripts.Get(name + ".lua"); ok && !defined[name] && !has(s.Name) {
 			f.Scripts = append(f.Scripts, s)

@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/top"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/webui/play"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -204,7 +205,7 @@ func health(v *top.View, why string) string {
 	} else {
 		text += ":"
 	}
-	return fmt.Sprintf("%s %s leads, %s, %d may fail. %.0f calls a second.", text, v.Leader, shell.Count(v.Voters, "voter"), v.Tolerates, v.CallsPerSecond)
+	return fmt.Sprintf("%s %s leads, %s, %d may fail. %.0f calls a second.", text, v.Leader, tty.Count(v.Voters, "voter"), v.Tolerates, v.CallsPerSecond)
 }
 
 func nodeOf(n *top.Node) play.Node {

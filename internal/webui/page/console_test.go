@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/scripts"
@@ -29,7 +29,7 @@ func TestConsole(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	if _, err := shell.Deploy(t.Context(), d.Client, scripts.Default()); err != nil {
+	if _, err := deploy.Run(t.Context(), d.Client, scripts.Default()); err != nil {
 		t.Fatal(err)
 	}
 	c := NewConsole(d.Client)

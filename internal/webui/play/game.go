@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -16,8 +19,6 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
-
-	lua "github.com/yuin/gopher-lua"
 )
 
 const (
@@ -74,7 +75,7 @@ func newGame(nodes int, seed uint64, scripts []command.Script, memo *luafsm.Memo
 	g.World = lab.New(lab.Config{Seed: seed, Nodes: nodes, Memo: memo, View: g, Print: func(text string) { g.prompt.add(LineOut, text) }})
 	g.client = g.NewClient("you")
 	if _, err := g.client.Exec(g.ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, scripts)); err != nil {
-		return nil, &shell.DeployError{Err: err, Scripts: scripts}
+		return nil, &deploy.Error{Err: err, Scripts: scripts}
 	}
 	for end := g.Elapsed() + settle; g.StepBy(end); {
 	}
@@ -220,7 +221,7 @@ func (c connection) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payloa
 	return r, err
 }
 
-// Describe is of shell.Deployer.
+// Describe is of deploy.Deployer.
 func (c connection) Describe(ctx context.Context) (d command.Description, err error) {
 	r, err := c.Exec(ctx, wire.OpQuery, wire.Linearizable, command.AppendDescribe(nil))
 	if err != nil {
@@ -233,7 +234,7 @@ func (c connection) Describe(ctx context.Context) (d command.Description, err er
 	return command.DecodeDescription(&decoder)
 }
 
-// Deploy is of shell.Deployer.
+// Deploy is of deploy.Deployer.
 func (c connection) Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error) {
 	r, err := c.Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, scripts))
 	if err != nil {

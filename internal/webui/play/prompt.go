@@ -10,6 +10,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -38,7 +39,7 @@ var allowed = []string{
 // Cluster is what a prompt is on.
 type Cluster interface {
 	shell.Cluster
-	shell.Deployer
+	deploy.Deployer
 }
 
 // Line is something for the page to show below an input.
@@ -194,7 +195,7 @@ func (p *Prompt) one(ctx context.Context, text string) {
 	switch {
 	case source:
 		var found string
-		if found, err = shell.SourceOf(p.session.Description(), name); err == nil {
+		if found, err = deploy.SourceOf(p.session.Description(), name); err == nil {
 			p.add(LineOut, strings.TrimSpace(found))
 		}
 	case asked:
@@ -226,7 +227,7 @@ func (p *Prompt) explain(err error, source string) string {
 // Deploy deploys a script; a line tells what came of it.
 func (p *Prompt) Deploy(name, source string) {
 	p.ended.Go(func() {
-		report, err := shell.Deploy(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
+		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
 		if err != nil {
 			p.add(LineRefused, shell.ErrorText(err, false)+shell.DeployPlace(err))
 			return

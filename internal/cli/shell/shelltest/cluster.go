@@ -165,7 +165,7 @@ func (f *Cluster) Create(name, prototype string) {
 	f.must(command.AppendCreate(nil, 0, 0, name, prototype))
 }
 
-// Describe is of shell.Deployer.
+// Describe is of deploy.Deployer.
 func (f *Cluster) Describe(context.Context) (command.Description, error) {
 	r := f.answer(wire.OpQuery, command.AppendDescribe(nil))
 	d := codec.NewDecoder(r.Values)
@@ -173,7 +173,7 @@ func (f *Cluster) Describe(context.Context) (command.Description, error) {
 	return command.DecodeDescription(&d)
 }
 
-// Deploy is of shell.Deployer.
+// Deploy is of deploy.Deployer.
 func (f *Cluster) Deploy(_ context.Context, scripts []command.Script) ([]string, uint64, error) {
 	r := f.answer(wire.OpDeploy, command.AppendDeploy(nil, 0, 0, scripts))
 	return nil, r.Index, r.Err()

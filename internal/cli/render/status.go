@@ -1,4 +1,6 @@
-package shell
+// Package render formats a cluster's status, members, objects and scripts as text,
+// for the command line and the REPL.
+package render
 
 import (
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // table writes rows in columns, as many as the first row has.
@@ -36,7 +39,7 @@ func WriteStatus(w io.Writer, s *client.Status) {
 	if why != "" {
 		why = "; " + why
 	}
-	fmt.Fprintf(w, "%s: %s, term %d, %s, tolerates %s%s\n", s.Health, leader, s.Term, Count(s.Voters, "voter"), Count(s.Tolerates, "failure"), why)
+	fmt.Fprintf(w, "%s: %s, term %d, %s, tolerates %s%s\n", s.Health, leader, s.Term, tty.Count(s.Voters, "voter"), tty.Count(s.Tolerates, "failure"), why)
 	fmt.Fprintf(w, "cluster %s, commit %d, applied %d, machine version %d\n", s.Cluster, s.Index.Commit, s.Index.Applied, s.Machine)
 	rows := [][]string{{"NODE", "ROLE", "ADDRESS", "TERM", "COMMIT", "APPLIED", "DIGEST", "VERSION"}}
 	if len(s.Nodes) > 1 {
@@ -83,10 +86,10 @@ func WriteStatus(w io.Writer, s *client.Status) {
 		fmt.Fprintf(w, "upgrade of the machine version held back: %s %s\n", b.Name, b.Why)
 	}
 	if s.Migrating > 0 {
-		fmt.Fprintf(w, "migrating in steps: %s\n", Count(s.Migrating, "object"))
+		fmt.Fprintf(w, "migrating in steps: %s\n", tty.Count(s.Migrating, "object"))
 	}
 	if s.FailedTimers > 0 {
-		fmt.Fprintf(w, "%s: see 'syncsh timers'\n", Count(s.FailedTimers, "failed timer"))
+		fmt.Fprintf(w, "%s: see 'syncsh timers'\n", tty.Count(s.FailedTimers, "failed timer"))
 	}
 	if s.Backup != nil {
 		fmt.Fprintln(w, backupText(s.Backup))
@@ -142,14 +145,6 @@ func keysText(nodes []client.StatusNode) (lines []string) {
 	return lines
 }
 
-// Count is a number of things.
-func Count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
 // WriteMembers writes the members as a node knows them.
 func WriteMembers(w io.Writer, members []client.Member) {
 	rows := [][]string{{"NODE", "ID", "ADDRESS", "ROLE", "ALIVE"}}
@@ -199,4 +194,26 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 		rows = append(rows, []string{sc.Name, fmt.Sprint(sc.Bytes), strings.Join(names, " ")})
 	}
 	table(w, rows)
+}
+
+// usageShown is how many objects the line of a status names.
+const usageShown = 5
+
+// UsageText describes the size of a state and its largest objects on one line.
+func UsageText(u *wire.Usage) string {
+	text := "state " + tty.Size(uint64(u.Bytes))
+	if u.Quota > 0 {
+		text += fmt.Sprintf(" of %s (%d %%)", tty.Size(uint64(u.Quota)), u.Bytes*100/u.Quota)
+	}
+	var objects []string
+	for _, o := range u.Objects[:min(len(u.Objects), usageShown)] {
+		objects = append(objects, o.Name+" "+tty.Size(uint64(o.Bytes)))
+	}
+	if len(u.Objects) > usageShown {
+		objects = append(objects, "...")
+	}
+	if len(objects) > 0 {
+		text += ": " + strings.Join(objects, ", ")
+	}
+	return text
 }

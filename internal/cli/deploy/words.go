@@ -1,4 +1,4 @@
-package shell
+package deploy
 
 import (
 	"reflect"
@@ -18,16 +18,16 @@ type Words struct {
 // WordsOf reads a script; the error is one of its syntax.
 func WordsOf(source string) (Words, error) {
 	w := Words{map[string]bool{}, map[string]bool{}, map[string]bool{}}
-	stmts, err := parse.Parse(strings.NewReader(plainSource(source)), "script")
+	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
 	if err == nil {
 		w.visit(reflect.ValueOf(stmts))
 	}
 	return w, err
 }
 
-// plainSource is a script without what may stand before its first line of Lua: a
+// PlainSource is a script without what may stand before its first line of Lua: a
 // byte order mark, a #! line.
-func plainSource(source string) string {
+func PlainSource(source string) string {
 	source = strings.TrimPrefix(source, "\ufeff")
 	if strings.HasPrefix(source, "#") {
 		return "--" + source

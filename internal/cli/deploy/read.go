@@ -1,4 +1,4 @@
-package shell
+package deploy
 
 import (
 	"errors"
@@ -8,13 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/yuin/gopher-lua/ast"
-	"github.com/yuin/gopher-lua/parse"
-
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
 )
+
+// ArgumentError is returned when the files or the object that the user named can't be used.
+type ArgumentError struct{ Text string }
+
+func (e *ArgumentError) Error() string { return e.Text }
 
 // ReadScripts reads script files; the name of a script is that of its file. Where
 // there is no such file, queue is queue.lua of the library. The modules that they require
@@ -30,19 +32,19 @@ func readScripts(files, deployed []string) ([]command.Script, error) {
 		if errors.Is(err, os.ErrNotExist) {
 			s, ok := scripts.Get(f + ".lua")
 			if !ok {
-				return nil, &UsageError{err.Error() + suggestScript(f)}
+				return nil, &ArgumentError{err.Error() + suggestScript(f)}
 			}
 			read, err = s, nil
 		}
 		if err != nil {
-			return nil, &UsageError{err.Error()}
+			return nil, &ArgumentError{err.Error()}
 		}
 		out = append(out, read)
 	}
 	dirs := nameModules(out, files, deployed)
 	for i, read := range out {
 		if slices.ContainsFunc(out[:i], func(s command.Script) bool { return s.Name == read.Name }) {
-			return nil, &UsageError{fmt.Sprintf("two scripts are named %s", read.Name)}
+			return nil, &ArgumentError{fmt.Sprintf("two scripts are named %s", read.Name)}
 		}
 	}
 	for i, dir := range dirs {
@@ -61,67 +63,6 @@ func ScriptNames(scripts []command.Script) []string {
 		names[i] = sc.Name
 	}
 	return names
-}
-
-// ScriptOf is the script of an object; without one the only script, or a
-// new one.
-func ScriptOf(d *command.Description, name string) (command.Script, error) {
-	if name == "" {
-		if len(d.Scripts) == 1 {
-			return d.Scripts[0], nil
-		}
-		if len(d.Scripts) == 0 {
-			return command.Script{Name: "new.lua"}, nil
-		}
-		return command.Script{}, &UsageError{"which object? " + strings.Join(d.ObjectNames(), ", ")}
-	}
-	o, ok := d.Object(name)
-	for _, sc := range d.Scripts {
-		if ok && sc.Name == o.Script {
-			return sc, nil
-		}
-	}
-	if ok {
-		return command.Script{}, errors.New(name + ": no script defines it any more")
-	}
-	return command.Script{}, notFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
-}
-
-// SourceOf is the source of an object's script, or of a method with its comment
-// when name is object.method or object:method.
-func SourceOf(d *command.Description, name string) (string, error) {
-	objectName, method, ofMethod := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
-	sc, err := ScriptOf(d, objectName)
-	if err != nil || !ofMethod {
-		return sc.Source, err
-	}
-	m, err := api.FindMethod(d, objectName, method)
-	if err != nil {
-		return "", err
-	}
-	lines := strings.Split(sc.Source, "\n")
-	if m.Line < 1 || m.Line > len(lines) {
-		return "", notFound("%s has no line %d", sc.Name, m.Line)
-	}
-	first := m.Line
-	for first > 1 && strings.HasPrefix(strings.TrimSpace(lines[first-2]), "---") {
-		first--
-	}
-	return strings.Join(lines[first-1:lastLine(sc, m.Line)], "\n"), nil
-}
-
-// lastLine is the line on which the function that begins on a line ends.
-func lastLine(sc command.Script, line int) int {
-	stmts, err := parse.Parse(strings.NewReader(plainSource(sc.Source)), sc.Name)
-	if err != nil {
-		return line // deployed under rules of another version
-	}
-	for _, st := range stmts {
-		if def, ok := st.(*ast.FuncDefStmt); ok && def.Line() == line {
-			return max(def.Func.LastLine(), line)
-		}
-	}
-	return line
 }
 
 // suggestScript is Suggest for a file that is not there: scripts of the library go

@@ -1,0 +1,136 @@
+// Package deploy reads object scripts and their modules from files, deploys them,
+// and finds the source of deployed objects. It builds for js/wasm.
+package deploy
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// Deployer is a client.Client, or a fake.
+type Deployer interface {
+	Describe(ctx context.Context) (command.Description, error)
+	Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error)
+}
+
+// Run proposes scripts and returns what the leader says that will change. A
+// new script that neither defines an object nor is a module is refused: it could
+// only be a mistake.
+func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []string, err error) {
+	if err = refuseEmpty(ctx, c, scripts); err == nil {
+		report, _, err = c.Deploy(ctx, scripts)
+	}
+	if err != nil {
+		explainUpgrade(err)
+		return nil, &Error{err, scripts}
+	}
+	return report, nil
+}
+
+// Error is returned for scripts that were not deployed: a place in its text is
+// one in these scripts, not in those that are deployed.
+type Error struct {
+	Err     error
+	Scripts []command.Script
+}
+
+func (e *Error) Error() string { return e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// dryRun is a client whose deploys change nothing.
+type dryRun struct{ *client.Client }
+
+func (c dryRun) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
+	report, err := c.Check(ctx, scripts)
+	return report, 0, err
+}
+
+// DryRun returns what Run would, and deploys nothing.
+func DryRun(ctx context.Context, c *client.Client, scripts []command.Script) (report []string, err error) {
+	return Run(ctx, dryRun{c}, scripts)
+}
+
+func refuseEmpty(ctx context.Context, c Deployer, scripts []command.Script) error {
+	i := slices.IndexFunc(scripts, func(s command.Script) bool { return !namesObject(s) })
+	if i < 0 {
+		return nil
+	}
+	d, err := c.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	for _, s := range scripts[i:] {
+		replaces := slices.ContainsFunc(d.Scripts, func(old command.Script) bool { return old.Name == s.Name })
+		if !replaces && !namesObject(s) && !lint.IsModule(s) {
+			return &command.Error{Code: command.CodeBadArgument, Message: s.Name + " defines no object"}
+		}
+	}
+	return nil
+}
+
+// namesObject tells whether a script can define an object: whether it names the
+// function object anywhere. What has findings is left to the leader.
+func namesObject(s command.Script) bool {
+	if len(lint.Check([]command.Script{s}, nil)) > 0 {
+		return true
+	}
+	w, err := WordsOf(s.Source)
+	return err != nil || w.Names["object"]
+}
+
+// NeedsUpgrade ends a message about a feature that machine version 1 lacks.
+const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh status' shows the version in force)"
+
+// explainUpgrade amends the errors with which machine version 1 refuses newer features.
+func explainUpgrade(err error) {
+	var failed *command.Error
+	if errors.As(err, &failed) {
+		failed.Message = strings.NewReplacer(luafsm.Missing("require"), "require "+NeedsUpgrade,
+			"unknown option 'stepwise'", "stepwise "+NeedsUpgrade).Replace(failed.Message)
+	}
+}
+
+// atStart is a client whose deploys are those of a node's startup files.
+type atStart struct {
+	*client.Client
+	node   string
+	report func(line string)
+}
+
+func (c atStart) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
+	return nil, 0, c.DeployAtStart(ctx, c.node, scripts, c.report)
+}
+
+// AtStart is Run for the files that a node was started with: see
+// client.Client.DeployAtStart.
+func AtStart(ctx context.Context, c *client.Client, node string, scripts []command.Script, report func(line string)) error {
+	_, err := Run(ctx, atStart{c, node, report}, scripts)
+	return err
+}
+
+// IsWarning reports whether a line of a deploy's report needs attention.
+func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
+
+// Warnings are those that a deploy of scripts would report. They are about pending timers, so
+// a cluster without any is spared the dry run. Errors are left to the deploy itself.
+func Warnings(ctx context.Context, d Deployer, scripts []command.Script) []string {
+	c, ok := d.(interface {
+		Timers(context.Context) (client.TimerList, error)
+		Check(context.Context, []command.Script) ([]string, error)
+	})
+	if !ok {
+		return nil
+	}
+	if timers, err := c.Timers(ctx); err != nil || timers.Pending == 0 {
+		return nil
+	}
+	report, _ := c.Check(ctx, scripts)
+	return slices.DeleteFunc(report, func(line string) bool { return !IsWarning(line) })
+}

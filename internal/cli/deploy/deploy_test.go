@@ -1,0 +1,48 @@
+package deploy
+
+import (
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+)
+
+func TestSource(t *testing.T) {
+	d := shelltest.New().Description()
+	for name, want := range map[string]string{
+		"lock.where":   "--- Says where it runs.\nfunction Lock:where(x)\n  helper = 1\n  return \"here\", self.holder, x\nend",
+		"lock:acquire": "function Lock.replicated:acquire(name) return true end",
+		"lock":         shelltest.LockSource,
+		"lock.whre":    "not_found: no method 'whre' in lock; did you mean 'where'?",
+		"lok":          "not_found: no object 'lok'; did you mean 'lock'?",
+	} {
+		got, err := SourceOf(&d, name)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
+		}
+	}
+}
+
+func TestIsClient(t *testing.T) {
+	for src, want := range map[string]bool{
+		"print(counter:inc())": true, "#!/usr/bin/env -S syncsh run\nprint(1)": true, "": true, "local objects = {}": true,
+		`object "end"`: false, `local X = object("x")`: false, shelltest.LockSource: false, "garbage \\0": false, "function X.replicated:m( return end": false,
+	} {
+		if got := IsClient(src); got != want {
+			t.Errorf("%q: %v", src, got)
+		}
+	}
+}
+
+func TestDefinesObjects(t *testing.T) {
+	for src, want := range map[string]bool{
+		shelltest.LockSource: true, `local h = object("hits", "counter")`: false, `object("hits", "counter")`: false,
+		`local X = object("x", {version = 2})`: true, `print(1)`: false, `X = object "x"`: true,
+	} {
+		if got := DefinesObjects(src); got != want {
+			t.Errorf("%q: %v", src, got)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// ScriptOf is the script of an object; without one the only script, or a
+// new one.
+func ScriptOf(d *command.Description, name string) (command.Script, error) {
+	if name == "" {
+		if len(d.Scripts) == 1 {
+			return d.Scripts[0], nil
+		}
+		if len(d.Scripts) == 0 {
+			return command.Script{Name: "new.lua"}, nil
+		}
+		return command.Script{}, &ArgumentError{"which object? " + strings.Join(d.ObjectNames(), ", ")}
+	}
+	o, ok := d.Object(name)
+	for _, sc := range d.Scripts {
+		if ok && sc.Name == o.Script {
+			return sc, nil
+		}
+	}
+	if ok {
+		return command.Script{}, errors.New(name + ": no script defines it any more")
+	}
+	return command.Script{}, notFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
+}
+
+// SourceOf is the source of an object's script, or of a method with its comment
+// when name is object.method or object:method.
+func SourceOf(d *command.Description, name string) (string, error) {
+	objectName, method, ofMethod := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
+	sc, err := ScriptOf(d, objectName)
+	if err != nil || !ofMethod {
+		return sc.Source, err
+	}
+	m, err := api.FindMethod(d, objectName, method)
+	if err != nil {
+		return "", err
+	}
+	lines := strings.Split(sc.Source, "\n")
+	if m.Line < 1 || m.Line > len(lines) {
+		return "", notFound("%s has no line %d", sc.Name, m.Line)
+	}
+	first := m.Line
+	for first > 1 && strings.HasPrefix(strings.TrimSpace(lines[first-2]), "---") {
+		first--
+	}
+	return strings.Join(lines[first-1:lastLine(sc, m.Line)], "\n"), nil
+}
+
+// lastLine is the line on which the function that begins on a line ends.
+func lastLine(sc command.Script, line int) int {
+	stmts, err := parse.Parse(strings.NewReader(PlainSource(sc.Source)), sc.Name)
+	if err != nil {
+		return line // deployed under rules of another version
+	}
+	for _, st := range stmts {
+		if def, ok := st.(*ast.FuncDefStmt); ok && def.Line() == line {
+			return max(def.Func.LastLine(), line)
+		}
+	}
+	return line
+}
+
+func notFound(format string, args ...any) error {
+	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
+}
