@@ -43,15 +43,15 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 		return out
 	}
 	at := regexp.QuoteMeta(to)
-	first := startCommand(t, command("node", "--name", "n1", "--addr", addr, "--expect", "1", "--backup-to", to, "--backup-every", "1s", "--backup-keep", "1"))
-	first.line("backup verified")
+	first := startNodeWith(t, env, "--name", "n1", "--addr", addr, "--expect", "1", "--backup-to", to, "--backup-every", "1s", "--backup-keep", "1")
+	first.AwaitLine(t, "backup verified")
 	expect(`deployed`, "deploy", "counter")
 	expect(at+`/syncsh-.*-manual\.snap: the state after`, "backup", to)
 	expect(at+`/named\.snap: the state after`, "backup", to+"/named.snap")
 	expect(`named\.snap exists already`, "backup", to+"/named.snap")
 	time.Sleep(time.Second) // names have whole seconds, and the next backup must be newer than named.snap
 	expect(`^42\n`, "call", "counter", "inc", "42")
-	first.line("expired backup deleted")
+	first.AwaitLine(t, "expired backup deleted")
 	var status client.Status
 	for end := time.Now().Add(wiretest.Patience); status.Backup == nil || status.Backup.CheckedMs == status.Backup.TakenMs || status.Backup.Index < status.Index.Commit; time.Sleep(200 * time.Millisecond) {
 		if err := json.Unmarshal(expect(`"backup"`, "status", "--json"), &status); err != nil || time.Now().After(end) {
@@ -60,8 +60,7 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 	}
 	newest := regexp.QuoteMeta(status.Backup.Location)
 	expect(`last backup: \w+ ago \(state unchanged \w+ ago\), `+newest, "status")
-	first.cmd.Process.Kill() //nolint:errcheck // Wait reports it
-	first.cmd.Wait()         //nolint:errcheck // killed
+	first.Kill()
 
 	expect(at+`/named\.snap: ok`, "verify", to+"/named.snap")
 	expect(newest+`: ok`, "verify", to)
@@ -69,6 +68,6 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*")); len(left) != 1 {
 		t.Errorf("restore left %v", left)
 	}
-	startCommand(t, command("node", "--addr", addr, "--data", data)).line("msg=ready")
+	startNodeWith(t, env, "--addr", addr, "--data", data).AwaitLine(t, "msg=ready")
 	expect(`^42\n`, "call", "counter", "get")
 }

@@ -54,7 +54,7 @@ func TestStoredNameIsTheDefault(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	first := startProcess(t, "--data", data, "--name", "3f2a9c1b7d10")
-	first.line("msg=ready")
-	first.cmd.Process.Kill() //nolint:errcheck // the next start waits for the lock
-	startCommand(t, exec.Command("syncsh", "node", "--addr", "127.0.0.1:0", "--data", data)).line("msg=ready node=3f2a9c1b7d10")
+	first.AwaitLine(t, "msg=ready")
+	first.Kill()
+	startNodeWith(t, nil, "--addr", "127.0.0.1:0", "--data", data).AwaitLine(t, "msg=ready node=3f2a9c1b7d10")
 }

@@ -38,8 +38,8 @@ func TestNotify(t *testing.T) {
 		t.Setenv("NOTIFY_SOCKET", name)
 		p := startProcess(t)
 		told("READY=1")
-		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
+		if !p.Signal(syscall.SIGTERM) {
+			t.Fatal(p.Crash())
 		}
 		told("STOPPING=1")
 	}
@@ -59,6 +59,6 @@ func TestNodeAdvises(t *testing.T) {
 		}
 	}
 	p := startProcess(t, "--key-file", key)
-	p.line("everybody on this machine can use the key file: chmod o= " + key)
-	p.line("commands without -c ask the cluster of the saved login, not this node")
+	p.AwaitLine(t, "everybody on this machine can use the key file: chmod o= "+key)
+	p.AwaitLine(t, "commands without -c ask the cluster of the saved login, not this node")
 }

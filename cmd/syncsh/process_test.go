@@ -17,50 +17,26 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
 
-// nodeProcess is `syncsh node` in a process of its own.
-type nodeProcess struct {
-	t   *testing.T
-	cmd *exec.Cmd
-	log *bufio.Scanner
+// startProcess starts a cluster of one node, which is killed when the test ends.
+func startProcess(t *testing.T, args ...string) *nodetest.Process {
+	t.Helper()
+	return startNodeWith(t, nil, append([]string{"--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1"}, args...)...)
 }
 
-// startProcess starts a node; it is killed when the test ends.
-func startProcess(t *testing.T, args ...string) *nodeProcess {
+// startNodeWith is startProcess with more environment variables and no default flags.
+func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process {
 	t.Helper()
-	return startCommand(t, exec.Command("syncsh", append([]string{"node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1"}, args...)...))
-}
-
-func startCommand(t *testing.T, cmd *exec.Cmd) *nodeProcess {
-	t.Helper()
-	stderr, err := cmd.StderrPipe()
-	if err != nil {
+	p := &nodetest.Process{Name: "the node", Binary: "syncsh", Args: append([]string{"node"}, args...), Env: env}
+	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Kill() //nolint:errcheck // it may have ended
-		cmd.Wait()         //nolint:errcheck // killed
-	})
-	return &nodeProcess{t, cmd, bufio.NewScanner(stderr)}
-}
-
-// line reads the log up to a line that contains text.
-func (p *nodeProcess) line(text string) string {
-	p.t.Helper()
-	var seen []string
-	for p.log.Scan() {
-		if seen = append(seen, p.log.Text()); strings.Contains(p.log.Text(), text) {
-			return p.log.Text()
-		}
-	}
-	p.t.Fatalf("the log ended without %q:\n%s", text, strings.Join(seen, "\n"))
-	return ""
+	t.Cleanup(func() { p.Kill() })
+	return p
 }
 
 // The lock of a killed node is free only after a moment.
@@ -72,11 +48,11 @@ func TestStartWaitsForTheLock(t *testing.T) {
 	}
 	defer held.Close() //nolint:errcheck // only a lock
 	p := startProcess(t, "--data", data, "--log-level", "debug")
-	p.line("waiting for the data directory")
+	p.AwaitLine(t, "waiting for the data directory")
 	if err := held.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p.line("msg=ready")
+	p.AwaitLine(t, "msg=ready")
 }
 
 func TestStartUnlocked(t *testing.T) {
@@ -158,7 +134,7 @@ func TestFailedTimerIsLogged(t *testing.T) {
 	if err := os.WriteFile(script, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProcess(t, "--log-level", "warn", script).line(`level=WARN msg="timer failed" node=n1 object=bell method=ring err="bell.lua:3: cracked" times=1`)
+	startProcess(t, "--log-level", "warn", script).AwaitLine(t, `level=WARN msg="timer failed" node=n1 object=bell method=ring err="bell.lua:3: cracked" times=1`)
 }
 
 // A node that holds still leaves the outcome of a call unknown.
@@ -176,10 +152,10 @@ func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout 
 
 func exitsWithTimeout(t *testing.T, timeout string) bool {
 	p := startProcess(t, "../../scripts/counter.lua")
-	ready := p.line("msg=ready")
+	ready := p.AwaitLine(t, "msg=ready")
 	_, addr, _ := strings.Cut(ready, "addr=")
 	addr, _, _ = strings.Cut(addr, " ")
-	p.line("msg=deployed")
+	p.AwaitLine(t, "msg=deployed")
 	// The first call connects and opens the session, while the node still answers:
 	// without a connection nothing would have happened.
 	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", timeout, "-")
@@ -203,11 +179,11 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 		t.Log(cmd.Wait(), &stderr)
 		return false
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
+	if !p.Signal(syscall.SIGSTOP) {
+		t.Fatal(p.Crash())
 	}
 	// Sent is not stopped: on another processor the node may still answer.
-	if _, err := syscall.Wait4(p.cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
+	if _, err := syscall.Wait4(p.Pid(), nil, syscall.WUNTRACED, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(in, "counter:inc()\n"); err != nil {

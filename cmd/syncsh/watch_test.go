@@ -30,7 +30,7 @@ func TestWatchOutage(t *testing.T) { inTime(t, 200*time.Millisecond, watchOutage
 func watchOutage(t *testing.T, timeout string) bool {
 	data, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	p := startProcess(t, "--data", data, "--addr", addr, "../../scripts/counter.lua")
-	p.line("msg=deployed")
+	p.AwaitLine(t, "msg=deployed")
 	cmd := exec.Command("syncsh", "watch", "counter.value", "-c", addr, "--timeout", timeout)
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
@@ -49,8 +49,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 		t.Log("nothing is watched:", cmd.Wait())
 		return false
 	}
-	p.cmd.Process.Kill() //nolint:errcheck // it runs
-	p.cmd.Wait()         //nolint:errcheck // killed
+	p.Kill()
 	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node could be watched for "+timeout+": ") || !strings.HasSuffix(told.Text(), "; waiting for one") {
 		t.Fatalf("in the outage: %q", told.Text())
 	}
@@ -75,9 +74,9 @@ func TestWatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startProcess(t, script)
-	_, addr, _ := strings.Cut(p.line("msg=ready"), "addr=")
+	_, addr, _ := strings.Cut(p.AwaitLine(t, "msg=ready"), "addr=")
 	addr, _, _ = strings.Cut(addr, " ")
-	p.line("msg=deployed")
+	p.AwaitLine(t, "msg=deployed")
 	ctx := context.Background()
 	cl, err := client.Dial(ctx, client.Config{Addrs: []string{addr}})
 	if err != nil {

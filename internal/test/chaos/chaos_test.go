@@ -223,9 +223,9 @@ func report(s setup, m *nemesis, l *load, verdict porcupine.CheckResult, end *cl
 			unanswered++
 		}
 	}
-	lives := uint64(0)
+	lives := 0
 	for _, n := range l.c.nodes {
-		lives += n.lives
+		lives += n.Starts()
 	}
 	row := func(what, format string, args ...any) {
 		fmt.Fprintf(&b, "| %s | %s |\n", what, fmt.Sprintf(format, args...))
@@ -264,7 +264,7 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	s := c.awaitEqual()
 	c.deploy()
-	away := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name != s.Leader })
+	away := slices.IndexFunc(c.nodes, func(n *node) bool { return n.Name != s.Leader })
 	near := c.dial((away+1)%3, client.Config{Timeout: patience})
 	defer near.Close()
 	l := &load{c: c, began: time.Now()}

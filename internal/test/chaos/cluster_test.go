@@ -3,25 +3,23 @@
 package chaos
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/fault"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -30,167 +28,44 @@ const patience = wiretest.Patience
 var binary string
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "syncsh-chaos")
-	if err != nil {
-		panic(err)
+	flags := []string{"-tags", "chaos"}
+	if os.Getenv("CHAOS_RACE") != "" { // requires a C compiler
+		flags = append([]string{"-race"}, flags...)
 	}
-	binary = filepath.Join(dir, "syncsh")
-	build := exec.Command("go", "build", "-buildvcs=false", "-tags", "chaos", "-o", binary, "../../../cmd/syncsh")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if os.Getenv("CHAOS_RACE") != "" { // wants a C compiler
-		build = exec.Command("go", "build", "-buildvcs=false", "-race", "-tags", "chaos", "-o", binary, "../../../cmd/syncsh")
-		build.Env = append(os.Environ(), "CGO_ENABLED=1")
-	}
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
-		os.Exit(1)
-	}
-	wiretest.ForgetEnv()
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
+	nodetest.Main(m, &binary, flags...)
 }
 
-// node is a `syncsh node` that is started again and again on its directory.
+// node is a process that is restarted on its directory whenever a fault has ended it.
 type node struct {
+	nodetest.Process
 	cluster *cluster
-	name    string
-	binary  string
-	args    []string
 	seed    uint64
-
-	mu       sync.Mutex
-	cmd      *exec.Cmd // nil while it does not run
-	commands io.WriteCloser
-	ended    chan struct{} // closed when cmd has ended
-	excused  bool          // this life may end by itself
-	down     bool          // it is not to be started
-	failed   bool          // it ended for no reason that there is, and is left so
-	lives    uint64
-	log      bytes.Buffer // of all lives
+	down    atomic.Bool // it must not be restarted
 }
 
-// Write collects standard error.
-func (n *node) Write(b []byte) (int, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.log.Write(b)
-}
-
-func (n *node) logText() string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.log.String()
-}
-
-// start starts the node unless it runs, or is to be down.
+// start starts the node unless it is running, is kept down or has crashed.
 func (n *node) start() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd != nil || n.down || n.failed {
+	if n.down.Load() || n.Crash() != nil {
 		return
 	}
-	cmd := exec.Command(n.binary, n.args...)
-	cmd.Stderr = n
-	cmd.Env = append(os.Environ(), fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+n.lives))
-	// The end of its input ends a node, but not one that is paused.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	commands, err := cmd.StdinPipe()
-	if err == nil {
-		err = cmd.Start()
+	if err := n.Start(fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+uint64(n.Starts()))); err != nil {
+		n.cluster.problem("%v", err)
 	}
-	if err != nil {
-		n.cluster.problem("%s can't be started: %v", n.name, err)
-		return
-	}
-	n.cmd, n.commands, n.ended, n.excused = cmd, commands, make(chan struct{}), false
-	n.lives++
-	go n.watch(cmd, n.ended)
 }
 
-// watch waits for the end of a life. One that nobody caused is a problem.
-func (n *node) watch(cmd *exec.Cmd, ended chan struct{}) {
-	err := cmd.Wait()
-	n.mu.Lock()
-	n.cmd = nil
-	if n.failed = !n.excused; n.failed {
-		n.cluster.problem("%s has ended by itself: %v: %s", n.name, err, tail(n.log.String(), 3))
-	}
-	n.mu.Unlock()
-	close(ended)
-}
-
-// signal sends a signal; false when the node does not run. After an ending one
-// the node may end.
-func (n *node) signal(s syscall.Signal, ending bool) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return false
-	}
-	n.excused = n.excused || ending
-	return n.cmd.Process.Signal(s) == nil
-}
-
-// wait waits until the node does not run. One that does not end, although it was
-// told to, is a problem; its stacks go to the log.
+// wait waits for an exit that the test has caused.
 func (n *node) wait() {
-	n.mu.Lock()
-	ended, running := n.ended, n.cmd != nil
-	n.mu.Unlock()
-	if !running {
-		return
-	}
-	select {
-	case <-ended:
-	case <-time.After(patience):
-		n.cluster.problem("%s does not end", n.name)
-		n.signal(syscall.SIGQUIT, true)
-		<-ended
+	if n.Pid() != 0 {
+		n.Wait(n.cluster.t)
 	}
 }
 
-// keepDown has the node not started, or lets it be.
-func (n *node) keepDown(down bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.down = down
-}
-
-// kill is kill -9; false when the node does not run.
-func (n *node) kill() bool {
-	ok := n.signal(syscall.SIGKILL, true)
-	n.wait()
-	return ok
-}
-
-// command has the node's faults changed; false when it does not run. After an
-// ending one the node may end.
-func (n *node) command(line string, ending bool) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return false
+// command changes the node's faults and reports whether it was running. A fatal fault may end it.
+func (n *node) command(line string, fatal bool) bool {
+	if fatal {
+		n.AllowExit()
 	}
-	n.excused = n.excused || ending
-	_, err := fmt.Fprintln(n.commands, line)
-	return err == nil
-}
-
-func (n *node) hasFailed() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.failed
-}
-
-// pid is 0 while the node does not run.
-func (n *node) pid() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return 0
-	}
-	return n.cmd.Process.Pid
+	return n.Send(line)
 }
 
 // site is where and how a cluster runs.
@@ -248,7 +123,7 @@ func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cl
 	c.links.owner = func(from, to netip.AddrPort) int {
 		pids := make([]int, len(c.nodes))
 		for i, n := range c.nodes {
-			pids[i] = n.pid()
+			pids[i] = n.Pid()
 		}
 		return socketOwner(from, to, pids)
 	}
@@ -265,7 +140,10 @@ func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cl
 		name := fmt.Sprintf("n%d", i+1)
 		args := []string{"node", "--name", name, "--addr", f.real.String(), "--advertise", f.addr.String(), "--expect", fmt.Sprint(n),
 			"--join", c.links.fronts[(i+1)%n].addr.String(), "--data", filepath.Join(dir, name)}
-		c.nodes = append(c.nodes, &node{cluster: c, name: name, binary: cmp.Or(s.binaries[i], binary), args: c.withKey(append(args, extra...)...), seed: seed + uint64(i)<<32})
+		c.nodes = append(c.nodes, &node{
+			Process: nodetest.Process{Name: name, Binary: cmp.Or(s.binaries[i], binary), Args: c.withKey(append(args, extra...)...)},
+			cluster: c, seed: seed + uint64(i)<<32,
+		})
 	}
 	c.links.run()
 	t.Cleanup(c.end)
@@ -286,20 +164,23 @@ func (c *cluster) withKey(args ...string) []string {
 // end ends all processes.
 func (c *cluster) end() {
 	for _, n := range c.nodes {
-		n.kill()
+		n.Kill()
+		if err := n.Crash(); err != nil {
+			c.t.Error(err)
+		}
 	}
 	c.links.close()
 	for _, p := range c.problems {
 		c.t.Error(p)
 	}
 	for _, n := range c.nodes {
-		if log := n.logText(); strings.Contains(log, "panic:") || strings.Contains(log, "fatal error:") || strings.Contains(log, "DATA RACE") {
-			c.t.Errorf("%s panicked, or has a data race:\n%s", n.name, log)
+		if log := n.Log(); strings.Contains(log, "panic:") || strings.Contains(log, "fatal error:") || strings.Contains(log, "DATA RACE") {
+			c.t.Errorf("%s panicked, or has a data race:\n%s", n.Name, log)
 		}
 	}
 	if c.t.Failed() {
 		for _, n := range c.nodes {
-			c.t.Logf("log of %s:\n%s", n.name, tail(n.logText(), 40))
+			c.t.Logf("log of %s:\n%s", n.Name, nodetest.Tail(n.Log(), 40))
 		}
 	}
 }
@@ -327,51 +208,30 @@ func (c *cluster) dial(first int, conf client.Config) *client.Client {
 	return c.dialAt(conf)
 }
 
-// dialAt tries for as long as it takes: a node of a busy machine may be late to greet.
 func (c *cluster) dialAt(conf client.Config) *client.Client {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
 	conf.KeyFile = c.keyFile
-	for {
-		cl, err := client.Dial(ctx, conf)
-		if err == nil {
-			return cl
-		}
-		if ctx.Err() != nil || client.CodeOf(err) != client.CodeNoLeader {
-			c.t.Fatal(err)
-		}
-	}
+	return nodetest.Dial(context.Background(), c.t, conf)
 }
 
 // status is what `syncsh status --json` prints; nil when no node answers.
 func (c *cluster) status() *client.Status {
-	out, _ := exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...).Output() // an alarm is an exit code, too
-	var s client.Status
-	if json.Unmarshal(out, &s) != nil {
-		return nil
-	}
-	return &s
+	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
 // await waits until ok; what names it in a failure. Nodes whose disk failed are
 // started again.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
+	nodetest.Await(c.t, c.nodes, c.status, what, func() bool {
+		if ok() {
+			return true
+		}
 		for _, n := range c.nodes {
 			n.start()
-			if n.hasFailed() {
-				c.t.Fatalf("waiting for %s: %s has ended by itself", what, n.name)
-			}
 		}
-		if time.Now().After(deadline) {
-			s, _ := json.Marshal(c.status())
-			c.t.Fatalf("waited %v for %s; status %s", patience, what, s)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return false
+	})
 }
 
 // awaitEqual waits until there is one leader and all nodes are at the same index;
@@ -423,7 +283,7 @@ func (c *cluster) leader() int {
 				return
 			}
 			defer cl.Close()
-			if s, err := cl.NodeStatus(ctx); err == nil && s.Role == "leader" && s.Name == c.nodes[i].name {
+			if s, err := cl.NodeStatus(ctx); err == nil && s.Role == "leader" && s.Name == c.nodes[i].Name {
 				terms[i] = s.Term
 			}
 		})
@@ -436,11 +296,6 @@ func (c *cluster) leader() int {
 		}
 	}
 	return best
-}
-
-func tail(s string, lines int) string {
-	all := strings.Split(strings.TrimSuffix(s, "\n"), "\n")
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
 // A binary without the tag takes no commands.

@@ -68,7 +68,7 @@ func (m *nemesis) note(s step, at int) {
 	m.mu.Lock()
 	m.counts[s.class]++
 	m.mu.Unlock()
-	m.tell("%s strikes %s: %v", s.class, m.c.nodes[at].name, s)
+	m.tell("%s strikes %s: %v", s.class, m.c.nodes[at].Name, s)
 }
 
 func (m *nemesis) tell(format string, args ...any) {
@@ -82,15 +82,15 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	n := m.c.nodes[at]
 	switch s.class {
 	case "kill":
-		return m.takeDown(n.kill, n)
+		return m.takeDown(n.Kill, n)
 	case "power":
 		return m.takeDown(func() bool { return power(n) }, n)
 	case "blackout":
 		return m.takeDown(m.blackout, m.c.nodes...)
 	case "stop":
-		return m.takeDown(func() bool { return n.signal(syscall.SIGTERM, true) }, n)
+		return m.takeDown(func() bool { n.AllowExit(); return n.Signal(syscall.SIGTERM) }, n)
 	case "pause":
-		return func() { n.signal(syscall.SIGCONT, false) }, n.signal(syscall.SIGSTOP, false)
+		return func() { n.Signal(syscall.SIGCONT) }, n.Signal(syscall.SIGSTOP)
 	case "transfer":
 		return func() {}, m.transfer(at)
 	case "disk slow":
@@ -117,12 +117,12 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 // takeDown ends nodes and keeps them down until the step is over.
 func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
-		n.keepDown(true)
+		n.down.Store(true)
 	}
 	undo = func() {
 		for _, n := range nodes {
 			n.wait() // a planned stop takes its time
-			n.keepDown(false)
+			n.down.Store(false)
 			n.start()
 		}
 	}
@@ -189,7 +189,7 @@ func (m *nemesis) transfer(at int) bool {
 	if err != nil {
 		return false
 	}
-	to := slices.IndexFunc(members, func(member client.Member) bool { return member.Name == m.c.nodes[at].name })
+	to := slices.IndexFunc(members, func(member client.Member) bool { return member.Name == m.c.nodes[at].Name })
 	return to >= 0 && cl.TransferLeadership(ctx, members[to].ID) == nil
 }
 
@@ -239,7 +239,7 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 func (m *nemesis) heal() {
 	m.tell("all faults end")
 	for i, n := range m.c.nodes {
-		n.signal(syscall.SIGCONT, false)
+		n.Signal(syscall.SIGCONT)
 		n.command("disk ok", false)
 		n.command("clock 0", false)
 		n.start()

@@ -212,7 +212,7 @@ func failover(b *testing.B, c *cluster) {
 		timeEach(b, 3, set) // opens the session; the restarted node connects meanwhile
 		time.Sleep(time.Second + 8*c.links.geography.clients)
 		took = append(took, timeEach(b, 1, func() error {
-			c.nodes[leader].kill()
+			c.nodes[leader].Kill()
 			return set()
 		})...)
 		cl.Close()

@@ -123,7 +123,7 @@ func TestClientsCountExactly(t *testing.T) {
 	for range 4 {
 		c.awaitTally(500)
 		leader := c.node(c.awaitHealthy(3).Leader)
-		leader.kill()
+		leader.Kill()
 		c.awaitHealthy(2)
 		leader.start(t)
 		c.awaitHealthy(3)
@@ -188,7 +188,7 @@ func TestClientsEdges(t *testing.T) {
 	c.syncsh("keygen", c.key)
 	cert, private := filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "private.pem")
 	certify(t, cert, private)
-	c.nodes[0].args = append(c.nodes[0].args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
+	c.nodes[0].Args = append(c.nodes[0].Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	c.syncsh("deploy", "counter", "kv", "lock", "-c", c.connect())

@@ -4,19 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -25,48 +22,14 @@ const patience = wiretest.Patience
 var binary string
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "syncsh-e2e")
-	if err != nil {
-		panic(err)
-	}
-	binary = filepath.Join(dir, "syncsh")
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "../../../cmd/syncsh")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
-		os.Exit(1)
-	}
-	wiretest.ForgetEnv()
 	wiretest.Waiting()
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
+	nodetest.Main(m, &binary)
 }
 
-// process is a running `syncsh node`.
+// process is a node of a cluster.
 type process struct {
-	name, addr, data string
-	args             []string
-	env              []string      // added to its environment
-	stdin            io.Writer     // takes fault commands, in a build with -tags chaos
-	binary           string        // another than that of the tests; empty: that one
-	cmd              *exec.Cmd     // nil while it should not run
-	ended            chan struct{} // closed when cmd has ended
-	mu               sync.Mutex
-	log              bytes.Buffer
-}
-
-// Write collects standard error over all lives of the node.
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.Write(b)
-}
-
-func (p *process) logText() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.String()
+	nodetest.Process
+	addr, data string
 }
 
 // cluster is a set of processes on loopback.
@@ -102,11 +65,11 @@ func newCluster(t *testing.T, n int, extra ...string) *cluster {
 	}
 	t.Cleanup(func() {
 		for _, p := range c.nodes {
-			p.kill()
+			p.Kill()
 		}
 		if t.Failed() {
 			for _, p := range c.nodes {
-				t.Logf("log of %s:\n%s", p.name, tail(p.logText(), 60))
+				t.Logf("log of %s:\n%s", p.Name, nodetest.Tail(p.Log(), 60))
 			}
 		}
 	})
@@ -116,58 +79,18 @@ func newCluster(t *testing.T, n int, extra ...string) *cluster {
 // add prepares one more node; it is not started.
 func (c *cluster) add(addr string, args ...string) *process {
 	name := fmt.Sprintf("n%d", len(c.nodes)+1)
-	p := &process{name: name, addr: addr, data: filepath.Join(c.dir, name)}
-	p.args = append([]string{"node", "--name", name, "--addr", addr, "--data", p.data}, args...)
-	p.args = append(p.args, c.extra...)
+	p := &process{addr: addr, data: filepath.Join(c.dir, name)}
+	p.Name, p.Binary = name, binary
+	p.Args = slices.Concat([]string{"node", "--name", name, "--addr", addr, "--data", p.data}, args, c.extra)
 	c.nodes = append(c.nodes, p)
 	return p
 }
 
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	p.cmd = exec.Command(cmp.Or(p.binary, binary), p.args...)
-	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), p.env...), p
-	var err error
-	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	cmd, ended := p.cmd, make(chan struct{})
-	p.ended = ended
-	go func() {
-		cmd.Wait()
-		close(ended)
-	}()
-}
-
-// kill is kill -9.
-func (p *process) kill() {
-	if p.cmd == nil {
-		return
-	}
-	p.cmd.Process.Kill()
-	<-p.ended
-	p.cmd = nil
-}
-
-// stop is SIGTERM; it returns the exit code.
-func (p *process) stop(t *testing.T) int {
-	t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-p.ended:
-	case <-time.After(patience):
-		p.cmd.Process.Signal(syscall.SIGQUIT) // its stacks go to the log
-		<-p.ended
-		t.Errorf("%s did not stop within %v of SIGTERM:\n%s", p.name, patience, p.logText())
-	}
-	code := p.cmd.ProcessState.ExitCode()
-	p.cmd = nil
-	return code
 }
 
 func (c *cluster) startAll() {
@@ -200,35 +123,13 @@ func (c *cluster) syncsh(args ...string) string {
 
 // status is nil when no node answers.
 func (c *cluster) status() *client.Status {
-	out, _ := c.command("status", "--json", "--timeout", "2s", "-c", c.connect()).Output() // an alarm is an exit code, too
-	var s client.Status
-	if json.Unmarshal(out, &s) != nil {
-		return nil
-	}
-	return &s
+	return nodetest.Status(c.command("status", "--json", "--timeout", "2s", "-c", c.connect()))
 }
 
 // await waits until ok; what names it in a failure.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
-		for _, p := range c.nodes {
-			if p.cmd == nil {
-				continue
-			}
-			select {
-			case <-p.ended:
-				c.t.Fatalf("waiting for %s: %s has ended: %s", what, p.name, tail(p.logText(), 3))
-			default:
-			}
-		}
-		if time.Now().After(deadline) {
-			s, _ := json.Marshal(c.status())
-			c.t.Fatalf("waited %v for %s; status %s", patience, what, s)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	nodetest.Await(c.t, c.nodes, c.status, what, ok)
 }
 
 // awaitHealthy waits for a leader and for so many live nodes.
@@ -281,7 +182,7 @@ func countAlive(s *client.Status) int {
 func (c *cluster) node(name string) *process {
 	c.t.Helper()
 	for _, p := range c.nodes {
-		if p.name == name {
+		if p.Name == name {
 			return p
 		}
 	}
@@ -289,21 +190,8 @@ func (c *cluster) node(name string) *process {
 	return nil
 }
 
-// dial connects a client to all nodes. Those of a busy machine may be late to greet.
+// dial connects a client to all nodes.
 func (c *cluster) dial(ctx context.Context) *client.Client {
 	c.t.Helper()
-	for end := time.Now().Add(patience); ; {
-		cl, err := client.Dial(ctx, client.Config{Addrs: strings.Split(c.connect(), ","), Timeout: patience, KeyFile: c.key})
-		if err == nil {
-			return cl
-		}
-		if time.Now().After(end) || client.CodeOf(err) != client.CodeNoLeader {
-			c.t.Fatal(err)
-		}
-	}
-}
-
-func tail(s string, lines int) string {
-	all := strings.Split(s, "\n")
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
+	return nodetest.Dial(ctx, c.t, client.Config{Addrs: strings.Split(c.connect(), ","), Timeout: patience, KeyFile: c.key})
 }

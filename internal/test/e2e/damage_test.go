@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/persist"
 )
@@ -22,11 +21,11 @@ func TestDamagedTail(t *testing.T) {
 	c.awaitHealthy(3)
 	c.syncsh("deploy", "-c", c.connect(), "kv")
 	c.awaitEqual(3)
-	n2.kill()
+	n2.Kill()
 	c.awaitHealthy(2)
 	c.syncsh("call", "-c", c.connect(), "kv", "set", "paid", "yes")
-	n1.kill()
-	n3.kill()
+	n1.Kill()
+	n3.Kill()
 
 	held, err := persist.Inspect(n3.data, persist.InspectOptions{})
 	if err != nil {
@@ -49,15 +48,9 @@ func TestDamagedTail(t *testing.T) {
 
 	n2.start(t)
 	n3.start(t)
-	select {
-	case <-n3.ended:
-	case <-time.After(patience):
-		t.Fatal("a node with a damaged log runs")
-	}
-	if code := n3.cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(n3.logText(), "damaged record: all of it was written") {
+	if code := n3.Wait(t); code != 2 || !strings.Contains(n3.Log(), "damaged record: all of it was written") {
 		t.Fatalf("exit code %d", code)
 	}
-	n3.cmd = nil
 	n1.start(t)
 	c.awaitHealthy(2)
 	if got := c.syncsh("call", "-c", c.connect(), "kv", "get", "paid"); got != `"yes"` && got != "yes" {

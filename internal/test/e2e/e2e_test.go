@@ -62,10 +62,10 @@ func TestKillLeaderAndPower(t *testing.T) {
 	for i, p := range c.nodes {
 		want := fmt.Sprint(i + 1)
 		if got := c.syncsh("call", "-c", p.addr, "counter", "inc"); got != want {
-			t.Fatalf("counter:inc() through %s: %s, want %s", p.name, got, want)
+			t.Fatalf("counter:inc() through %s: %s, want %s", p.Name, got, want)
 		}
 		if got := c.syncsh("call", "-c", p.addr, "counter", "get"); got != want {
-			t.Fatalf("counter:get() through %s: %s, want %s", p.name, got, want)
+			t.Fatalf("counter:get() through %s: %s, want %s", p.Name, got, want)
 		}
 	}
 	l := c.startLoad(6)
@@ -74,8 +74,8 @@ func TestKillLeaderAndPower(t *testing.T) {
 		c.await("progress before a kill", func() bool { return l.acked.Load() > before+200 })
 		s := c.awaitHealthy(3)
 		leader := c.node(s.Leader)
-		leader.kill()
-		t.Logf("round %d: killed %s in term %d after %d acknowledged calls", round, leader.name, s.Term, l.acked.Load())
+		leader.Kill()
+		t.Logf("round %d: killed %s in term %d after %d acknowledged calls", round, leader.Name, s.Term, l.acked.Load())
 		before = l.acked.Load()
 		c.await("progress without the killed leader", func() bool { return l.acked.Load() > before+100 })
 		leader.start(t)
@@ -91,7 +91,7 @@ func TestKillLeaderAndPower(t *testing.T) {
 	c.awaitEqual(3)
 
 	for _, p := range c.nodes {
-		p.kill()
+		p.Kill()
 	}
 	c.startAll()
 	c.awaitHealthy(3)
@@ -138,7 +138,7 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	c.awaitHealthy(3)
 	c.syncsh("deploy", "-c", c.nodes[0].addr, "../../../scripts/kv.lua")
 	away := c.nodes[2]
-	away.kill()
+	away.Kill()
 	last := c.lastIndex(away)
 	c.awaitHealthy(2)
 
@@ -177,20 +177,20 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	away.start(t)
 	c.awaitEqual(3)
 	const installed = "snapshot of the leader installed"
-	if !strings.Contains(away.logText(), installed) {
-		t.Fatalf("%s caught up without a snapshot", away.name)
+	if !strings.Contains(away.Log(), installed) {
+		t.Fatalf("%s caught up without a snapshot", away.Name)
 	}
 
 	joined := c.add(wiretest.Addrs(t, 1)[0], "--join", c.nodes[0].addr)
 	joined.start(t)
 	s := c.awaitEqual(4)
 	for _, n := range s.Nodes {
-		if n.Name == joined.name && n.Role != "learner" {
+		if n.Name == joined.Name && n.Role != "learner" {
 			t.Fatalf("%s joined as %s, want learner", n.Name, n.Role)
 		}
 	}
-	if !strings.Contains(joined.logText(), installed) {
-		t.Fatalf("%s was filled up without a snapshot", joined.name)
+	if !strings.Contains(joined.Log(), installed) {
+		t.Fatalf("%s was filled up without a snapshot", joined.Name)
 	}
 	want := fmt.Sprintf("%d%s", keys-1, text)
 	if got := c.syncsh("call", "-c", joined.addr, "kv", "get", "k49"); got != want {
@@ -201,14 +201,14 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	}
 	c.awaitEqual(4)
 
-	c.syncsh("member", "promote", joined.name, "-c", c.nodes[0].addr)
+	c.syncsh("member", "promote", joined.Name, "-c", c.nodes[0].addr)
 	if s := c.awaitEqual(4); s.Voters != 4 {
 		t.Fatalf("%d voters after the promotion, want 4", s.Voters)
 	}
-	c.syncsh("transfer", joined.name, "-c", c.nodes[0].addr)
-	c.await("the new node to lead", func() bool { s := c.status(); return s != nil && s.Leader == joined.name })
-	c.syncsh("member", "remove", away.name, "-c", c.nodes[0].addr)
-	away.kill()
+	c.syncsh("transfer", joined.Name, "-c", c.nodes[0].addr)
+	c.await("the new node to lead", func() bool { s := c.status(); return s != nil && s.Leader == joined.Name })
+	c.syncsh("member", "remove", away.Name, "-c", c.nodes[0].addr)
+	away.Kill()
 	c.await("three voters", func() bool {
 		s := c.status()
 		return s != nil && s.Health != client.Unhealthy && s.Voters == 3 && len(s.Nodes) == 3
@@ -221,12 +221,12 @@ func TestPlannedStop(t *testing.T) {
 	c.startAll()
 	s := c.awaitHealthy(3)
 	leader := c.node(s.Leader)
-	if code := leader.stop(t); code != 0 {
+	if code := leader.Stop(t); code != 0 {
 		t.Fatalf("exit code %d after SIGTERM, want 0", code)
 	}
 	after := c.awaitHealthy(2)
-	if after.Leader == leader.name {
-		t.Fatalf("%s leads after it was stopped", leader.name)
+	if after.Leader == leader.Name {
+		t.Fatalf("%s leads after it was stopped", leader.Name)
 	}
 	leader.start(t)
 	c.awaitHealthy(3)
@@ -256,7 +256,7 @@ func TestAsyncAndMemory(t *testing.T) {
 				return
 			}
 			for _, p := range c.nodes {
-				p.kill() // the machine stays up, so nothing that was written is lost
+				p.Kill() // the machine stays up, so nothing that was written is lost
 			}
 			c.startAll()
 			c.awaitHealthy(3)
@@ -273,20 +273,20 @@ func (c *cluster) comesBackAsAnother(p *process) {
 	c.t.Helper()
 	old := ""
 	for _, n := range c.awaitEqual(3).Nodes {
-		if n.Name == p.name {
+		if n.Name == p.Name {
 			old = n.ID
 		}
 	}
-	p.kill()
+	p.Kill()
 	p.start(c.t)
 	c.await("the node to vote under another id", func() bool {
 		s := c.status()
 		return s != nil && s.Healthy && s.Voters == 3 && len(s.Nodes) == 3 &&
 			!slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == old })
 	})
-	c.syncsh("member", "replace", p.name, "-c", c.nodes[1].addr)
+	c.syncsh("member", "replace", p.Name, "-c", c.nodes[1].addr)
 	c.syncsh("member", "remove", old, "-c", c.nodes[1].addr)
-	c.syncsh("member", "promote", p.name, "-c", c.nodes[1].addr)
+	c.syncsh("member", "promote", p.Name, "-c", c.nodes[1].addr)
 	c.await("three voters", func() bool {
 		s := c.status()
 		return s != nil && s.Health != client.Unhealthy && s.Voters == 3 && len(s.Nodes) == 3
@@ -318,7 +318,7 @@ func TestFailover(t *testing.T) {
 	if _, err := cl.Call(ctx, "counter", "inc"); err != nil {
 		t.Fatal(err)
 	}
-	leader.kill()
+	leader.Kill()
 	killed := time.Now()
 	for {
 		_, err := cl.Call(ctx, "counter", "inc")
@@ -341,7 +341,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 	c.syncsh("deploy", "-c", c.connect(), "counter")
 	c.awaitEqual(3) // the node that is left has the deploy
 	for _, p := range c.nodes[1:] {
-		p.kill()
+		p.Kill()
 	}
 	last := c.nodes[0]
 	c.await("no leader", func() bool {

@@ -45,8 +45,8 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 		if v, err := reader.Query(ctx, "counter", "get"); err != nil || v[0] != int64(2*round+1) {
 			t.Fatalf("read by lease: %v, %v", v, err)
 		}
-		if err := leader.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
+		if !leader.Signal(syscall.SIGSTOP) {
+			t.Fatal(leader.Crash())
 		}
 		v, err := writer.Call(ctx, "counter", "inc")
 		if err != nil {
@@ -64,8 +64,8 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 				got <- v[0]
 			}()
 		}
-		if err := leader.cmd.Process.Signal(syscall.SIGCONT); err != nil {
-			t.Fatal(err)
+		if !leader.Signal(syscall.SIGCONT) {
+			t.Fatal(leader.Crash())
 		}
 		for range reads {
 			if g := <-got; g != v[0] {

@@ -107,7 +107,7 @@ func TestNginxConfiguration(t *testing.T) {
 	expect(200, `"values"`, "POST", "/v1/calls", `["kv","set","large","`+strings.Repeat("x", 2<<20)+`"]`)
 	const watch = "/v1/watch/kv/data/app%2Fcolour"
 	expect(200, `"value":"red"`, "GET", watch, "", "Accept", "text/event-stream")
-	c.nodes[0].kill()
+	c.nodes[0].Kill()
 	expect(200, "text/event-stream retry: 1000\n", "GET", watch, "", "Accept", "text/event-stream")
 	expect(502, "", "GET", watch, "")
 	expect(502, "", "POST", "/v1/calls", set)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -442,6 +443,6 @@ func (p *page) logs() {
 	more, _ := filepath.Glob(filepath.Join(p.dir, "n?.log"))
 	for _, f := range append(files, more...) {
 		text, _ := os.ReadFile(f)
-		p.t.Logf("%s:\n%s", filepath.Base(f), tail(string(text), 20))
+		p.t.Logf("%s:\n%s", filepath.Base(f), nodetest.Tail(string(text), 20))
 	}
 }

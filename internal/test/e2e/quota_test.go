@@ -20,9 +20,9 @@ func TestFullStateSnapshotsAndRestarts(t *testing.T) {
 	c := newCluster(t, 1)
 	p := c.nodes[0]
 	script := filepath.Join(c.dir, "big.lua")
-	p.binary = filepath.Join(c.dir, "limited")
+	p.Binary = filepath.Join(c.dir, "limited")
 	for name, text := range map[string]string{
-		p.binary: fmt.Sprintf("#!/bin/sh\nulimit -d %d\nGOMAXPROCS=2 exec %q \"$@\"\n", memory>>10, binary),
+		p.Binary: fmt.Sprintf("#!/bin/sh\nulimit -d %d\nGOMAXPROCS=2 exec %q \"$@\"\n", memory>>10, binary),
 		script: `local B = object "big"
 function B:init() self.rows = {} end
 function B.replicated:add() for i = 1, 100 do self.rows[#self.rows + 1] = ("x"):rep(10000) .. i end end
@@ -68,7 +68,7 @@ function B.query:count() return #self.rows end`,
 			t.Errorf("inspect %s lacks the size of the object:\n%s", path, out)
 		}
 	}
-	p.kill()
+	p.Kill()
 	p.start(t)
 	c.await("the restart", func() bool { s := c.status(); return s != nil && s.Leader != "" })
 	run("8300", "call", "big", "count")

@@ -44,7 +44,7 @@ function A.query:size() return table.size(self.rows) end`
 
 // cpu is the CPU time of a node, in the kernel's ticks of 10 ms.
 func (p *process) cpu(t *testing.T) time.Duration {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func (p *process) cpu(t *testing.T) time.Duration {
 
 // peakMiB is the most memory that a node has had resident.
 func (p *process) peakMiB(t *testing.T) int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,8 +104,8 @@ func TestRecords(t *testing.T) {
 	}
 	all := func(from int) bool { return from <= n }
 	measure := func(what string, f func()) time.Duration {
-		start, before, pid := time.Now(), p.cpu(t), p.cmd.Process.Pid
-		if f(); p.cmd.Process.Pid != pid {
+		start, before, pid := time.Now(), p.cpu(t), p.Pid()
+		if f(); p.Pid() != pid {
 			before = 0
 		}
 		cpu := p.cpu(t) - before
@@ -126,14 +126,14 @@ func TestRecords(t *testing.T) {
 	must(cl.Call(ctx, "accounts", "credit", 1, 1, n))
 	snapshot := measure("snapshot", func() { must(cl.Snapshot(ctx)) })
 
-	written := func() int { return strings.Count(p.logText(), "snapshot written") }
+	written := func() int { return strings.Count(p.Log(), "snapshot written") }
 	before, credits, end := written(), 0, time.Now().Add(*recordsLoad)
 	load := measure("update at random", func() { credits = batches(func(int) bool { return time.Now().Before(end) }, "credit", n) })
 	snapshots := written() - before
 	fmt.Printf("%9d  %d updates, %d snapshots, which took about %.0f %% of the CPU time\n", n, credits, snapshots, 100*float64(snapshots)*snapshot.Seconds()/load.Seconds())
 
 	measure("restart after kill -9", func() {
-		p.kill()
+		p.Kill()
 		p.start(t)
 		c.await("the restart", func() bool { return c.command("status", "--ready", "-c", p.addr).Run() == nil })
 	})

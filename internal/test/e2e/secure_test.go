@@ -40,7 +40,7 @@ func newSecured(t *testing.T) *cluster {
 	c.syncsh("keygen", c.key)
 	for _, p := range c.nodes {
 		c.copyKey(p.keyFile(c))
-		p.args = append(p.args, "--key-file", p.keyFile(c))
+		p.Args = append(p.Args, "--key-file", p.keyFile(c))
 	}
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
@@ -48,7 +48,7 @@ func newSecured(t *testing.T) *cluster {
 	return c
 }
 
-func (p *process) keyFile(c *cluster) string { return filepath.Join(c.dir, p.name+".key") }
+func (p *process) keyFile(c *cluster) string { return filepath.Join(c.dir, p.Name+".key") }
 
 // copyKey copies the administrator's key file.
 func (c *cluster) copyKey(to string) {
@@ -247,7 +247,7 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		ids[n.Name] = raft.ID(id)
 	}
 	victim, liar := c.nodes[1], c.nodes[2]
-	if s.Leader == liar.name {
+	if s.Leader == liar.Name {
 		liar = c.nodes[0]
 	}
 	keys, err := secure.ReadKeys(c.key)
@@ -281,7 +281,7 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 	}
 	commit, term := raft.Index(s.Index.Commit), raft.Term(s.Term)
 	entries := []raft.Entry{{Index: commit + 100, Term: term + 1, Span: uint32(commit) + 99, Kind: raft.EntryNoop}}
-	meta := raft.SnapshotMeta{Index: commit, Term: term + 1, Config: raft.Configuration{Members: []raft.Member{{ID: ids[liar.name], Role: raft.Voter}}}}
+	meta := raft.SnapshotMeta{Index: commit, Term: term + 1, Config: raft.Configuration{Members: []raft.Member{{ID: ids[liar.Name], Role: raft.Voter}}}}
 	for _, m := range []raft.Message{
 		{Kind: raft.MsgHeartbeat, Term: term},
 		{Kind: raft.MsgAppend, Term: term + 1, LogIndex: 1, LogTerm: 1, Entries: entries},
@@ -289,10 +289,10 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		{Kind: raft.MsgHeartbeat, Term: 1 << 62},
 	} {
 		proven := dial(victim)
-		m.From, m.To = ids[liar.name], ids[victim.name]
+		m.From, m.To = ids[liar.Name], ids[victim.Name]
 		b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 		b = wire.EndFrame(wire.AppendPeerHello(b, wire.PeerHello{
-			Versions: wire.Spoken(), Cluster: s.Cluster, From: m.From, To: m.To, Name: liar.name, Addr: liar.addr, Run: welcome.Run,
+			Versions: wire.Spoken(), Cluster: s.Cluster, From: m.From, To: m.To, Name: liar.Name, Addr: liar.addr, Run: welcome.Run,
 		}), mark)
 		b, mark = wire.BeginFrame(b)
 		b = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Raft: &m}), mark)
@@ -307,7 +307,7 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 	c.await("an alarm", func() bool { // and fails if a process has ended
 		s := c.status()
 		return s != nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool {
-			return n.Name == victim.name && slices.ContainsFunc(n.Alarms, func(a client.Alarm) bool { return a.Name == "bad_message" || a.Name == "second_leader" })
+			return n.Name == victim.Name && slices.ContainsFunc(n.Alarms, func(a client.Alarm) bool { return a.Name == "bad_message" || a.Name == "second_leader" })
 		})
 	})
 	c.awaitHealthy(3)
@@ -325,7 +325,7 @@ func (c *cluster) strangersCostLittle(t *testing.T) {
 		}
 		defer conn.Close()
 	}
-	c.nodes[1].kill()
+	c.nodes[1].Kill()
 	c.nodes[1].start(t)
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", p.addr)
 	c.syncsh("call", "counter", "inc", "-c", p.addr)
@@ -337,7 +337,7 @@ func (c *cluster) strangersCostLittle(t *testing.T) {
 // memory of the process in KiB.
 func (p *process) memory(t *testing.T) int {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -406,8 +406,8 @@ func (c *cluster) secretsAreNowhere(t *testing.T) {
 		}
 	}
 	for _, p := range c.nodes {
-		look("the log of "+p.name, []byte(p.logText()))
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
+		look("the log of "+p.Name, []byte(p.Log()))
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.Pid()))
 		if err != nil {
 			t.Error(err)
 		}

@@ -44,7 +44,7 @@ func TestFullDisk(t *testing.T) {
 	c := newCluster(t, 0)
 	p := c.add(wiretest.Addrs(t, 1)[0], "--expect", "1")
 	p.data = filepath.Join(disk, "n1")
-	p.args = []string{"node", "--name", p.name, "--addr", p.addr, "--data", p.data, "--expect", "1"}
+	p.Args = []string{"node", "--name", p.Name, "--addr", p.addr, "--data", p.data, "--expect", "1"}
 	p.start(t)
 	c.awaitHealthy(1)
 	c.syncsh("deploy", "-c", p.addr, "../../../scripts/kv.lua")
@@ -85,7 +85,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("status --json says\n%s", text)
 	}
 
-	p.kill()
+	p.Kill()
 	p.start(t)
 	c.await("a leader", func() bool { s := c.status(); return s != nil && s.Leader != "" })
 	reads()
@@ -99,7 +99,7 @@ func TestFullDisk(t *testing.T) {
 	})
 	acked++
 	reads()
-	if code := p.stop(t); code != 0 {
+	if code := p.Stop(t); code != 0 {
 		t.Fatalf("exit code %d after SIGTERM", code)
 	}
 	var st syscall.Statfs_t

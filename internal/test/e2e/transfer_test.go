@@ -61,7 +61,7 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		t.Fatalf("interrupted: %v\n%s", err, out)
 	}
 	leader := c.node(c.awaitHealthy(3).Leader)
-	if out, err = importWith(func(*os.Process) { leader.kill() }, "--resume", resume[1]); err != nil {
+	if out, err = importWith(func(*os.Process) { leader.Kill() }, "--resume", resume[1]); err != nil {
 		t.Fatalf("resumed: %v\n%s", err, out)
 	}
 	leader.start(t)
@@ -83,6 +83,6 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 			t.Fatalf("%s: %d bytes, want %d: %v %s", what, len(got), want.Len(), err, problem.String())
 		}
 	}
-	exportWith("its node is killed", c.nodes[0].kill)
+	exportWith("its node is killed", c.nodes[0].Kill)
 	exportWith("the table changes", func() { c.syncsh("call", "-c", c.connect(), "journal", "edit", fmt.Sprint(rows)) })
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/backup/s3/s3test"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 var unattended = flag.Bool("unattended", false, "run TestUnattended, which takes about a minute")
@@ -37,13 +36,11 @@ func TestUnattended(t *testing.T) {
 	c := newCluster(t, 3, "--backup-to", bucket, "--backup-every", "2s", "--backup-keep", "2", "--snapshot-entries", "2000")
 	c.env = s3test.Start(t)
 	faulty := filepath.Join(c.dir, "faulty")
-	build := exec.Command("go", "build", "-buildvcs=false", "-tags", "chaos", "-o", faulty, "../../../cmd/syncsh")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := nodetest.Build(faulty, "-tags", "chaos"); err != nil {
+		t.Fatal(err)
 	}
 	for _, p := range c.nodes {
-		p.binary, p.env, p.args = faulty, append(slices.Clone(c.env), "SYNCSH_CHAOS=1"), append(p.args, "--join", c.connect())
+		p.Binary, p.Env, p.Args = faulty, append(slices.Clone(c.env), "SYNCSH_CHAOS=1"), append(p.Args, "--join", c.connect())
 	}
 	c.startAll()
 	c.awaitHealthy(3)
@@ -95,7 +92,7 @@ func (c *cluster) replaceAllTwice(*client.Client) {
 	for round := range 2 {
 		for _, p := range c.nodes {
 			if round == 0 {
-				p.stop(c.t)
+				p.Stop(c.t)
 			}
 			c.destroy(p)
 			p.start(c.t)
@@ -125,11 +122,11 @@ func (c *cluster) fillAndFree(cl *client.Client) {
 func (c *cluster) skewAClock(cl *client.Client) {
 	leader := c.node(c.awaitHealthy(3).Leader)
 	p := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
-	p.stop(c.t)
-	p.args = append(p.args, "--priority", "1")
+	p.Stop(c.t)
+	p.Args = append(p.Args, "--priority", "1")
 	p.start(c.t)
 	c.setClock(p, 365*24*time.Hour)
-	c.await("the node with the wrong clock to lead", func() bool { s := c.status(); return s != nil && s.Leader == p.name })
+	c.await("the node with the wrong clock to lead", func() bool { s := c.status(); return s != nil && s.Leader == p.Name })
 	c.awaitAlarm("clock_skew")
 	v, err := cl.Call(context.Background(), "filler", "time")
 	if err != nil {
@@ -154,27 +151,27 @@ func (c *cluster) destroyAndRestore(bucket string) {
 		c.destroy(p)
 	}
 	first := c.nodes[0]
-	c.syncsh("restore", bucket, "--data", first.data, "--name", first.name, "--addr", first.addr)
+	c.syncsh("restore", bucket, "--data", first.data, "--name", first.Name, "--addr", first.addr)
 	c.startAll()
 	c.await("three voters again", func() bool { s := c.status(); return s != nil && s.Healthy && s.Tolerates == 1 })
 }
 
 func (c *cluster) destroy(p *process) {
-	p.kill()
+	p.Kill()
 	if err := os.RemoveAll(p.data); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
 func (c *cluster) setClock(p *process, ahead time.Duration) {
-	if _, err := io.WriteString(p.stdin, fmt.Sprintln("clock", ahead.Milliseconds())); err != nil {
-		c.t.Fatal(err)
+	if !p.Send(fmt.Sprint("clock ", ahead.Milliseconds())) {
+		c.t.Fatal(p.Crash())
 	}
 }
 
 func (c *cluster) awaitReady(p *process) {
 	probe := http.Client{Timeout: 2 * time.Second}
-	c.await(p.name+" to be ready", func() bool {
+	c.await(p.Name+" to be ready", func() bool {
 		res, err := probe.Get("http://" + p.addr + "/readyz")
 		if err != nil {
 			return false

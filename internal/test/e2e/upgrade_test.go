@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -18,10 +19,8 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	dir := t.TempDir()
 	next := filepath.Join(dir, "next")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-X github.com/syncsh/syncsh/internal/wire.ahead=x", "-o", next, "../../../cmd/syncsh")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := nodetest.Build(next, "-ldflags", "-X github.com/syncsh/syncsh/internal/wire.ahead=x"); err != nil {
+		t.Fatal(err)
 	}
 	c := newCluster(t, 3)
 	c.startAll()
@@ -51,8 +50,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}()
 	for _, program := range []string{next, binary} {
 		for _, p := range c.nodes {
-			p.stop(t)
-			p.binary = program
+			p.Stop(t)
+			p.Binary = program
 			p.start(t)
 			c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
 		}
@@ -77,7 +76,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "2000")
 	c.cli = released
 	for _, p := range c.nodes {
-		p.binary = released
+		p.Binary = released
 	}
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
@@ -110,14 +109,14 @@ func TestUpgradeFromRelease(t *testing.T) {
 		}
 		if i > 0 { // a new leader with old followers, then the reverse
 			for _, leader := range []*process{c.nodes[0], p} {
-				if c.awaitHealthy(3).Leader != leader.name {
-					c.syncsh("transfer", leader.name, "-c", c.connect())
+				if c.awaitHealthy(3).Leader != leader.Name {
+					c.syncsh("transfer", leader.Name, "-c", c.connect())
 				}
 				c.awaitTally(500)
 			}
 		}
-		p.stop(t)
-		p.binary = binary
+		p.Stop(t)
+		p.Binary = binary
 		p.start(t)
 		c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
 	}
@@ -136,7 +135,7 @@ func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
 		t.Skip("needs the released program: make upgrade")
 	}
 	c := newCluster(t, 1)
-	c.nodes[0].binary = released
+	c.nodes[0].Binary = released
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	dir := t.TempDir()
