@@ -181,8 +181,9 @@ screenshots: build ## write docs/screenshots: the REPL and top, driven in a term
 	docs/screenshots/make.sh
 	$(GO) test ./internal/webui/page -count=1 -run '^Test(Pictures|Console)$$/^(light)?$$' -pictures $(CURDIR)/docs/screenshots
 
-docs: ## write docs/OBJECTS.md from the comments in scripts/
+docs: ## write docs/OBJECTS.md from scripts/, and the definitions in the comments of client/types.go
 	$(GO) test ./scripts -run TestPageIsFresh -update
+	$(GO) test ./client -run TestAliases -update
 
 clean: ## delete what was built
 	rm -rf bin dist man

@@ -38,9 +38,6 @@ func (b *Backoff) Next() time.Duration {
 // jitter makes a pause up to a half shorter or longer, so that clients don't all try at once.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause) }
 
-// Mode of reads: Linearizable, Lease, Stale, or what Bounded returns.
-type Mode = wire.Mode
-
 const (
 	// Linearizable reads see all calls that were acknowledged before them.
 	Linearizable Mode = wire.Linearizable
@@ -399,23 +396,6 @@ func (c *Client) values(res command.Result, err error) ([]any, error) {
 	return v, nil
 }
 
-// Description is what is deployed. Its fields are:
-//
-//	Objects []struct {       // sorted by name; the method Object(name) finds one
-//		Name, Doc string
-//		Prototype string // of an instance
-//		Version   int
-//		Script    string // name of the script that defines it
-//		Methods   []struct {
-//			Name, Doc string
-//			Kind      uint8 // its String is "replicated", "query" or "local"
-//			Params    []string
-//			Line      int
-//		}
-//	}
-//	Scripts []Script
-type Description = command.Description
-
 // Describe gives the objects that are deployed, their methods and sources.
 func (c *Client) Describe(ctx context.Context) (Description, error) {
 	d, _, err := c.DescribeSince(ctx, c.cfg.Mode, 0)
@@ -502,12 +482,6 @@ func (c *Client) Drop(ctx context.Context, object string) error {
 	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendDrop(nil, 0, 0, object))
 	return err
 }
-
-// SettingInfo is a replicated setting with its default and its bounds. Its fields are:
-//
-//	Name                        string
-//	Value, Default, Least, Most float64
-type SettingInfo = command.SettingInfo
 
 // Settings lists the replicated settings, sorted by name.
 func (c *Client) Settings(ctx context.Context) ([]SettingInfo, error) {

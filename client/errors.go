@@ -11,12 +11,6 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Code says how a call ended. Its methods are:
-//
-//	String() string   // the name that scripts and HTTP use, such as "no_leader"
-//	Repeatable() bool // whether nothing happened and a retry may succeed
-type Code = command.Code
-
 // Codes of errors.
 const (
 	CodeOK          Code = command.CodeOK
@@ -35,22 +29,6 @@ const (
 	CodeForgotten   Code = command.CodeForgotten   // of a program that numbers its calls itself: it has acknowledged this one
 	CodeMismatch    Code = command.CodeMismatch    // of such a program: it has used this number for a different call; nothing happened
 )
-
-// Error is how a call fails. A *Error is an error with these fields:
-//
-//	Code      Code
-//	Message   string
-//	Traceback string // of an error in a script
-//	Value     []byte // msgpack of what the method passed to error(); nil for a string
-//	Index     uint64 // of the call in the log
-//	Cause     error  // context.Canceled or context.DeadlineExceeded, for errors.Is; else nil
-type Error = command.Error
-
-// Script is one file of a deploy. Its fields are:
-//
-//	Name   string // without a path, such as "counter.lua"
-//	Source string
-type Script = command.Script
 
 // CodeOf is the code of an error of this package, CodeOK for nil, and
 // CodeBadArgument for any other error.

@@ -104,12 +104,6 @@ func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error)
 	return nil, err
 }
 
-// UserInfo is a user who may log in, with the rights as AddUser takes them. Its fields are:
-//
-//	Name   string
-//	Rights []string
-type UserInfo = command.UserInfo
-
 // Users lists who may log in, sorted by name. It needs the right admin.
 func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendUsers(nil))

@@ -76,24 +76,11 @@ func (f *finished) call() {
 	f.done(f.result, f.err)
 }
 
-// Op says what a request of Do or Exec is.
-type Op = wire.Op
-
 // Requests of Do and Exec. What else a node can be asked has a method of its own.
 const (
 	OpPropose Op = wire.OpPropose // a call, encoded by EncodeCall
 	OpQuery   Op = wire.OpQuery   // the call of a query method, encoded by EncodeQuery
 )
-
-// Result is the answer to a request. DecodeValues decodes its Values; Index is that of the
-// call in the log, or of the state that a query has read. Its fields are:
-//
-//	Index  uint64
-//	Code   Code
-//	Values []byte // msgpack array, if Code is CodeOK
-//
-// Otherwise Message, Traceback and Value are those of the Error that its method Err returns.
-type Result = command.Result
 
 // Do sends a request and returns at once. done is called exactly once, on a
 // goroutine of the client that reads answers: it may call Do, but must not wait

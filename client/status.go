@@ -14,35 +14,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// NodeStatus is what one node says of itself and of what it knows. Its main fields are
-// below; "syncsh status --json" shows all.
-//
-//	Cluster, Name, ID, Addr string
-//	Role                    string // leader, follower, candidate, learner, observer or joining
-//	Leader                  string // its name; empty if unknown
-//	Term, Commit, Applied   uint64
-//	NotReady                string // why clients should use another node
-//	Members                 []Member
-//	Alarms                  []Alarm
-type NodeStatus = wire.NodeStatus
-
-// Alarm is what no well-run cluster has: it lasts, or happened lately. Its fields are:
-//
-//	Name  string // such as "disk_full"
-//	Text  string
-//	Count uint64
-type Alarm = wire.Alarm
-
-// BackupStatus describes the newest scheduled backup.
-type BackupStatus = wire.BackupStatus
-
-// Member is one member as a node knows it. Its main fields are:
-//
-//	Name, ID, Addr string
-//	Role           string // voter, learner or observer
-//	Alive          bool   // according to gossip
-type Member = wire.MemberStatus
-
 const (
 	// statusTimeout is how long a member has to say that it is alive.
 	statusTimeout = 1500 * time.Millisecond
@@ -92,9 +63,6 @@ type StatusIndex struct {
 	Commit  uint64 `json:"commit"`
 	Applied uint64 `json:"applied"`
 }
-
-// Usage is the size of the replicated state, its quota and its largest objects.
-type Usage = wire.Usage
 
 // StatusNode is one member.
 type StatusNode struct {

@@ -8,13 +8,6 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// TimerList counts a cluster's timers (Pending, Failed, Evicted) and lists up to 1,000 of the
-// failed ones (Timers).
-type TimerList = command.TimerList
-
-// FailedTimer is a timer whose call failed: its ID, Object, Method and Error.
-type FailedTimer = command.FailedTimer
-
 // AllTimers is the id that selects every failed timer.
 const AllTimers = 0
 
