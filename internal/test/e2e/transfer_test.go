@@ -83,6 +83,6 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 			t.Fatalf("%s: %d bytes, want %d: %v %s", what, len(got), want.Len(), err, problem.String())
 		}
 	}
-	exportWith("its node is killed", c.nodes[0].Kill)
+	exportWith("its node is killed", func() { c.nodes[0].Kill() })
 	exportWith("the table changes", func() { c.syncsh("call", "-c", c.connect(), "journal", "edit", fmt.Sprint(rows)) })
 }
