@@ -1,15 +1,14 @@
 package syncsh
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
-	"strings"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -73,61 +72,39 @@ type Config struct {
 	Version string
 }
 
-// node is c as the internal node takes it.
-func (c *Config) node(embedded bool) (node.Config, error) {
-	if c.Addr == "" && (len(c.Join) > 0 || c.Expect > 1 || c.Observer || c.Advertise != "") {
-		return node.Config{}, &node.ConfigError{Field: "Addr", Text: "a node that has peers needs an address to listen on"}
+// fieldNames makes the node's messages refer to the fields of Config.
+var fieldNames = &node.OptionNames{
+	Addr: "Config.Addr", Advertise: "Config.Advertise", Data: "Config.Dir", Name: "Config.Name", Join: "Config.Join",
+	Expect: "Config.Expect", KeyFile: "Config.KeyFile", Insecure: "Config.Insecure", Scripts: "Config.Scripts",
+}
+
+// service checks c, reads its scripts and converts it.
+func (c *Config) service() (service.Config, error) {
+	if err := c.check(); err != nil {
+		return service.Config{}, err
 	}
-	if c.Memory < 0 {
-		return node.Config{}, &node.ConfigError{Field: "Memory", Text: fmt.Sprintf("%d bytes: want 0 or more", c.Memory)}
-	}
-	if embedded && c.Dir == "" && (c.Durability == "fsync" || c.Durability == "async") { // the command logs a warning instead
-		return node.Config{}, &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
-	}
-	return node.Config{
-		Name: c.name(), Data: c.Dir, Addr: c.Addr, Advertise: c.Advertise, Join: c.Join, Expect: c.Expect, Single: c.Addr == "",
+	scripts, err := c.scripts()
+	return service.Config{Scripts: scripts, Config: node.Config{
+		Name: c.Name, Data: c.Dir, Addr: c.Addr, Advertise: c.Advertise, Join: c.Join, Expect: c.Expect, Single: c.Addr == "",
 		KeyFile: c.KeyFile, Cert: c.Cert, CertKey: c.CertKey, Insecure: c.Insecure,
 		Observer: c.Observer, Priority: c.Priority, LeaseReads: c.LeaseReads, ElectionTimeout: c.ElectionTimeout,
 		Durability: c.Durability, FlushInterval: c.FlushInterval, SnapshotEntries: c.SnapshotEntries, SnapshotInterval: c.SnapshotInterval,
-		History: c.History, Memory: c.Memory, Logger: c.Logger, Print: c.Print, Build: c.Version,
-	}, nil
+		History: c.History, Memory: c.Memory, Logger: c.Logger, Print: c.Print, Build: c.Version, Names: fieldNames,
+	}}, err
 }
 
-// name prefers the stored name: in a container the host name changes with every run.
-func (c *Config) name() string {
-	if c.Name != "" {
-		return c.Name
-	}
-	if c.Dir != "" {
-		if id, _ := persist.ReadIdentity(c.Dir); id.Name != "" { // starting the node reports an error
-			return id.Name
-		}
-	}
-	if host, err := os.Hostname(); err == nil && c.Addr != "" {
-		return host
-	}
-	return "local"
-}
-
-// fieldNames translates the node's errors, which the command prints too.
-var fieldNames = strings.NewReplacer("--addr", "Config.Addr", "--advertise", "Config.Advertise", "--data", "Config.Dir", "--name", "Config.Name",
-	"--join", "Config.Join", "--expect", "Config.Expect", "--key-file", "Config.KeyFile", "--insecure", "Config.Insecure")
-
-// nodeError is an error of the node in terms of Config. It wraps the original.
-type nodeError struct{ err error }
-
-func (e nodeError) Unwrap() error { return e.err }
-
-func (e nodeError) Error() string {
-	if bad := (*node.ConfigError)(nil); errors.As(e.err, &bad) {
-		return fmt.Sprintf("syncsh: Config.%s: %s", bad.Field, fieldNames.Replace(bad.Text))
-	}
-	return "syncsh: " + fieldNames.Replace(e.err.Error())
-}
-
-func (n *Node) wrap(err error) error {
-	if err == nil || n.hooks != nil {
+// check applies the rules that hold only for an embedded node.
+func (c *Config) check() error {
+	if err := luacode.Incompatible(); err != nil {
 		return err
 	}
-	return nodeError{err}
+	switch {
+	case c.Addr == "" && (len(c.Join) > 0 || c.Expect > 1 || c.Observer || c.Advertise != ""):
+		return &node.ConfigError{Field: "Addr", Text: "a node that has peers needs an address to listen on"}
+	case c.Memory < 0:
+		return &node.ConfigError{Field: "Memory", Text: fmt.Sprintf("%d bytes: want 0 or more", c.Memory)}
+	case c.Dir == "" && (c.Durability == "fsync" || c.Durability == "async"): // the command logs a warning instead
+		return &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
+	}
+	return nil
 }

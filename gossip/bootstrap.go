@@ -31,6 +31,9 @@ import (
 // A view comes before the promise so that promises are seldom wasted: a node
 // promises a set when all of its nodes have said that they see the same one.
 type Bootstrap struct {
+	// ExpectName is how a Decision's Reason refers to Meta.Expect. The default is "--expect".
+	ExpectName string
+
 	state BootstrapState
 	view  string // hash of the set that this node sees as the founding one
 }
@@ -90,7 +93,7 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 		return wait("found none to join, seen: %s", names(others))
 	}
 	if self.Expect <= 0 {
-		return wait("found none to join, seen: %s; to bootstrap a cluster, set --expect to its size", names(others))
+		return wait("found none to join, seen: %s; to bootstrap a cluster, set %s to its size", names(others), cmp.Or(b.ExpectName, "--expect"))
 	}
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }

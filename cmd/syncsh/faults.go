@@ -19,7 +19,7 @@ import (
 const chaosEnv = "SYNCSH_CHAOS"
 
 // underFaults puts the disk and the wall clock of a node behind faults.
-func underFaults(hooks *node.Hooks) {
+func underFaults(conf *node.Config) {
 	text, ok := os.LookupEnv(chaosEnv)
 	if !ok {
 		return
@@ -30,7 +30,7 @@ func underFaults(hooks *node.Hooks) {
 		os.Exit(2)
 	}
 	disk, clock := fault.NewDisk(persist.OSFS(), seed), new(fault.Clock)
-	hooks.FS, hooks.Now = disk, clock.Now
+	conf.FS, conf.Now = disk, clock.Now
 	go func() {
 		if err := fault.Obey(os.Stdin, disk, clock); err != nil {
 			fmt.Fprintln(tty.Stderr, err)

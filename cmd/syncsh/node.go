@@ -12,19 +12,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/syncsh/syncsh"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/memory"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 )
 
 // nodeStopTimeout bounds how long a node that is told to stop may take.
 const nodeStopTimeout = 10 * time.Second
 
-// nodeFlags are the flags that need work before they are a syncsh.Config.
+// nodeFlags are the flags that need work before they are a service.Config.
 type nodeFlags struct {
-	conf      syncsh.Config
+	conf      service.Config
 	logLevel  string
 	logFormat string
 	history   string
@@ -82,7 +82,7 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 (default: the name stored in --data, or else the host name)`)
 	fs.StringVar(&f.conf.Addr, "addr", "127.0.0.1:7400", "host:port to listen on, TCP and UDP")
 	fs.StringVar(&f.conf.Advertise, "advertise", "", "host:port that other nodes and clients use, if it differs from --addr")
-	fs.StringVar(&f.conf.Dir, "data", "", "data directory (default: everything in memory)")
+	fs.StringVar(&f.conf.Data, "data", "", "data directory (default: everything in memory)")
 	fs.StringSliceVar(&f.conf.Join, "join", nil, "addresses of other nodes, used to discover the cluster")
 	fs.IntVar(&f.conf.Expect, "expect", 0, "bootstrap a cluster once this many nodes (1-9) have joined (0: never)")
 	fs.StringVar(&f.conf.Durability, "durability", "fsync", "write durability: fsync, async or memory")
@@ -147,14 +147,14 @@ func (f *nodeFlags) prepare() error {
 	if f.conf.History, err = parseHistory(f.history); err != nil {
 		return err
 	}
-	if f.history != "" && f.conf.Dir == "" {
+	if f.history != "" && f.conf.Data == "" {
 		return usage("--history needs --data: the past is kept on disk")
 	}
-	f.conf.Version, f.conf.Memory = version, memory.Available()
+	f.conf.Build, f.conf.Memory = version, memory.Available()
 	return nil
 }
 
-// checkNumbers refuses 0, which is a default only in a syncsh.Config.
+// checkNumbers refuses 0, which is a default only in a service.Config.
 func (f *nodeFlags) checkNumbers() error {
 	switch {
 	case f.entriesGiven && f.conf.SnapshotEntries < 1:
@@ -183,12 +183,11 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	memory.KeepHeapFloor()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var n *syncsh.Node
-	var inner *node.Node
-	hooks := &node.Hooks{Scripts: given, Started: func(started *node.Node) { inner = started }}
-	underFaults(hooks)
+	f.conf.Scripts = given
+	underFaults(&f.conf.Config)
+	var n *service.Service
 	err = startUnlocked(ctx, lockWaitMax,
-		func() (err error) { n, err = syncsh.Start(node.WithHooks(ctx, hooks), f.conf); return err },
+		func() (err error) { n, err = service.Start(ctx, f.conf); return err },
 		func(err error) { f.conf.Logger.Debug("waiting for the data directory", "why", err) })
 	if errors.Is(err, context.Canceled) { // told to stop
 		return nil
@@ -196,9 +195,9 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	if err != nil {
 		return startError(damageError(err))
 	}
-	go f.backups.run(ctx, inner, f.conf.Logger)
+	go f.backups.run(ctx, n.Node(), f.conf.Logger)
 	f.advise()
-	if f.conf.Dir == "" {
+	if f.conf.Data == "" {
 		f.conf.Logger.Warn("no --data: everything is in memory and lost when this node stops")
 	}
 	tell := func(state string) {
@@ -208,7 +207,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	}
 	go func() {
 		select {
-		case <-inner.Ready():
+		case <-n.Node().Ready():
 			tell("READY=1")
 		case <-n.Done():
 		}

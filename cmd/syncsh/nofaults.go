@@ -6,4 +6,4 @@ import "github.com/syncsh/syncsh/internal/server/node"
 
 // underFaults does nothing: only a build for the chaos test (-tags chaos) can be
 // told to fail.
-func underFaults(*node.Hooks) {}
+func underFaults(*node.Config) {}

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/syncsh/syncsh"
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -25,14 +25,14 @@ const stopTimeout = 3 * time.Second
 type Embedded struct {
 	Client *client.Client
 	Prints prints
-	node   *syncsh.Node
+	node   *service.Service
 }
 
 // StartEmbedded starts it, in memory when data is empty.
 func StartEmbedded(ctx context.Context, data, build string) (*Embedded, error) {
 	e := &Embedded{}
 	var err error
-	e.node, err = syncsh.Start(node.WithHooks(ctx, &node.Hooks{}), syncsh.Config{Name: "local", Dir: data, Version: build, Print: e.Prints.print})
+	e.node, err = service.Start(ctx, service.Config{Config: node.Config{Name: "local", Single: true, Data: data, Build: build, Print: e.Prints.print}})
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (e *Embedded) Close() {
 }
 
 // awaitClient is n.Client with the errors of a command.
-func awaitClient(ctx context.Context, n *syncsh.Node) (*client.Client, error) {
+func awaitClient(ctx context.Context, n *service.Service) (*client.Client, error) {
 	c, err := n.Client(ctx)
 	switch {
 	case err == nil:
@@ -76,11 +76,9 @@ type Dev struct {
 }
 
 type devNode struct {
-	conf syncsh.Config
-	link func(peer raft.ID) bool
-	node *syncsh.Node // nil while it is off
+	conf node.Config
+	node *service.Service // nil while it is off
 	id   raft.ID
-	kill func()
 }
 
 // StartDev starts a cluster of count nodes, named n1, n2 and so on, whose data
@@ -102,10 +100,10 @@ func (d *Dev) start(ctx context.Context, count int) error {
 	var addrs []string
 	for i := 1; i <= count; i++ {
 		name := fmt.Sprintf("n%d", i)
-		n := &devNode{conf: syncsh.Config{
-			Name: name, Addr: "127.0.0.1:0", Dir: filepath.Join(d.dir, name), Expect: count, Join: slices.Clone(addrs), Version: d.build, Print: d.Prints.print,
+		n := &devNode{conf: node.Config{
+			Name: name, Addr: "127.0.0.1:0", Data: filepath.Join(d.dir, name), Expect: count, Join: slices.Clone(addrs), Build: d.build, Print: d.Prints.print,
 		}}
-		n.link = func(peer raft.ID) bool { return d.linked(name, peer) }
+		n.conf.Link = func(peer raft.ID) bool { return d.linked(name, peer) }
 		if err := n.start(ctx); err != nil {
 			return err
 		}
@@ -113,8 +111,8 @@ func (d *Dev) start(ctx context.Context, count int) error {
 		d.nodes = append(d.nodes, n)
 		d.mu.Unlock()
 		// After a restart it must have the same address.
-		n.conf.Addr = n.node.Addr()
-		addrs = append(addrs, n.node.Addr())
+		n.conf.Addr = n.node.Node().Addr()
+		addrs = append(addrs, n.node.Node().Addr())
 	}
 	for _, n := range d.nodes {
 		n.conf.Join = addrs
@@ -129,8 +127,9 @@ func (d *Dev) start(ctx context.Context, count int) error {
 }
 
 func (n *devNode) start(ctx context.Context) (err error) {
-	hooks := &node.Hooks{Link: n.link, Started: func(started *node.Node) { n.id, n.kill = started.ID(), started.Kill }}
-	if n.node, err = syncsh.Start(node.WithHooks(ctx, hooks), n.conf); ctx.Err() != nil && err != nil {
+	if n.node, err = service.Start(ctx, service.Config{Config: n.conf}); err == nil {
+		n.id = n.node.Node().ID()
+	} else if ctx.Err() != nil {
 		return shell.ErrInterrupted
 	}
 	return err
@@ -158,7 +157,7 @@ func (d *Dev) Close() {
 	}
 	for _, n := range d.nodes {
 		if n.node != nil {
-			n.kill()
+			n.node.Node().Kill()
 		}
 	}
 	os.RemoveAll(d.dir) //nolint:errcheck // a directory for temporary files
@@ -193,7 +192,7 @@ func (d *Dev) Commands() []DotCommand {
 			if n.node == nil {
 				return &shell.UsageError{Text: n.conf.Name + " is off already"}
 			}
-			n.kill()
+			n.node.Node().Kill()
 			n.node = nil
 			return nil
 		})},

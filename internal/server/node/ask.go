@@ -37,7 +37,7 @@ type answer struct {
 }
 
 // errNoKey is the error of a node that has a key, to one that has none.
-var errNoKey = errors.New("has a key: give --key-file")
+var errNoKey = errors.New("has a key")
 
 // askAround asks the nodes at the addresses to join, before anything is written
 // or served, whether this node can be one of theirs. A silent node has no
@@ -70,9 +70,12 @@ func (n *Node) askAll() (answers []answer, silent int) {
 	for _, addr := range n.cfg.Join {
 		n.group.Go(func() {
 			a, err := n.ask(ctx, addr)
-			if errors.Is(err, secure.WrongKey) || errors.Is(err, errNoKey) {
-				a = &answer{addr: addr, refusal: err}
-			} else if err != nil {
+			switch {
+			case errors.Is(err, secure.WrongKey):
+				a = &answer{addr: addr, refusal: fmt.Errorf("has another key: compare %s", n.cfg.Names.KeyFile)}
+			case errors.Is(err, errNoKey):
+				a = &answer{addr: addr, refusal: fmt.Errorf("%w: give %s", err, n.cfg.Names.KeyFile)}
+			case err != nil:
 				n.log.Debug("no answer at the start", "addr", addr, "err", err)
 				a = nil
 			}
@@ -107,8 +110,8 @@ func (n *Node) foreign(answers []answer) error {
 		case theirs == n.Cluster():
 			return nil
 		case err == nil:
-			err = fmt.Errorf("%w: data directory %s is of cluster %s, but %s at %s is of cluster %s; take that address out of --join, or start with an empty directory",
-				ErrRefused, n.cfg.Data, n.Cluster(), a.welcome.NodeName, a.addr, theirs)
+			err = fmt.Errorf("%w: data directory %s is of cluster %s, but %s at %s is of cluster %s; take that address out of %s, or start with an empty directory",
+				ErrRefused, n.cfg.Data, n.Cluster(), a.welcome.NodeName, a.addr, theirs, n.cfg.Names.Join)
 		}
 	}
 	return err
@@ -140,8 +143,8 @@ func (n *Node) nameTaken(answers []answer) error {
 }
 
 func (n *Node) refusedName(by raft.ID, addr string) error {
-	return fmt.Errorf("%w: the node at %s, which answers, is named %s too (its id is %s); choose another --name, or remove that member first: 'syncsh member remove %s'",
-		ErrRefused, addr, n.cfg.Name, by, n.cfg.Name)
+	return fmt.Errorf("%w: the node at %s, which answers, is named %s too (its id is %s); choose another %s, or remove that member first: 'syncsh member remove %s'",
+		ErrRefused, addr, n.cfg.Name, by, n.cfg.Names.Name, n.cfg.Name)
 }
 
 // ask connects to a node as a client would. Only a node that may be new to the

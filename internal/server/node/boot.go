@@ -131,7 +131,7 @@ func (n *Node) startGossip() error {
 		HasData: n.recovered.HasData(), Build: n.cfg.Build, Generation: state.Generation, Promise: state.Promise, View: state.Promise,
 	}
 	if n.cfg.Expect > 0 && n.recovered.HasData() {
-		n.log.Info("--expect is ignored: the node has data of a cluster", "cluster", n.Cluster())
+		n.log.Info(n.cfg.Names.Expect+" is ignored: the node has data of a cluster", "cluster", n.Cluster())
 	}
 	n.gossip, err = gossip.Start(gossip.Config{
 		Name: n.cfg.Name, Port: n.packets, Join: n.cfg.Join, Meta: meta, Logger: n.log,
@@ -172,6 +172,7 @@ func (l *loop) findCluster() error {
 		return err
 	}
 	b := gossip.NewBootstrap(state)
+	b.ExpectName = l.cfg.Names.Expect
 	ticker := time.NewTicker(bootInterval)
 	defer ticker.Stop()
 	defer func() { l.waits = "" }()

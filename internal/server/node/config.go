@@ -62,6 +62,7 @@ type Config struct {
 
 	Build  string       // version of the binary, for status
 	Logger *slog.Logger // default: discard
+	Names  *OptionNames // default: FlagNames
 
 	// Single makes a cluster of one without gossip.
 	Single bool
@@ -86,6 +87,15 @@ type Config struct {
 	// onNews, if set, is called by the distributor of changes before it takes the
 	// next ones.
 	onNews func()
+}
+
+// OptionNames are the names by which messages refer to the settings of a node.
+type OptionNames struct{ Addr, Advertise, Data, Name, Join, Expect, KeyFile, Insecure, Scripts string }
+
+// FlagNames are the names on the command line.
+var FlagNames = &OptionNames{
+	Addr: "--addr", Advertise: "--advertise", Data: "--data", Name: "--name", Join: "--join",
+	Expect: "--expect", KeyFile: "--key-file", Insecure: "--insecure", Scripts: "the startup files",
 }
 
 // TickInterval is how often the loop passes a tick to the replica.
@@ -126,6 +136,7 @@ func (c *Config) complete() error {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
+	c.Names = cmp.Or(c.Names, FlagNames)
 	c.Durability = cmp.Or(c.Durability, "fsync")
 	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 10*time.Minute)
@@ -148,7 +159,7 @@ func (c *Config) complete() error {
 	}
 	if c.Durability == "memory" && c.Data != "" {
 		if _, err := os.Stat(filepath.Join(c.Data, persist.IdentityFile)); err == nil {
-			return badConfig("Durability", "data directory %s holds a node's log, which durability memory would not keep: leave --data out, or use fsync or async", c.Data)
+			return badConfig("Durability", "data directory %s holds a node's log, which durability memory would not keep: leave %s out, or use fsync or async", c.Data, c.Names.Data)
 		}
 		c.Logger.Warn("durability memory writes nothing: the data directory is not used", "data", c.Data)
 		c.Data = ""
@@ -230,9 +241,9 @@ func (c *Config) checkOpen() error {
 	if c.KeyFile != "" || c.Insecure {
 		return nil
 	}
-	for _, a := range []struct{ flag, addr string }{{"--addr", c.Addr}, {"--advertise", c.Advertise}} {
+	for _, a := range []struct{ flag, addr string }{{c.Names.Addr, c.Addr}, {c.Names.Advertise, c.Advertise}} {
 		if a.addr != "" && !Loopback(a.addr) {
-			return badConfig("KeyFile", "%s %s can be reached from other machines: give --key-file (syncsh keygen FILE), or --insecure to disable authentication", a.flag, a.addr)
+			return badConfig("KeyFile", "%s %s can be reached from other machines: give %s (syncsh keygen FILE), or %s to disable authentication", a.flag, a.addr, c.Names.KeyFile, c.Names.Insecure)
 		}
 	}
 	return nil

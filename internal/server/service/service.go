@@ -1,0 +1,217 @@
+// Package service runs a complete node: the member itself, its HTTP server and the deploy of
+// its startup scripts. `syncsh node`, the REPL and package syncsh all start nodes through it.
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/web"
+	"github.com/syncsh/syncsh/persist"
+)
+
+const (
+	deployRetry   = time.Second            // after an attempt that found no leader
+	statusTimeout = 100 * time.Millisecond // for the reason in an error of Client
+)
+
+// ErrStopped is returned by Client when the node has stopped.
+var ErrStopped = errors.New("the node has stopped")
+
+// Config configures a Service. An empty Name defaults to the name stored in the data
+// directory, or else the host name ("local" without an address).
+type Config struct {
+	node.Config
+	// Scripts are deployed once the cluster is ready. The caller has checked them.
+	Scripts []client.Script
+}
+
+// defaultName prefers the stored name: in a container the host name changes with every run.
+func (c *Config) defaultName() string {
+	if c.Data != "" {
+		if id, _ := persist.ReadIdentity(c.Data); id.Name != "" { // starting the node reports an error
+			return id.Name
+		}
+	}
+	if host, err := os.Hostname(); err == nil && c.Addr != "" {
+		return host
+	}
+	return "local"
+}
+
+// Service is a running node. Its methods are safe for concurrent use.
+type Service struct {
+	cfg  Config
+	node *node.Node
+	stop sync.Once
+	done chan struct{}
+
+	deployed  chan struct{} // closed when the scripts are deployed, or have failed to be
+	deployErr error
+
+	mu     sync.Mutex
+	client *client.Client
+	closed bool
+}
+
+// Start opens the data directory and the port, and returns without waiting for a quorum. ctx
+// bounds only the start.
+func Start(ctx context.Context, cfg Config) (*Service, error) {
+	if cfg.Name == "" {
+		cfg.Name = cfg.defaultName()
+	}
+	cfg.Logger, cfg.Names = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Names, node.FlagNames)
+	n, err := node.StartContext(ctx, cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), deployed: make(chan struct{})}
+	go s.run()
+	return s, nil
+}
+
+// run accompanies the node until it stops, and leaves no goroutine behind.
+func (s *Service) run() {
+	defer close(s.done)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	server := web.OfNode(s.node, s.cfg.Logger)
+	server.Build = s.cfg.Build
+	tasks.Go(func() { server.Serve(s.node.Web()) }) // it ends with the node
+	tasks.Go(func() {
+		defer close(s.deployed)
+		if s.deployErr = s.deploy(ctx); s.deployErr != nil && ctx.Err() == nil {
+			s.cfg.Logger.Error("deploy of the scripts given", "err", s.deployErr)
+		}
+	})
+
+	<-s.node.Done()
+	cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed = true; s.client != nil {
+		s.client.Close()
+	}
+}
+
+// deploy waits for the cluster and offers it the scripts until it accepts or rejects them.
+func (s *Service) deploy(ctx context.Context) error {
+	select {
+	case <-s.node.Ready():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if len(s.cfg.Scripts) == 0 {
+		return nil
+	}
+	c, err := s.dial(ctx, "deploy at start")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	report := func(line string) {
+		if text, warns := strings.CutPrefix(line, command.Warning); warns {
+			s.cfg.Logger.Warn(text)
+		} else {
+			s.cfg.Logger.Info("deployed", "what", line)
+		}
+	}
+	for {
+		err := c.DeployAtStart(ctx, s.node.Name(), s.cfg.Scripts, report)
+		if client.CodeOf(err).Retry() == command.Never {
+			return err
+		}
+		select {
+		case <-time.After(deployRetry):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// dial returns a client that reaches this node within the process, and others as a member.
+func (s *Service) dial(ctx context.Context, name string) (*client.Client, error) {
+	return client.Dial(ctx, client.Config{Addrs: []string{cmp.Or(s.node.Addr(), s.node.Name())}, Name: name, Dial: s.node.DialMember})
+}
+
+// Client waits until the cluster is ready and the scripts are deployed, and returns a client
+// that talks to this node within the process. All calls return the same client, which is
+// closed when the node stops.
+func (s *Service) Client(ctx context.Context) (*client.Client, error) {
+	select {
+	case <-s.deployed:
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%s: %w", s.waitsFor(), ctx.Err())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.closed || errors.Is(s.deployErr, context.Canceled):
+		return nil, ErrStopped
+	case s.deployErr != nil:
+		return nil, fmt.Errorf("deploying %s: %w", s.cfg.Names.Scripts, s.deployErr)
+	case s.client == nil || s.client.Closed():
+		c, err := s.dial(ctx, "embedded")
+		if err != nil {
+			return nil, err
+		}
+		s.client = c
+	}
+	return s.client, nil
+}
+
+// waitsFor says why Client has not returned yet.
+func (s *Service) waitsFor() string {
+	select {
+	case <-s.node.Ready():
+		return "the scripts are not deployed yet"
+	default:
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
+	defer cancel()
+	if c, err := s.dial(ctx, "embedded"); err == nil {
+		defer c.Close()
+		if status, err := c.NodeStatus(ctx); err == nil {
+			return "the cluster is not ready: " + cmp.Or(status.Waits, status.NotReady)
+		}
+	}
+	return "the cluster is not ready"
+}
+
+// Node returns the member that the service runs.
+func (s *Service) Node() *node.Node { return s.node }
+
+// Shutdown stops the node and waits until its goroutines have ended. It returns what Err does,
+// and may be called again.
+func (s *Service) Shutdown(ctx context.Context) error {
+	s.stop.Do(func() { s.node.Stop(ctx) })
+	<-s.done
+	return s.Err()
+}
+
+// Done is closed when the node has stopped: after Shutdown, or by itself.
+func (s *Service) Done() <-chan struct{} { return s.done }
+
+// Err returns why the node stopped by itself. It is nil while the node runs and after a clean
+// Shutdown.
+func (s *Service) Err() error {
+	select {
+	case <-s.node.Done():
+		return s.node.Err()
+	default:
+		return nil
+	}
+}
