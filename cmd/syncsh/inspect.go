@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -135,18 +136,18 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 
 // summary is a data directory as `syncsh inspect --json` prints it.
 type summary struct {
-	Path      string         `json:"path"`
-	InUse     bool           `json:"in_use"` // by a running node
-	Identity  identityView   `json:"identity"`
-	HardState *hardStateView `json:"hard_state"` // null: unknown
-	Log       logView        `json:"log"`
-	Segments  []segmentView  `json:"segments"`
-	Snapshots []snapshotView `json:"snapshots"`
-	Config    *config        `json:"config"`
-	Torn      *tornView      `json:"torn"`
-	Damage    []damageView   `json:"damage"`
-	Notes     []string       `json:"notes"`
-	State     *usageView     `json:"state,omitempty"` // in the newest snapshot
+	Path      string           `json:"path"`
+	InUse     bool             `json:"in_use"` // by a running node
+	Identity  identityView     `json:"identity"`
+	HardState *hardStateView   `json:"hard_state"` // null: unknown
+	Log       logView          `json:"log"`
+	Segments  []segmentView    `json:"segments"`
+	Snapshots []snapshotView   `json:"snapshots"`
+	Config    *config          `json:"config"`
+	Torn      *restore.Torn    `json:"torn"`
+	Damage    []restore.Damage `json:"damage"`
+	Notes     []string         `json:"notes"`
+	State     *usageView       `json:"state,omitempty"` // in the newest snapshot
 }
 
 type identityView struct {
@@ -231,27 +232,6 @@ type snapshotView struct {
 	State *usageView `json:"state,omitempty"` // of a file that is inspected by itself
 }
 
-type tornView struct {
-	File   string `json:"file"`
-	Offset int64  `json:"offset"`
-	Bytes  int64  `json:"bytes"`
-}
-
-type damageView struct {
-	File   string `json:"file"` // empty when it concerns more than one
-	Offset int64  `json:"offset"`
-	Text   string `json:"text"`
-}
-
-func damageOf(err error) damageView {
-	v := damageView{Text: oneLine(err)}
-	var d *persist.DamageError
-	if errors.As(err, &d) {
-		v.File, v.Offset = d.File, d.Offset
-	}
-	return v
-}
-
 func snapshotOf(name string, m raft.SnapshotMeta, err error) snapshotView {
 	v := snapshotView{File: name, Index: uint64(m.Index), Term: uint64(m.Term), Bytes: m.Bytes, Config: configOf(m.Config)}
 	if err != nil {
@@ -266,7 +246,7 @@ func summaryOf(c *persist.Contents) *summary {
 		Path: c.Path, InUse: c.InUse, Config: configOf(c.Configuration()),
 		Identity: identityView{Node: id.NodeID.String(), Name: id.Name, Cluster: id.Cluster, Format: id.Version},
 		Log:      logView{Last: uint64(c.LastIndex()), Entries: len(c.Entries), AtLeast: c.Read != persist.ReadAll},
-		Segments: []segmentView{}, Snapshots: []snapshotView{}, Damage: []damageView{}, Notes: append([]string{}, c.Notes...),
+		Segments: []segmentView{}, Snapshots: []snapshotView{}, Damage: []restore.Damage{}, Notes: append([]string{}, c.Notes...),
 	}
 	if c.Read != persist.ReadNothing {
 		s.HardState = hardStateOf(hs)
@@ -282,10 +262,10 @@ func summaryOf(c *persist.Contents) *summary {
 		s.Snapshots = append(s.Snapshots, snapshotOf(n.Name, n.Meta, n.Err))
 	}
 	if t := c.Torn; t != nil {
-		s.Torn = &tornView{t.File, t.Offset, t.Bytes}
+		s.Torn = &restore.Torn{File: t.File, Offset: t.Offset, Bytes: t.Bytes}
 	}
 	for _, d := range c.Damage {
-		s.Damage = append(s.Damage, damageOf(d))
+		s.Damage = append(s.Damage, restore.DamageOf(d))
 	}
 	return s
 }

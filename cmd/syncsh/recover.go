@@ -11,17 +11,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
 // recoverFlags are those of recover.
 type recoverFlags struct {
-	data   string
-	force  bool
-	yes    bool
-	json   bool
-	rebase rebase
+	data    string
+	force   bool
+	yes     bool
+	json    bool
+	options restore.Options
 }
 
 func newRecover() *cobra.Command {
@@ -57,7 +58,7 @@ rejects members of the old one.`,
 	cmd.Flags().BoolVar(&f.force, "force-new-cluster", false, "confirm that you want a new cluster (required)")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON; requires --yes")
-	f.rebase.addFlag(cmd.Flags())
+	addAfterIndexFlag(cmd, &f.options)
 	return cmd
 }
 
@@ -76,8 +77,8 @@ func (f *recoverFlags) run() error {
 	if err != nil {
 		return startError(err)
 	}
-	var self raft.Member
-	unused := []damageView{} // snapshots that are damaged and passed over
+	var old *persist.Contents
+	unused := []restore.Damage{} // snapshots that are damaged and passed over
 	if !begun {
 		// Deep: the plan must not begin with a snapshot that can't be read to its end.
 		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "look", f.data, 1, 2), Deep: true})
@@ -89,9 +90,9 @@ func (f *recoverFlags) run() error {
 			return fmt.Errorf("damaged: %w; a recovery needs a directory without damage, or a backup", errors.Join(stops...))
 		}
 		for _, d := range c.Damage {
-			unused = append(unused, damageOf(d))
+			unused = append(unused, restore.DamageOf(d))
 		}
-		if self = recoveredMember(c); c.LastIndex() == 0 {
+		if old = c; c.LastIndex() == 0 {
 			return usage("%s: %v", f.data, persist.ErrNothing)
 		}
 		if !f.json {
@@ -103,7 +104,8 @@ func (f *recoverFlags) run() error {
 	if !f.yes && !confirmed(os.Stdin) {
 		return usage("not confirmed; nothing was changed")
 	}
-	replaced, err := persist.Recover(f.data, self, newCluster(), persist.Options{Sync: true, Rewrite: f.rebase.rewrite, FS: barFS(bar, "recover", f.data, 1, 3)})
+	f.options.FS = barFS(bar, "recover", f.data, 1, 3)
+	replaced, err := restore.Recover(f.data, old, f.options)
 	bar.Clear()
 	if err != nil {
 		return startError(err)
@@ -120,12 +122,6 @@ func (f *recoverFlags) run() error {
 	fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter; the log ends at %d\n", id.Cluster, id.NodeID, id.Name, c.LastIndex())
 	fmt.Fprintf(tty.Stdout, "the old files are in %s\n", replaced)
 	return nil
-}
-
-// recoveredMember is the node of a directory under a new id.
-func recoveredMember(c *persist.Contents) raft.Member {
-	old, _ := c.Configuration().Member(c.Identity.NodeID)
-	return newMember(c.Identity.Name, old.Addr)
 }
 
 // writePlan says what a recovery will do.

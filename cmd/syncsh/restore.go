@@ -1,25 +1,24 @@
 package main
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
-	"github.com/syncsh/syncsh/raft"
 )
 
 func newRestore() *cobra.Command {
 	var data, name, addr string
 	var json, users bool
-	var r rebase
+	var o restore.Options
 	cmd := &cobra.Command{
 		Use:   "restore FILE|DIR|URL --data DIR",
 		Short: "Create a new cluster from a backup",
@@ -71,10 +70,10 @@ stored are not changed.`,
 			}
 			leftOut := 0
 			if !users {
-				leftOut, r.forgetUsers = v.Snapshots[0].users, true
+				leftOut, o.ForgetUsers = v.Snapshots[0].Users, true
 			}
-			self, cluster := newMember(name, addr), newCluster()
-			meta, err := persist.Restore(found.path, data, self, cluster, persist.Options{Sync: true, Rewrite: r.rewrite, FS: barFS(bar, "restore", found.path, 0, 1)})
+			o.FS = barFS(bar, "restore", found.path, 0, 1)
+			r, err := restore.Backup(found.path, data, name, addr, o)
 			bar.Clear()
 			if errors.Is(err, persist.ErrNotEmpty) {
 				err = usage("%v; a restore makes a new one", err)
@@ -83,16 +82,16 @@ stored are not changed.`,
 				return startError(err)
 			}
 			if json {
-				return printJSON(map[string]any{"data": data, "backup": found.location, "index": meta.Index, "digest": r.digest, "cluster": cluster,
-					"node": self.ID.String(), "name": name, "users_left_out": leftOut, "next_index": r.to + 1, "clock_reset": r.clockWasReset()})
+				return printJSON(map[string]any{"data": data, "backup": found.location, "index": r.Index, "digest": r.Digest, "cluster": r.Cluster,
+					"node": r.Node.String(), "name": name, "users_left_out": leftOut, "next_index": r.NextIndex, "clock_reset": r.ClockReset})
 			}
 			if found.location != args[0] {
 				fmt.Fprintf(tty.Stdout, "restored %s\n", found.location)
 			}
-			fmt.Fprintf(tty.Stdout, "%s: the state after index %d, digest %s\n", data, meta.Index, r.digest)
-			fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter\n", cluster, self.ID, name)
-			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.to+1)
-			fmt.Fprint(tty.Stdout, r.clockReport())
+			fmt.Fprintf(tty.Stdout, "%s: the state after index %d, digest %s\n", data, r.Index, r.Digest)
+			fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter\n", r.Cluster, r.Node, name)
+			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.NextIndex)
+			fmt.Fprint(tty.Stdout, clockReport(r, o.ResetClock))
 			if leftOut > 0 {
 				fmt.Fprintf(tty.Stdout, "%s left out: 'syncsh user add' lets them in anew, --users would have kept them\n", shell.Count(leftOut, "user"))
 			}
@@ -104,25 +103,25 @@ stored are not changed.`,
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7400", "address that the node will be started with")
 	cmd.Flags().BoolVar(&users, "users", false, "keep the old cluster's users and their credentials")
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&r.resetClock, "reset-clock", false, "set a log clock that is ahead back to this host's clock")
-	r.addFlag(cmd.Flags())
+	cmd.Flags().BoolVar(&o.ResetClock, "reset-clock", false, "set a log clock that is ahead back to this host's clock")
+	addAfterIndexFlag(cmd, &o)
 	return cmd
 }
 
-func newMember(name, addr string) raft.Member {
-	return raft.Member{ID: raft.ID(random64()), Role: raft.Voter, Name: name, Addr: addr}
+func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
+	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "continue after at least this index; needed if an older backup of the cluster was restored and used before")
 }
 
-// newCluster draws the id of a cluster.
-func newCluster() string { return fmt.Sprintf("%016x%016x", random64(), random64()) }
-
-// random64 draws a number that is not 0.
-func random64() uint64 {
-	for {
-		var b [8]byte
-		rand.Read(b[:]) //nolint:errcheck // never fails
-		if v := binary.LittleEndian.Uint64(b[:]); v != 0 {
-			return v
-		}
+// clockReport says what became of the log clock; it is empty if there is nothing to say.
+func clockReport(r restore.Result, resetRequested bool) string {
+	ahead := r.ClockAhead.Round(time.Second)
+	switch {
+	case r.ClockReset:
+		return fmt.Sprintf("the log clock was set back by %v; timers and the bundled objects keep their remaining time, but times that your own scripts stored are unchanged\n", ahead)
+	case resetRequested:
+		return "the log clock is not ahead of this host's clock and was left as it is\n"
+	case ahead > 0:
+		return fmt.Sprintf("warning: the log clock is %v ahead of this host's clock; --reset-clock would set it back\n", ahead)
 	}
+	return ""
 }

@@ -3,37 +3,17 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
-
-// verified is what `syncsh verify --json` prints.
-type verified struct {
-	OK        bool         `json:"ok"`
-	Path      string       `json:"path"`
-	Segments  int          `json:"segments"`
-	Entries   int          `json:"entries"` // behind the newest snapshot
-	Snapshots []stateView  `json:"snapshots"`
-	Torn      *tornView    `json:"torn,omitempty"`
-	Notes     []string     `json:"notes,omitempty"`
-	Damage    []damageView `json:"damage"`
-}
-
-// stateView is a state that a snapshot was read to.
-type stateView struct {
-	File   string `json:"file"`
-	Index  uint64 `json:"index"`
-	Digest string `json:"digest"`
-	users  int    // who may log in
-}
 
 func newVerify() *cobra.Command {
 	var json bool
@@ -70,7 +50,7 @@ digest with that of a running node in 'syncsh status'.`,
 			if json {
 				return failUnless(v.OK, printJSON(v))
 			}
-			v.print()
+			printReport(v)
 			return failUnless(v.OK, nil)
 		},
 	}
@@ -79,7 +59,7 @@ digest with that of a running node in 'syncsh status'.`,
 }
 
 // verify is verifyPath, and reports a download under its URL.
-func (b foundBackup) verify(fs persist.FS) (*verified, error) {
+func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 	v, err := verifyPath(b.path, fs)
 	if err != nil || b.path == b.location {
 		return v, err
@@ -95,89 +75,30 @@ func (b foundBackup) verify(fs persist.FS) (*verified, error) {
 	return v, nil
 }
 
-// verifyPath reads a file through fs, nil for that of the system.
-func verifyPath(path string, fs persist.FS) (*verified, error) {
-	v := &verified{Path: path, Snapshots: []stateView{}, Damage: []damageView{}}
+// verifyPath checks a file or a data directory, read through fs (nil for the operating system's).
+func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	if isFile(path) {
-		r, err := persist.OpenSnapshotFile(path, fs)
-		if err == nil {
-			meta := r.Meta()
-			r.Close() //nolint:errcheck // only read
-			if _, err = persist.CheckSnapshotFile(path, fs); err == nil {
-				err = v.state(path, meta, func() (*persist.SnapshotReader, error) { return persist.OpenSnapshotFile(path, fs) })
-			}
-		}
-		if err := v.found(err); err != nil {
-			return nil, err
-		}
-		v.OK = len(v.Damage) == 0
-		return v, nil
+		v, err = restore.VerifyFile(path, fs)
+	} else if c, lookErr := lookInto(path, persist.InspectOptions{Deep: true, FS: fs}); lookErr != nil {
+		return nil, lookErr
+	} else {
+		v, err = restore.VerifyDir(path, c, checkEntry)
 	}
-	c, err := lookInto(path, persist.InspectOptions{Deep: true, FS: fs})
-	if err != nil {
-		return nil, err
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, usage("%v", err)
 	}
-	v.Segments, v.Entries, v.Notes = len(c.Segments), len(c.Entries), c.Notes
-	if t := c.Torn; t != nil {
-		v.Torn = &tornView{t.File, t.Offset, t.Bytes}
-	}
-	for _, d := range c.Damage {
-		v.Damage = append(v.Damage, damageOf(d))
-	}
-	for _, s := range c.Snapshots {
-		if s.Err != nil {
-			continue
-		}
-		err := v.state(s.Name, s.Meta, func() (*persist.SnapshotReader, error) { return c.OpenSnapshot(s.Meta) })
-		if err := v.found(err); err != nil {
-			return nil, err
-		}
-	}
-	for _, e := range c.Entries {
-		if l := decodeEntry(e, 0); l.Err != "" {
-			v.Damage = append(v.Damage, damageView{Text: fmt.Sprintf("log entry %d of term %d can't be read: %s", l.Index, l.Term, l.Err)})
-		}
-	}
-	v.OK = len(v.Damage) == 0
-	return v, nil
+	return v, err
 }
 
-// found adds what is wrong with the data; other errors are returned.
-func (v *verified) found(err error) error {
-	for _, wrong := range []error{persist.ErrDamage, persist.ErrFormat, luafsm.ErrBadDump} {
-		if errors.Is(err, wrong) {
-			v.Damage = append(v.Damage, damageOf(err))
-			return nil
-		}
+// checkEntry returns the error that `syncsh log cat` would show for an entry.
+func checkEntry(e raft.Entry) error {
+	if text := decodeEntry(e, 0).Err; text != "" {
+		return errors.New(text)
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return usage("%v", err)
-	}
-	return err
-}
-
-// state reads a snapshot into a machine.
-func (v *verified) state(file string, meta raft.SnapshotMeta, open func() (*persist.SnapshotReader, error)) error {
-	r, err := open()
-	if err != nil {
-		return err
-	}
-	defer r.Close() //nolint:errcheck // only read
-	m, err := luafsm.Restore(r, luafsm.Options{})
-	switch {
-	case errors.Is(err, persist.ErrDamage):
-		return err
-	case err != nil:
-		return &persist.DamageError{File: file, Reason: err.Error()}
-	case m.Index() != meta.Index:
-		return &persist.DamageError{File: file, Reason: fmt.Sprintf("snapshot of index %d holds a state of index %d", meta.Index, m.Index())}
-	}
-	v.Snapshots = append(v.Snapshots, stateView{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), users: len(*m.Users())})
 	return nil
 }
 
-// print writes what was found for people.
-func (v *verified) print() {
+func printReport(v *restore.Report) {
 	for _, d := range v.Damage {
 		fmt.Fprintf(tty.Stdout, "damaged: %s\n", d.Text)
 	}

@@ -1,12 +1,11 @@
-package main
+package restore
 
 import (
 	"io"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -37,19 +36,12 @@ func indexesToSkip(taken, now time.Time) uint64 {
 
 // rebase turns the state of a lost cluster into the first state of a new one.
 type rebase struct {
-	after       uint64 // flag: the least index to continue after
-	forgetUsers bool
-	resetClock  bool // flag
-
-	digest string     // of the state before it skips ahead
-	from   raft.Index // its index
-	to     raft.Index // the index that it skips to
-
-	clockAhead time.Duration // of the state's log clock over this host's clock
+	Options
+	result Result
 }
 
-func (r *rebase) addFlag(fs *pflag.FlagSet) {
-	fs.Uint64Var(&r.after, "after-index", 0, "continue after at least this index; needed if an older backup of the cluster was restored and used before")
+func (r *rebase) persistOptions() persist.Options {
+	return persist.Options{Sync: true, Rewrite: r.rewrite, FS: r.FS}
 }
 
 // rewrite is a persist.Options.Rewrite.
@@ -66,21 +58,18 @@ func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, 
 			return 0, nil, m.Err()
 		}
 	}
-	if r.forgetUsers {
+	if r.ForgetUsers {
 		m.ForgetUsers()
 	}
-	r.digest, r.from = m.Digest().String(), m.Index()
+	r.result.Digest, r.result.Index = m.Digest().String(), m.Index()
 	skip := indexesToSkip(time.UnixMilli(m.Clock()), time.Now())
-	if r.after > uint64(r.from) {
-		skip += r.after - uint64(r.from)
+	if r.AfterIndex > uint64(m.Index()) {
+		skip += r.AfterIndex - uint64(m.Index())
 	}
 	if err := m.Rebase(skip); err != nil {
 		return 0, nil, err
 	}
-	now := time.Now()
-	if r.clockAhead = time.UnixMilli(m.Clock()).Sub(now); r.clockWasReset() {
-		m.ResetClock(now.UnixMilli(), bundledTimes)
-	}
-	r.to = m.Index()
-	return r.to, m.Publish().Dump, nil
+	r.checkClock(m, time.Now())
+	r.result.NextIndex = m.Index() + 1
+	return m.Index(), m.Publish().Dump, nil
 }

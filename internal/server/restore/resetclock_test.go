@@ -1,4 +1,4 @@
-package main
+package restore
 
 import (
 	"bytes"
@@ -100,7 +100,7 @@ func TestResetClock(t *testing.T) {
 	}
 
 	var backup, restored bytes.Buffer
-	r := rebase{resetClock: true}
+	r := rebase{Options: Options{ResetClock: true}}
 	if err := m.Publish().Dump(&backup); err != nil {
 		t.Fatal(err)
 	}
@@ -114,8 +114,8 @@ func TestResetClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.now = time.UnixMilli(m.Clock()); time.Since(m.now).Abs() > time.Minute || !strings.Contains(r.clockReport(), "set back") {
-		t.Fatalf("the log clock is %v: %s", m.now, r.clockReport())
+	if m.now = time.UnixMilli(m.Clock()); time.Since(m.now).Abs() > time.Minute || !r.result.ClockReset {
+		t.Fatalf("the log clock is %v: %+v", m.now, r.result)
 	}
 	for _, s := range append(scripts.All(), command.Script{Name: "doors"}) {
 		name := strings.TrimSuffix(s.Name, ".lua")

@@ -1,8 +1,9 @@
-package main
+package restore
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // clockAheadMin is how far a backup's log clock must be ahead of this host's to count as wrong.
@@ -25,18 +26,14 @@ var bundledTimes = map[string][]string{
 	"semaphore.lua":   {"rooms.*.holders.*.expires", "rooms.*.line.*.gone"},
 }
 
-// clockReport says what became of the log clock; it is empty if there is nothing to say.
-func (r *rebase) clockReport() string {
-	ahead := r.clockAhead.Round(time.Second)
-	switch {
-	case r.clockWasReset():
-		return fmt.Sprintf("the log clock was set back by %v; timers and the bundled objects keep their remaining time, but times that your own scripts stored are unchanged\n", ahead)
-	case r.resetClock:
-		return "the log clock is not ahead of this host's clock and was left as it is\n"
-	case r.clockAhead >= clockAheadMin:
-		return fmt.Sprintf("warning: the log clock is %v ahead of this host's clock; --reset-clock would set it back\n", ahead)
+// checkClock notes a log clock that is ahead of now, and resets it if that was requested.
+func (r *rebase) checkClock(m *luafsm.Machine, now time.Time) {
+	ahead := time.UnixMilli(m.Clock()).Sub(now)
+	if ahead < clockAheadMin {
+		return
 	}
-	return ""
+	r.result.ClockAhead, r.result.ClockReset = ahead, r.ResetClock
+	if r.ResetClock {
+		m.ResetClock(now.UnixMilli(), bundledTimes)
+	}
 }
-
-func (r *rebase) clockWasReset() bool { return r.resetClock && r.clockAhead >= clockAheadMin }

@@ -1,0 +1,77 @@
+// Package restore makes a new cluster out of what is left of a lost one: a backup (Backup) or
+// the data directory of one member (Recover). It also verifies both kinds of source.
+//
+// The new cluster has a new id and one voter, and never reissues a log index, fencing token or
+// timer id of the old one; rebase.go has the rule. Package persist writes the files.
+package restore
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// Options say how the old state becomes the new one.
+type Options struct {
+	AfterIndex  uint64     // the log continues after at least this index
+	ForgetUsers bool       // leave out the users and their credentials
+	ResetClock  bool       // set a log clock that is ahead back to this host's clock
+	FS          persist.FS // nil for the operating system's
+}
+
+// Result describes a restored cluster.
+type Result struct {
+	Cluster string
+	Node    raft.ID
+
+	Index     raft.Index // of the old state
+	Digest    string     // of the old state, after ForgetUsers
+	NextIndex raft.Index // where the log continues
+
+	// ClockAhead is how far the old log clock was ahead of this host's; 0 if not noticeably.
+	ClockAhead time.Duration
+	ClockReset bool
+}
+
+// Backup creates the data directory dir, which must be empty or missing, from a backup file.
+// The node will have the given name and address.
+func Backup(file, dir, name, addr string, o Options) (Result, error) {
+	self := newMember(name, addr)
+	r := rebase{Options: o, result: Result{Cluster: newCluster(), Node: self.ID}}
+	_, err := persist.Restore(file, dir, self, r.result.Cluster, r.persistOptions())
+	return r.result, err
+}
+
+// Recover turns the node of a data directory into the only voter of a new cluster, and returns
+// the subdirectory that keeps the old files. old is the inspected directory, or nil to resume
+// an interrupted recovery.
+func Recover(dir string, old *persist.Contents, o Options) (replaced string, err error) {
+	var self raft.Member
+	if old != nil {
+		member, _ := old.Configuration().Member(old.Identity.NodeID)
+		self = newMember(old.Identity.Name, member.Addr)
+	}
+	r := rebase{Options: o}
+	return persist.Recover(dir, self, newCluster(), r.persistOptions())
+}
+
+func newMember(name, addr string) raft.Member {
+	return raft.Member{ID: raft.ID(random64()), Role: raft.Voter, Name: name, Addr: addr}
+}
+
+func newCluster() string { return fmt.Sprintf("%016x%016x", random64(), random64()) }
+
+// random64 returns a random number other than 0.
+func random64() uint64 {
+	for {
+		var b [8]byte
+		rand.Read(b[:])
+		if v := binary.LittleEndian.Uint64(b[:]); v != 0 {
+			return v
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// Report is the result of a verification, as `syncsh verify --json` prints it.
+type Report struct {
+	OK        bool     `json:"ok"`
+	Path      string   `json:"path"`
+	Segments  int      `json:"segments"`
+	Entries   int      `json:"entries"` // after the newest snapshot
+	Snapshots []State  `json:"snapshots"`
+	Torn      *Torn    `json:"torn,omitempty"`
+	Notes     []string `json:"notes,omitempty"`
+	Damage    []Damage `json:"damage"`
+}
+
+// State describes a snapshot that was loaded successfully.
+type State struct {
+	File   string `json:"file"`
+	Index  uint64 `json:"index"`
+	Digest string `json:"digest"`
+	Users  int    `json:"-"`
+}
+
+// Torn is an incomplete write at the end of the log.
+type Torn struct {
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Bytes  int64  `json:"bytes"`
+}
+
+// Damage is one instance of corruption.
+type Damage struct {
+	File   string `json:"file"` // empty if it concerns several
+	Offset int64  `json:"offset"`
+	Text   string `json:"text"`
+}
+
+// DamageOf converts an error about corruption.
+func DamageOf(err error) Damage {
+	damage := Damage{Text: strings.ReplaceAll(err.Error(), "\n", "; ")}
+	if d, ok := errors.AsType[*persist.DamageError](err); ok {
+		damage.File, damage.Offset = d.File, d.Offset
+	}
+	return damage
+}
+
+// VerifyFile checks a snapshot or backup, read through fs (nil for the operating system's).
+// Corruption goes into the report; an error means that the file could not be checked.
+func VerifyFile(path string, fs persist.FS) (*Report, error) {
+	r := &Report{Path: path, Snapshots: []State{}, Damage: []Damage{}}
+	meta, err := persist.CheckSnapshotFile(path, fs)
+	if err == nil {
+		err = r.load(path, meta, func() (*persist.SnapshotReader, error) { return persist.OpenSnapshotFile(path, fs) })
+	}
+	if err := r.note(err); err != nil {
+		return nil, err
+	}
+	r.OK = len(r.Damage) == 0
+	return r, nil
+}
+
+// VerifyDir checks a data directory that was inspected with the option Deep: it loads every
+// snapshot, and passes every log entry to decode.
+func VerifyDir(path string, c *persist.Contents, decode func(raft.Entry) error) (*Report, error) {
+	r := &Report{Path: path, Segments: len(c.Segments), Entries: len(c.Entries), Notes: c.Notes, Snapshots: []State{}, Damage: []Damage{}}
+	if t := c.Torn; t != nil {
+		r.Torn = &Torn{t.File, t.Offset, t.Bytes}
+	}
+	for _, d := range c.Damage {
+		r.Damage = append(r.Damage, DamageOf(d))
+	}
+	for _, s := range c.Snapshots {
+		if s.Err != nil {
+			continue
+		}
+		err := r.load(s.Name, s.Meta, func() (*persist.SnapshotReader, error) { return c.OpenSnapshot(s.Meta) })
+		if err := r.note(err); err != nil {
+			return nil, err
+		}
+	}
+	for _, e := range c.Entries {
+		if err := decode(e); err != nil {
+			r.Damage = append(r.Damage, Damage{Text: fmt.Sprintf("log entry %d of term %d can't be read: %v", e.Index, e.Term, err)})
+		}
+	}
+	r.OK = len(r.Damage) == 0
+	return r, nil
+}
+
+// note adds an error about the data to the report, and returns any other.
+func (r *Report) note(err error) error {
+	if errors.Is(err, persist.ErrDamage) || errors.Is(err, persist.ErrFormat) || errors.Is(err, luafsm.ErrBadDump) {
+		r.Damage = append(r.Damage, DamageOf(err))
+		return nil
+	}
+	return err
+}
+
+// load reads a snapshot into a state machine, as a node would.
+func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist.SnapshotReader, error)) error {
+	snapshot, err := open()
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	m, err := luafsm.Restore(snapshot, luafsm.Options{})
+	switch {
+	case errors.Is(err, persist.ErrDamage):
+		return err
+	case err != nil:
+		return &persist.DamageError{File: file, Reason: err.Error()}
+	case m.Index() != meta.Index:
+		return &persist.DamageError{File: file, Reason: fmt.Sprintf("snapshot of index %d holds a state of index %d", meta.Index, m.Index())}
+	}
+	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users())})
+	return nil
+}
