@@ -24,7 +24,7 @@ var allowed = map[string][]string{
 	"internal/server/backup/s3":    {"internal/server/backup", "internal/wire"},
 	"internal/cli/shell/shelltest": {"raft", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
 
-	".":                       {"client", "persist", "scripts", "internal/command", "internal/lua/lint", "internal/lua", "internal/server/node", "internal/server/web"},
+	".":                       {"client", "persist", "scripts", "internal/lua/lint", "internal/lua", "internal/server/backup", "internal/server/node", "internal/server/service"},
 	"raft":                    {"internal/codec"},
 	"persist":                 {"raft", "internal/codec"},
 	"luafsm":                  {"raft", "internal/access", "internal/codec", "internal/command", "internal/lua"},
@@ -55,7 +55,7 @@ var allowed = map[string][]string{
 	"internal/server/node":    {"raft", "persist", "luafsm", "gossip", "scripts", "internal/access", "internal/codec", "internal/command", "internal/secure", "internal/wire", "internal/server/replica"},
 	"internal/cli/shell":      {"internal/api", "luafsm", "client", "internal/cli/scan", "internal/codec", "internal/command", "internal/jsonvalue", "internal/lua", "internal/wire", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy"},
 	"internal/server/web":     {"scripts", "client", "internal/access", "internal/codec", "internal/command", "internal/generate", "internal/jsonvalue", "internal/server/node", "internal/secure", "internal/api", "internal/lua/signature", "internal/wire", "internal/textfile"},
-	"internal/cli/repl":       {"internal/api", ".", "raft", "client", "internal/command", "internal/server/node", "internal/cli/shell", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy", "internal/cli/render"},
+	"internal/cli/repl":       {"internal/api", "internal/server/service", "raft", "client", "internal/command", "internal/server/node", "internal/cli/shell", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy", "internal/cli/render"},
 	"internal/sim/lab":        {"raft", "persist", "luafsm", "internal/codec", "internal/command", "internal/wire", "internal/server/replica", "internal/sim/virtual"},
 	"internal/sim/spec":       {"internal/api", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/lua/lint", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/textfile", "internal/cli/deploy", "internal/cli/tty"},
 	"internal/webui/play":     {"internal/api", "raft", "persist", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/sim/spec", "internal/lua/signature", "internal/cli/tty", "internal/cli/deploy"},
@@ -70,6 +70,8 @@ var allowed = map[string][]string{
 	"internal/cli/deploy":     {"client", "luafsm", "scripts", "internal/api", "internal/command", "internal/lua/lint"},
 	"internal/cli/tty":        {},
 	"internal/cli/top":        {"client", "internal/wire", "internal/cli/tty"},
+	"internal/server/service": {"persist", "client", "internal/command", "internal/wire", "internal/server/backup", "internal/server/node", "internal/server/web"},
+	"internal/server/restore": {"raft", "persist", "luafsm"},
 	"internal/server/backup":  {"raft", "persist", "client", "internal/server/node"},
 	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/wire", "internal/server/node", "internal/cli/tty"},
 	"cmd/syncsh":              {"*"},
@@ -115,7 +117,7 @@ var inCoreExcept = map[string][]string{
 }
 
 // osAndNet may be used by these; the rest is handed its files and connections.
-var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/nodetest", "internal/test/simulator", "examples"}
+var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/nodetest", "internal/test/simulator", "examples"}
 
 // ofFS are the files of persist that are file systems; the rest of it reaches
 // files through them only, so that a simulator sees all that it does.
