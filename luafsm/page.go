@@ -3,6 +3,7 @@ package luafsm
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -97,4 +98,23 @@ func (v *Version) entries(t *state.Table, q command.PageQuery) (next func() (key
 		r.Next()
 	}
 	return r.Next, nil
+}
+
+// TableKeys returns an iterator over the encoded keys of the table at a path, in the order
+// of its pages. A key is valid until the next one.
+func (v *Version) TableKeys(object string, path command.Path) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		d := codec.NewDecoder(path.Append(codec.AppendString(nil, object)))
+		value, err := v.place(&d)
+		if err != nil {
+			return
+		}
+		var key []byte
+		if t, ok := state.TableOf(value); ok {
+			t.Each(v.state, func(k, _ lua.LValue) bool {
+				key, _ = state.AppendValue(key[:0], v.state, k, state.Limits{}) // stored keys are scalars
+				return yield(key)
+			})
+		}
+	}
 }

@@ -1,7 +1,9 @@
 package luafsm
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -27,6 +29,7 @@ const TopicAll = "*"
 type Watch struct {
 	topic    string     // empty: a place
 	last     lua.LValue // of a place, its present value if that is no table; nil if it is
+	rank     int        // in Changes, among the watches that one command affects
 	refs     atomic.Int64
 	released *atomic.Bool // the machine's: some watch was
 }
@@ -71,19 +74,16 @@ type watches struct {
 // place is a node of the tree of watched paths.
 type place struct {
 	watch *Watch // nil: only places below are watched
+	drop  *Watch // of an object; nil: nobody waits for its drop
 	below map[lua.LValue]*place
-	order int // among those that are below the same, of their first watches
+	order int // 1, 2, ... as they were made
 }
 
 // WatchPlace gives the watch of the value at a path below an object's state,
 // which need not be there. Changes reports it from the next entry on.
 func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	w := m.watching()
-	p := w.objects[object]
-	if p == nil {
-		p = &place{}
-		w.objects[object] = p
-	}
+	p := w.object(object)
 	value := m.store.Root().GetString(nil, object)
 	for _, k := range path {
 		next := p.below[k]
@@ -98,11 +98,31 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 		p, value = next, fieldOf(value, k)
 	}
 	if p.watch == nil {
-		p.watch = &Watch{released: &w.released}
+		p.watch = &Watch{released: &w.released, rank: p.order}
 		p.watch.seen(value)
 	}
 	p.watch.refs.Add(1)
 	return p.watch
+}
+
+// WatchDrop returns a watch that gets an empty Change when the object is dropped, ahead
+// of the changes that the drop makes.
+func (m *Machine) WatchDrop(object string) *Watch {
+	w := m.watching()
+	p := w.object(object)
+	if p.drop == nil {
+		p.drop = &Watch{released: &w.released}
+	}
+	p.drop.refs.Add(1)
+	return p.drop
+}
+
+func (w *watches) object(name string) *place {
+	if w.objects[name] == nil {
+		w.places++
+		w.objects[name] = &place{order: w.places}
+	}
+	return w.objects[name]
 }
 
 // DecodePath reads the path of a place: an array of strings, numbers and booleans. The
@@ -141,7 +161,7 @@ func (m *Machine) WatchTopic(topic string) *Watch {
 	w := m.watching()
 	t := w.topics[topic]
 	if t == nil {
-		t = &Watch{topic: topic, released: &w.released}
+		t = &Watch{topic: topic, released: &w.released, rank: math.MaxInt}
 		w.topics[topic] = t
 	}
 	t.refs.Add(1)
@@ -159,14 +179,17 @@ func (m *Machine) watching() *watches {
 	return m.watches
 }
 
-// Changes returns what the last Apply did that is watched, in order: what one
-// command did to one place stands together. It is the caller's.
+// Changes returns the watched changes made by the last Apply, in log order. The changes
+// by one command for one watch are adjacent. The caller owns the slice.
 func (m *Machine) Changes() []Change {
 	if m.watches == nil || len(m.watches.changes) == 0 {
 		return nil
 	}
 	out := m.watches.changes
 	m.watches.changes = nil
+	slices.SortStableFunc(out, func(a, b Change) int {
+		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Watch.rank, b.Watch.rank))
+	})
 	return out
 }
 
@@ -197,12 +220,15 @@ func (p *place) prune() bool {
 	if p.watch != nil && p.watch.refs.Load() == 0 {
 		p.watch = nil
 	}
+	if p.drop != nil && p.drop.refs.Load() == 0 {
+		p.drop = nil
+	}
 	for k, sub := range p.below {
 		if !sub.prune() {
 			delete(p.below, k)
 		}
 	}
-	return p.watch != nil || len(p.below) > 0
+	return p.watch != nil || p.drop != nil || len(p.below) > 0
 }
 
 // emitted reports an event of the command that is being applied.
@@ -227,6 +253,9 @@ func (w *watches) Wants(object string) bool {
 // values were replaced with it.
 func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 	p := w.objects[string(path[0].(lua.LString))]
+	if p.drop != nil && len(path) == 1 && value == lua.LNil {
+		w.changes = append(w.changes, Change{Watch: p.drop, Index: raft.Index(w.m.current.index)})
+	}
 	for i := 1; ; i++ {
 		if p.watch != nil {
 			w.report(p.watch, path[i:], value)

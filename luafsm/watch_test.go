@@ -135,6 +135,29 @@ func TestWatchPlaces(t *testing.T) {
 	r.expect("an object that goes", r.told(), "12 u[] gone")
 }
 
+// A call's changes stay together for each of several watches that overlap, and a drop is
+// reported first, even if the watched path is empty.
+func TestWatchOrder(t *testing.T) {
+	r := newWatchRig(t)
+	r.mustDeploy("u.lua", `local U = object "u"
+function U:init() self.d = {} end
+function U.replicated:both() self.d.a, self.d.b = 1, 1; self.d.c = 2 end`)
+	r.place("u")
+	r.place("u.d")
+	r.place("u.none")
+	r.names[r.m.WatchDrop("u")] = "drop"
+	r.call("u", "both")
+	if got := r.told(); strings.Count(got[:strings.Index(got, "u.d[")], "u[d ") != 3 {
+		t.Errorf("interleaved: %s", got)
+	}
+	r.cmd(command.AppendDrop(nil, 0, 0, "u"))
+	var order []string
+	for _, c := range r.m.Changes() {
+		order = append(order, r.names[c.Watch])
+	}
+	r.expect("dropped", fmt.Sprint(order), "[drop u u.d]")
+}
+
 func TestWatchEvents(t *testing.T) {
 	r := newWatchRig(t)
 	r.topic("e")
