@@ -1,10 +1,13 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/syncsh/syncsh/internal/codec"
 )
 
 const (
@@ -86,7 +89,7 @@ type Reader struct {
 	end      int
 	next     int   // size of the next chunk
 	err      error // came together with bytes; returned once these are used up
-	hold     func(n int) error
+	hold     func(n, whole int) error
 	held     int // what hold was told last
 }
 
@@ -98,18 +101,32 @@ func NewReader(r io.Reader, maxFrame int) *Reader {
 // SetMax changes the limit; a connection's is low until its hello was accepted.
 func (r *Reader) SetMax(maxFrame int) { r.maxFrame = maxFrame }
 
-// SetHold has the reader tell what an unfinished frame takes in memory: hold is
-// called with n bytes before a frame gets more than a chunk, and with 0 before what
-// follows it is read. An error of hold is returned by Next.
-func (r *Reader) SetHold(hold func(n int) error) { r.hold = hold }
+// SetHold has the reader report the memory of an incomplete frame. It calls hold with n
+// bytes, and the size of the whole frame, before the frame gets more than a chunk, and with
+// zeros before it reads what follows. Next returns an error of hold.
+func (r *Reader) SetHold(hold func(n, whole int) error) { r.hold = hold }
 
-// holds tells hold, if it is news.
-func (r *Reader) holds(n int) (err error) {
+// SkipRequest discards the request for which hold has just failed, and returns its id.
+func (r *Reader) SkipRequest() (id uint64, err error) {
+	size, _ := r.bodyBytes()
+	body := r.chunk[r.start+FrameHeadBytes : r.end]
+	head := codec.NewReader(body)
+	openFrame(&head, 6, FrameRequest)
+	id, rest := head.Uint(), int64(size-len(body))
+	r.chunk, r.start, r.end = nil, 0, 0
+	if err = cmp.Or(head.Err(), r.holds(0, 0)); err == nil {
+		_, err = io.CopyN(io.Discard, r.r, rest)
+	}
+	return id, err
+}
+
+// holds calls hold if n has changed.
+func (r *Reader) holds(n, whole int) (err error) {
 	if n <= chunkBytesMax {
-		n = 0
+		n, whole = 0, 0
 	}
 	if r.hold != nil && n != r.held {
-		if err = r.hold(n); err == nil {
+		if err = r.hold(n, whole); err == nil {
 			r.held = n
 		}
 	}
@@ -201,7 +218,7 @@ func (r *Reader) room(need int) error {
 		// At most twice what is here: the claimed length alone allocates nothing.
 		size = min(need, max(chunkBytesMax, 2*have))
 	}
-	if err := r.holds(size); err != nil {
+	if err := r.holds(size, need); err != nil {
 		return err
 	}
 	chunk := make([]byte, size)

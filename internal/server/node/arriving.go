@@ -3,42 +3,41 @@ package node
 import (
 	"fmt"
 	"net"
-	"sync/atomic"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// arriving accounts for the frames of a connection that are larger than a chunk of the
-// stream and not complete.
-type arriving struct {
-	node *Node
-	conn net.Conn
-	all  *atomic.Int64 // of all connections of its kind
-	n    int           // the reader's
+var errTooManyRequests = &command.Error{Code: command.CodeOverloaded, Message: "the node is receiving too many large requests; nothing happened"}
+
+// countArriving counts a reader's incomplete frames, if they are larger than a chunk of the
+// stream, until end is called. The reader returns a *command.Error for one that has no room.
+func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
+	held := 0
+	r.SetHold(func(n, whole int) error {
+		if int64(whole) > all.Limit() {
+			return &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(
+				"a request of %d bytes exceeds this node's limit of %d; send less, or raise the setting message_bytes", whole, all.Limit())}
+		}
+		if !all.Take(int64(n - held)) {
+			return errTooManyRequests
+		}
+		if held = n; n == 0 {
+			return conn.SetReadDeadline(time.Time{})
+		}
+		return conn.SetReadDeadline(time.Now().Add(arrivingTimeout))
+	})
+	return func() { all.Add(-int64(held)) }
 }
 
-// countArriving has a reader's unfinished frames count until end is called: all clients
-// have room of their own, and all peers.
-func (n *Node) countArriving(r *wire.Reader, conn net.Conn, all *atomic.Int64) (end func()) {
-	a := &arriving{node: n, conn: conn, all: all}
-	r.SetHold(a.hold)
-	return func() { all.Add(-int64(a.n)) }
-}
-
-// hold accounts for n bytes that an unfinished frame takes.
-func (a *arriving) hold(n int) error {
-	more := int64(n - a.n)
-	if all := a.all.Add(more); more > 0 && all > arrivingBytesMax {
-		a.all.Add(-more)
-		err := fmt.Errorf("node %s is receiving too many large requests", a.node.cfg.Name)
-		refuse(a.conn, wire.Refusal{Text: err.Error()})
-		return err
+// skipRequest discards a request that has no room and responds with the refusal, so that the
+// connection's other requests continue.
+func (c *clientConn) skipRequest(r *wire.Reader, refusal *command.Error) error {
+	id, err := r.SkipRequest()
+	if err == nil {
+		c.Reply(id, command.AppendError(nil, 0, refusal.Code, refusal.Message, "", nil))
+		c.node.flushReplies()
 	}
-	a.n = n
-	by := time.Time{}
-	if n > 0 {
-		by = time.Now().Add(arrivingTimeout)
-	}
-	return a.conn.SetReadDeadline(by)
+	return err
 }

@@ -22,28 +22,20 @@ const (
 	deadlineSlack = time.Second
 	// writeBytesMax bounds one write, so that a slow link does not look like that.
 	writeBytesMax = 1 << 20
-	// arrivingBytesMax bounds the memory of requests that are larger than a chunk of
-	// the stream and not complete, over all clients; beyond it the connection of one
-	// more is closed. As many bytes as have come must come again within
-	// arrivingTimeout: a client that stops in the middle would keep it for ever.
-	arrivingBytesMax = 256 << 20
-	arrivingTimeout  = time.Minute
+	// arrivingTimeout is how long a large request may take to double the bytes that have
+	// arrived: a client that stops in the middle would hold its memory for ever.
+	arrivingTimeout = time.Minute
 	// connBytesMax bounds answers that a client does not fetch; beyond it the
 	// connection is closed.
 	connBytesMax = 256 << 20
-	// unfetchedBytesMax bounds them for all clients together. Beyond it a large
-	// answer is replaced by one that says so; small ones pass, so that a client
-	// that fetches nothing is not in the way of the others.
-	unfetchedBytesMax = 512 << 20
-	// connShareBytes is what a client may have of them beyond unfetchedBytesMax, when
-	// another answer comes, or its connection is closed: many small answers to many
-	// clients are as much as large ones.
-	connShareBytes = 1 << 20
-	// largeBytes is the size from which on an answer is large, and leaves at once
-	// instead of at the end of the batch.
+	// largeBytes is the size above which a response is sent at once, not at the end of
+	// its batch. While Budget.Responses is used up, a large response is replaced by an error
+	// and a client with more than this unread is disconnected. Other clients are still served.
 	largeBytes = 64 << 10
-	// keepBytesMax is how large an emptied output buffer may be to be kept.
-	keepBytesMax = 1 << 20
+	// keepBytesMax is how large an emptied output buffer may be to be kept, and
+	// clientKeepBytesMax the same for a client's, of which there may be thousands.
+	keepBytesMax       = 1 << 20
+	clientKeepBytesMax = 32 << 10
 	// directBytesMax is how much leaves at once, from the goroutine that wrote it, without its
 	// connection's writer being woken: a wake costs a lone call more than the
 	// write, and nothing beside a large one.
@@ -62,9 +54,10 @@ type outbox struct {
 	direct  func(b []byte) int // see directWrite; nil without a connection
 	// sent, if set, is told how many bytes have left.
 	sent func(n int)
+	keep int // capacity up to which an emptied buffer is reused
 }
 
-func newOutbox() outbox { return outbox{wake: newSignal()} }
+func newOutbox() outbox { return outbox{wake: newSignal(), keep: keepBytesMax} }
 
 // waiting is how many bytes are not written yet. The caller holds mu.
 func (o *outbox) waiting() int { return len(o.buf) + o.writing }
@@ -155,7 +148,7 @@ func (o *outbox) write(conn net.Conn, done <-chan struct{}) error {
 		if ends {
 			return errRenewed
 		}
-		if spare = out; cap(spare) > keepBytesMax {
+		if spare = out; cap(spare) > o.keep {
 			spare = nil
 		}
 	}
@@ -180,7 +173,7 @@ type clientConn struct {
 // fetched are bounded, here and over all clients.
 func (c *clientConn) Reply(id uint64, result []byte) {
 	large := len(result) > largeBytes
-	if large && c.node.unfetched.Load()+int64(len(result)) > unfetchedBytesMax {
+	if large && !c.node.unfetched.Admits(len(result)) {
 		result, large = tooMuchWaits, false
 	}
 	c.out.mu.Lock()
@@ -189,7 +182,8 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 		return
 	}
 	if n := c.out.waiting(); n > 0 && n+len(result) > connBytesMax ||
-		n > connShareBytes && c.node.unfetched.Load() > unfetchedBytesMax {
+		n > largeBytes && c.node.unfetched.Load() > c.node.unfetched.Limit() {
+		c.node.unfetched.Shed()
 		c.leave()
 		c.out.mu.Unlock()
 		c.conn.Close() // its reader ends and cleans up
@@ -292,6 +286,7 @@ func (n *Node) serveClient(conn *caller) error {
 	if c.user.Name != "" {
 		c.login = c.user.Login()
 	}
+	c.out.keep = clientKeepBytesMax
 	c.out.sent = func(n int) { c.node.unfetched.Add(-int64(n)) }
 	head, mark := wire.BeginFrame(nil)
 	c.out.buf = wire.EndFrame(wire.AppendWelcome(head, wire.Welcome{
@@ -310,7 +305,7 @@ func (n *Node) serveClient(conn *caller) error {
 		c.out.mu.Unlock()
 	}()
 	r.SetMax(wire.FrameBytesMax)
-	defer n.countArriving(r, conn, &n.arriving)()
+	defer countArriving(r, conn, &n.arriving)()
 	return c.readRequests(r)
 }
 
@@ -320,6 +315,11 @@ func (c *clientConn) readRequests(r *wire.Reader) error {
 	var arrived []openCall
 	for {
 		frame, err := r.Next()
+		if refusal, ok := err.(*command.Error); ok {
+			if err = c.skipRequest(r, refusal); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			return err
 		}

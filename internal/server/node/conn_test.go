@@ -8,6 +8,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -17,10 +18,17 @@ func unfetching(t *testing.T, n *Node) *clientConn {
 	return &clientConn{node: n, conn: ours, out: newOutbox()}
 }
 
+// budgeted is a node that has nothing but its budget.
+func budgeted(memory int64) *Node {
+	n := &Node{}
+	n.setBudget(replica.NewBudget(memory, replica.Fsync))
+	return n
+}
+
 // A client that fetches nothing is cut off before what waits for it passes the
 // bound, and what it had is given back.
 func TestUnfetchedAnswersOfOneClient(t *testing.T) {
-	n := &Node{}
+	n := budgeted(0)
 	c := unfetching(t, n)
 	const writing = connBytesMax - 4<<20
 	c.out.writing = writing
@@ -46,8 +54,8 @@ func TestUnfetchedAnswersOfOneClient(t *testing.T) {
 // With many such clients large answers are replaced, small ones pass, and what
 // the writers have sent makes room again.
 func TestUnfetchedAnswersOfAllClients(t *testing.T) {
-	n := &Node{}
-	n.unfetched.Store(unfetchedBytesMax - 1<<20) // of others
+	n := budgeted(0)
+	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // of others
 	c := unfetching(t, n)
 	answer := func(size int) int {
 		before := len(c.out.buf)
@@ -88,16 +96,16 @@ func TestUnfetchedAnswersOfAllClients(t *testing.T) {
 // Small answers are bounded too: beyond the bound for all, who has not fetched its
 // share is cut off, and who has fetched is not.
 func TestUnfetchedSmallAnswersOfAllClients(t *testing.T) {
-	n := &Node{}
+	n := budgeted(512 << 20)
 	small := make([]byte, largeBytes)
 	var clients []*clientConn
-	for range 2 * unfetchedBytesMax / (64 << 20) {
+	for range 10 {
 		c := unfetching(t, n)
 		clients = append(clients, c)
-		for range (64 << 20) / len(small) {
+		for range (4 << 20) / len(small) {
 			c.Reply(1, small)
 		}
-		if all := n.unfetched.Load(); all > unfetchedBytesMax+4*connShareBytes*int64(len(clients)) {
+		if all := n.unfetched.Load(); all > n.unfetched.Limit()+2*largeBytes*int64(len(clients)) {
 			t.Fatalf("%d clients have %d bytes waiting", len(clients), all)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // A cursor keeps the old contents of everything that is overwritten while it is
-// open, so their number and their idle time are bounded. Beyond a limit the least
-// recently used cursor is closed: that of the client, or of the node.
+// open, which pins bounds in bytes. Beyond a limit on their number the least recently
+// used cursor is closed: that of the client, or of the node.
 const (
 	clientCursorsMax = 128
 	cursorsMax       = 1024
@@ -26,10 +26,10 @@ type cursors struct {
 }
 
 type cursor struct {
-	client  *clientConn
-	id      uint64
-	version *luafsm.Version
-	idle    *time.Timer
+	client *clientConn
+	id     uint64
+	pin    *pin
+	idle   *time.Timer
 }
 
 // query is Querier.Query for a client, whose Page queries may read the version of
@@ -72,8 +72,7 @@ func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 	k := cs.open[i]
 	cs.open = append(slices.Delete(cs.open, i, i+1), k)
 	k.idle.Reset(cursorIdle)
-	k.version.Retain()
-	return k.version
+	return k.pin.use()
 }
 
 // keep opens a cursor on v, in place of one with the same id.
@@ -92,8 +91,7 @@ func (cs *cursors) keep(c *clientConn, id uint64, v *luafsm.Version) {
 		evicted = cs.open[0]
 	}
 	cs.closeLocked(func(k *cursor) bool { return k == evicted })
-	v.Retain()
-	opened := &cursor{client: c, id: id, version: v}
+	opened := &cursor{client: c, id: id, pin: c.node.pins.pin(v)}
 	opened.idle = time.AfterFunc(cursorIdle, func() { cs.close(func(k *cursor) bool { return k == opened }) })
 	cs.open = append(cs.open, opened)
 }
@@ -113,7 +111,7 @@ func (cs *cursors) closeLocked(which func(*cursor) bool) {
 			return false
 		}
 		k.idle.Stop()
-		k.version.Release()
+		k.pin.close()
 		return true
 	})
 }

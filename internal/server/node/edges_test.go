@@ -139,13 +139,14 @@ func TestStatusIsToldOnce(t *testing.T) {
 
 // The inbox holds no more bytes than its limit, but for one request alone.
 func TestInboxBytes(t *testing.T) {
+	budget := replica.NewBudget(512<<20, replica.Fsync)
 	half, all := request{}, request{}
-	half.req.Payload, all.req.Payload = make([]byte, inboxBytesMax/2), make([]byte, inboxBytesMax+1)
+	half.req.Payload, all.req.Payload = make([]byte, budget.Queue()/2), make([]byte, budget.Queue()+1)
 	for i, k := range []struct {
 		burst []request
 		want  int
 	}{{[]request{half, half, half}, 2}, {[]request{half, all}, 1}, {[]request{all, half}, 1}} {
-		b := newInbox()
+		b := newInbox(&budget)
 		if taken, _ := b.addRequests(k.burst, &ownInputs{}); taken != k.want {
 			t.Errorf("burst %d: %d of %d are taken, want %d", i, taken, len(k.burst), k.want)
 		}
@@ -316,38 +317,38 @@ func TestBackupAsksAreBounded(t *testing.T) {
 	}
 }
 
-// Requests that stop in the middle are bounded in all, and give back what they had
-// when their client leaves or they are complete.
+// Requests that stop in the middle are bounded in all. One that finds no room is refused
+// without harm to its connection, and the others return their memory.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{})
-	large := requestFrame(wire.Request{Op: wire.OpStatus, Mode: wire.Stale, Payload: make([]byte, 40<<20)})
-	var stopped []*rawClient
-	refused := 0
-	for i := range 8 {
-		c := rawDial(t, n)
-		if _, err := c.conn.Write(large[:len(large)-1]); err != nil {
-			refused++
-			continue
-		}
-		stopped = append(stopped, c)
-		if all := n.arriving.Load(); all > arrivingBytesMax || all < int64(i-refused)*20<<20 {
-			t.Fatalf("%d requests take %d bytes", i+1, all)
+	n, _ := solo(t, Config{Memory: 512 << 20})
+	status := func(size int64) []byte {
+		return requestFrame(wire.Request{ID: 7, Op: wire.OpStatus, Mode: wire.Stale, Payload: make([]byte, size)})
+	}
+	send := func(c *rawClient, b []byte) {
+		if _, err := c.conn.Write(b); err != nil {
+			t.Fatal(err)
 		}
 	}
-	if len(stopped) < 2 || refused == 0 {
-		t.Fatalf("%d stopped requests are held, %d refused", len(stopped), refused)
+	large := status(n.arriving.Limit() * 2 / 3)
+	stopped, other := rawDial(t, n), rawDial(t, n)
+	send(stopped, large[:len(large)-1])
+	awaitThat(t, "the request", func() bool { return n.arriving.Load() == int64(len(large)) })
+	for _, c := range []struct {
+		frame []byte
+		code  command.Code
+		text  string
+	}{{large, command.CodeOverloaded, "too many large requests"}, {status(n.arriving.Limit()), command.CodeBadArgument, "message_bytes"}, {status(0), command.CodeOK, ""}} {
+		send(other, c.frame)
+		if res := other.answer(); res.Code != c.code || !strings.Contains(res.Message, c.text) {
+			t.Errorf("a request of %d bytes: %v, %q", len(c.frame), res.Code, res.Message)
+		}
 	}
-	stopped[0].conn.Write(large[len(large)-1:]) //nolint:errcheck // seen by its answer
-	if res := stopped[0].answer(); res.Code != command.CodeBadArgument {
-		t.Errorf("a question of %d bytes: %v", len(large), res.Code)
+	send(stopped, large[len(large)-1:])
+	if res := stopped.answer(); !strings.Contains(res.Message, "a status request of") {
+		t.Errorf("the completed request: %v, %q", res.Code, res.Message)
 	}
-	awaitThat(t, "its memory", func() bool { return n.arriving.Load() <= int64(len(stopped)-1)*int64(len(large)) })
-	stopped[0].send(wire.Request{Op: wire.OpStatus, Mode: wire.Stale})
-	if res := stopped[0].answer(); res.Code != command.CodeOK {
-		t.Errorf("after it: %v", res.Code)
-	}
-	for _, c := range stopped {
-		c.conn.Close()
-	}
-	awaitThat(t, "the memory", func() bool { return n.arriving.Load() == 0 })
+	awaitThat(t, "its memory", func() bool { return n.arriving.Load() == 0 })
+	send(stopped, large[:len(large)-1])
+	stopped.conn.Close()
+	awaitThat(t, "the memory", func() bool { return n.arriving.Load() == 0 && n.clients.Load() <= 2 })
 }

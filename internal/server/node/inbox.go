@@ -8,19 +8,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Requests that wait for the loop, in number and bytes; more are answered
-// `overloaded` by the connection's own goroutine. One is always let in.
 const (
+	// inboxRequestsMax bounds the requests that wait for the loop, and Budget.Queue their
+	// bytes. The connection's own goroutine responds to more with overloaded.
 	inboxRequestsMax = 1 << 16
-	inboxBytesMax    = 128 << 20
 	// inboxOwnMax bounds the requests of one connection. What it sends beyond is not
 	// read until the loop has taken those: a client that asks without end would have
 	// the loop work them off by ten thousands, and all others refused.
 	inboxOwnMax = 4096
-	// inboxPeerBytesMax is the same for the bytes of one peer's messages, each of which
-	// takes peerInputBytes beside its frame.
-	inboxPeerBytesMax = 64 << 20
-	peerInputBytes    = 512
+	// peerInputBytes is what a peer's message takes besides its frame.
+	peerInputBytes = 512
 )
 
 // signal wakes the one goroutine that waits for it. One that it has not seen yet
@@ -91,9 +88,11 @@ type inbox struct {
 	drains uint64        // times that the loop has taken what was here
 	taken  chan struct{} // closed at the next one; nil while nobody waits for it
 	wake   signal
+
+	bytesMax int // of all requests, and of the messages of one peer
 }
 
-func newInbox() *inbox { return &inbox{wake: newSignal()} }
+func newInbox(b *replica.Budget) *inbox { return &inbox{wake: newSignal(), bytesMax: b.Queue()} }
 
 // ownInputs are those of one connection that wait for the loop; guarded by inbox.mu.
 type ownInputs struct {
@@ -144,7 +143,7 @@ func (b *inbox) do(call func(*loop)) {
 func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		in.peers = append(in.peers, burst...)
-		wait = b.count(own, bytes, inboxPeerBytesMax)
+		wait = b.count(own, bytes, b.bytesMax)
 	})
 	return wait
 }
@@ -153,7 +152,7 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 // wait see count.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
-		for taken < len(burst) && in.waiting.Takes(len(burst[taken].req.Payload), inboxRequestsMax, inboxBytesMax) {
+		for taken < len(burst) && in.waiting.Takes(len(burst[taken].req.Payload), inboxRequestsMax, b.bytesMax) {
 			in.waiting.Add(len(burst[taken].req.Payload))
 			taken++
 		}

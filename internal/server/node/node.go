@@ -64,14 +64,13 @@ type Node struct {
 	backlogged  atomic.Bool  // see Replica.Backlogged
 	applyBegan  atomic.Int64 // when the applier began with its entry, in ns since started
 
-	unfetched atomic.Int64 // bytes of answers that clients have not fetched
-	arriving  atomic.Int64 // bytes that requests take which are not complete
-	entering  atomic.Int64 // the same of peers' messages
-	alarms    raised
-	rescue    rescue
-	census    census
-	relays    atomic.Int64 // see relaysMax
-	timers    seenLines    // that failed
+	holders
+	pins   pins
+	alarms raised
+	rescue rescue
+	census census
+	relays atomic.Int64 // see relaysMax
+	timers seenLines    // that failed
 
 	ctx           context.Context // of all goroutines
 	cancel        context.CancelFunc
@@ -99,11 +98,13 @@ func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
 		run: random64(), cfg: cfg, log: limitLines(cfg.Logger).With("node", cfg.Name), started: time.Now(), startedAt: monotonic(),
-		inbox: newInbox(), works: queue[replica.Work]{wake: newSignal()}, reports: queue[reportAsk]{wake: newSignal()}, book: newBook(),
+		works: queue[replica.Work]{wake: newSignal()}, reports: queue[reportAsk]{wake: newSignal()}, book: newBook(),
 		ctx: ctx, cancel: cancel,
 		ready: make(chan struct{}), done: make(chan struct{}), gossipChanged: newSignal(), gossipStarted: make(chan struct{}), web: webConns{conns: make(chan net.Conn)},
 		timers: seenLines{most: 1, window: timerWindow},
 	}
+	n.setBudget(replica.NewBudget(cfg.Memory, n.durability()))
+	n.inbox = newInbox(&n.budget)
 	n.readers, n.watches, n.calls = newReaders(n), newWatches(n), newCalls()
 	if err := cmp.Or(n.loadKeys(), n.loadCertificate()); err != nil {
 		n.release(nil)

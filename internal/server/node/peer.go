@@ -161,7 +161,7 @@ func (n *Node) servePeer(conn *caller) error {
 	defer close(ended)
 	n.group.Go(func() { sayAlive(conn, ended) })
 	r.SetMax(wire.FrameBytesMax)
-	defer n.countArriving(r, conn, &n.entering)()
+	defer countArriving(r, conn, &n.entering)()
 	if err = n.readPeer(r, conn, hello); errors.Is(err, errRenewed) {
 		return err
 	}

@@ -5,41 +5,38 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/textfile"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
-	// bodyBytesMax bounds a request's body, as the native protocol does its frames, and
-	// bodiesBytesMax all that are here.
-	bodyBytesMax   = 64 << 20
-	bodiesBytesMax = 256 << 20
+	// bodyBytesMax bounds a request's body, as the native protocol does its frames.
+	bodyBytesMax = 64 << 20
+	// ownBytesMax bounds all bodies, and all responses, of a server that has no node.
+	ownBytesMax = 256 << 20
 	// valueBytes is about what a value of JSON takes in memory beside its text.
 	valueBytes = 64
 	// chunkBytes are read before their memory counts; what follows doubles.
 	chunkBytes = 16 << 10
 	// sendBytes of an answer have to be taken within writeTimeout.
 	sendBytes = 64 << 10
-	// largeBytes is the size from which on an answer needs room, and answersBytesMax what
-	// there is for all that wait to be taken.
-	largeBytes      = 64 << 10
-	answersBytesMax = 256 << 20
+	// largeBytes is the size above which a response needs room in the budget.
+	largeBytes = 64 << 10
 	// arrivingTimeout is how long as many bytes as have come may take to come again.
 	arrivingTimeout = time.Minute
 )
 
 // bodies counts the memory of all bodies that are being read or carried out.
-type bodies struct{ held atomic.Int64 }
+type bodies struct{ held *node.Holder }
 
 // answers counts the memory of all answers that are being written.
-type answers struct{ held atomic.Int64 }
+type answers struct{ held *node.Holder }
 
-// errTooManyBodies refuses a request when all bodies, with its own, would exceed bodiesBytesMax.
+// errTooManyBodies refuses a request when all bodies, with its own, would exceed their limit.
 var errTooManyBodies = &client.Error{Code: client.CodeOverloaded, Message: "the node is receiving too many large requests"}
 
 // errNotTaken is what becomes of a large answer when there is no room for it.
@@ -56,7 +53,7 @@ func (j *job) dropped() error {
 // room tells whether another answer may wait to be taken. Small ones always may: a client
 // that takes nothing is not in the way of the others.
 func (a *answers) room(n int) bool {
-	return n <= largeBytes || a.held.Load()+int64(n) <= answersBytesMax
+	return n <= largeBytes || a.held.Admits(n)
 }
 
 // read reads a body. Its memory grows with what has come, not with what was announced.
@@ -64,8 +61,9 @@ func (a *answers) room(n int) bool {
 func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, release func(), err error) {
 	held := int64(0)
 	release = func() { b.held.Add(-held) }
-	if r.ContentLength > bodyBytesMax {
-		return nil, release, tooLarge()
+	most := min(bodyBytesMax, b.held.Limit())
+	if r.ContentLength > most {
+		return nil, release, tooLarge(most)
 	}
 	control := http.NewResponseController(w)
 	size := chunkBytes
@@ -74,19 +72,22 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 	}
 	for body = make([]byte, 0, size); ; {
 		if len(body) == cap(body) {
-			more := int64(cap(body))
-			if b.held.Add(more) > bodiesBytesMax {
-				b.held.Add(-more)
+			end := most
+			if r.ContentLength >= int64(len(body)) {
+				end = r.ContentLength
+			}
+			more := min(int64(len(body)), end+1-int64(len(body)))
+			if !b.held.Take(more) {
 				return nil, release, errTooManyBodies
 			}
 			held += more
-			body = slices.Grow(body, cap(body))
+			body = append(make([]byte, 0, len(body)+int(more)), body...)
 		}
 		control.SetReadDeadline(time.Now().Add(arrivingTimeout)) //nolint:errcheck // reading reports it
 		for from := len(body); len(body) < cap(body) && len(body) < max(2*from, chunkBytes); {
 			n, err := r.Body.Read(body[len(body):cap(body)])
-			if body = body[:len(body)+n]; len(body) > bodyBytesMax { // its length was not announced
-				return nil, release, tooLarge()
+			if body = body[:len(body)+n]; int64(len(body)) > most { // its length was not announced
+				return nil, release, tooLarge(most)
 			}
 			if errors.Is(err, io.EOF) {
 				control.SetReadDeadline(time.Time{}) //nolint:errcheck // as above
@@ -115,18 +116,23 @@ func (b *bodies) parse(text []byte, o *options) (v any, release func(), err erro
 			held += valueBytes
 		}
 	}
-	release = func() { b.held.Add(-held) }
-	if b.held.Add(held) > bodiesBytesMax {
-		return nil, release, errTooManyBodies
+	if held+int64(len(text)) > b.held.Limit() {
+		p := badArgument("the JSON has %d values, more than this node has memory for; send fewer at a time", held/valueBytes)
+		p.Status = http.StatusRequestEntityTooLarge
+		return nil, func() {}, p
 	}
+	if !b.held.Take(held) {
+		return nil, func() {}, errTooManyBodies
+	}
+	release = func() { b.held.Add(-held) }
 	if v, err = o.parse(text); err != nil && !json.Valid(text) {
 		err = badArgument("invalid JSON: %v", err)
 	}
 	return v, release, err
 }
 
-func tooLarge() error {
-	p := badArgument("a body has at most %d bytes", bodyBytesMax)
+func tooLarge(most int64) error {
+	p := badArgument("a body has at most %d bytes", most)
 	p.Status = http.StatusRequestEntityTooLarge
 	return p
 }

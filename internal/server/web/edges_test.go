@@ -158,7 +158,7 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 2*largeBytes)+`"]`)
 	server := OfClient(s.member, nil)
-	server.answers.held.Store(answersBytesMax)
+	server.answers.held.Store(ownBytesMax)
 	for _, c := range []struct{ what, body, want string }{
 		{"GET /v1/call/kv/get/k", ``, `"status":503,"code":"overloaded"`},
 		{"GET /v1/state/kv/data", ``, `"status":503,"code":"overloaded"`},
@@ -179,8 +179,8 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 			t.Errorf("%s %s: %d %.300s, want %s", c.what, c.body, w.Code, w.Body, c.want)
 		}
 	}
-	if held := server.answers.held.Load(); held != answersBytesMax {
-		t.Errorf("%d bytes are held after the answers", held-answersBytesMax)
+	if held := server.answers.held.Load(); held != ownBytesMax {
+		t.Errorf("%d bytes are held after the answers", held-ownBytesMax)
 	}
 }
 

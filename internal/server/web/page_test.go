@@ -50,7 +50,7 @@ func TestPage(t *testing.T) {
 	}
 	seconds := func(d time.Duration) string { return fmt.Sprintf("%d s", int(d.Seconds())) }
 	for _, limit := range []string{
-		fmt.Sprintf("%d KiB, within %s", headBytesMax>>10, seconds(headTimeout)), fmt.Sprintf("%d MiB; all", bodyBytesMax>>20), fmt.Sprintf("bodies on a node %d MiB", bodiesBytesMax>>20),
+		fmt.Sprintf("%d KiB, within %s", headBytesMax>>10, seconds(headTimeout)), fmt.Sprintf("%d MiB; all", bodyBytesMax>>20),
 		fmt.Sprintf("%d,%03d in flight", linesMax/1000, linesMax%1000), fmt.Sprintf("%d,%03d; one more", callsMax/1000, callsMax%1000),
 		fmt.Sprintf("closed after %d min", int(idleTimeout.Minutes())), "nothing for " + seconds(writeTimeout), "comment every " + seconds(pulse),
 		fmt.Sprintf("1ms to %dh | %v |", int(timeoutMax.Hours()), client.DefaultTimeout),

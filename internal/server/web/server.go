@@ -67,7 +67,7 @@ type Server struct {
 // OfNode returns the Server of a node's port.
 func OfNode(n *node.Node, log *slog.Logger) *Server {
 	s := newServer(log, n.Hosts())
-	s.node = n
+	s.node, s.bodies.held, s.answers.held = n, n.Requests(), n.Responses()
 	return s
 }
 
@@ -75,6 +75,7 @@ func OfNode(n *node.Node, log *slog.Logger) *Server {
 func OfClient(c *client.Client, log *slog.Logger) *Server {
 	s := newServer(log, nil)
 	s.members, s.self = c, c
+	s.bodies.held, s.answers.held = node.NewHolder(ownBytesMax), node.NewHolder(ownBytesMax)
 	s.users[""] = newAccount(s, c)
 	return s
 }

@@ -632,15 +632,15 @@ func TestAnswersHaveDeadlines(t *testing.T) {
 // A body is taken up to its limit, unless its values take too much memory, and none is set
 // aside for what is only announced.
 func TestBodies(t *testing.T) {
-	s := newSite(t, node.Config{})
+	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
 	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1))) // of a length that is not announced
-	if _, _, err := new(bodies).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
+	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
 		t.Error("a body that is too long is taken")
 	}
-	const values = bodiesBytesMax / valueBytes
-	s.expect(503, `/large requests`, "POST /v1/call/kv/set", `["k",[0`+strings.Repeat(",0", values)+`]]`)
-	s.expect(200, `/"status":503.*large requests`, "POST /v1/calls", `["kv","set","k",[0`+strings.Repeat(",0", values)+`]]`)
+	values := int(s.node.Requests().Limit() / valueBytes)
+	s.expect(413, `/send fewer`, "POST /v1/call/kv/set", `["k",[0`+strings.Repeat(",0", values)+`]]`)
+	s.expect(200, `/"status":413.*send fewer`, "POST /v1/calls", `["kv","set","k",[0`+strings.Repeat(",0", values)+`]]`)
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","\"`+strings.Repeat(",", values)+`"]`)
 	conn, err := net.Dial("tcp", s.node.Addr())
 	if err != nil {
