@@ -25,9 +25,16 @@ func main() {
 
 // run carries out the command line and returns the exit code.
 func run() int {
-	cmd, err := newRoot().ExecuteContextC(context.Background())
+	root := newRoot()
+	root.SetOut(tty.Stdout)
+	cmd, err := root.ExecuteContextC(context.Background())
+	if exitCode(err) == exitOK { // lost output is a failure, whether or not the command noticed
+		err = tty.StdoutErr()
+	}
 	var exit *shell.ExitError
-	if err != nil && !errors.As(err, &exit) && !errors.Is(err, shell.ErrInterrupted) {
+	if errors.Is(err, shell.ErrInterruptedWrite) {
+		fmt.Fprintln(tty.Stderr, "syncsh:", shell.ErrInterruptedWrite)
+	} else if err != nil && !errors.As(err, &exit) && !errors.Is(err, shell.ErrInterrupted) {
 		json := cmd.Flags().Lookup("json")
 		text := shell.ErrorText(err, json != nil && json.Value.String() == "true")
 		text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")

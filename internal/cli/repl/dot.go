@@ -173,6 +173,8 @@ func runTool(variable, usual string, in io.Reader, args ...string) error {
 	}
 	cmd := exec.Command(words[0], append(words[1:], args...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, os.Stdout, os.Stderr
+	toolRuns.Store(true)
+	defer toolRuns.Store(false)
 	if err := cmd.Run(); err != nil {
 		return &shell.LuaError{Text: fmt.Sprintf("%s: %v; $%s may name another program", words[0], err, variable)}
 	}

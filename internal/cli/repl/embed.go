@@ -88,6 +88,7 @@ func StartDev(ctx context.Context, count int, build string) (*Dev, error) {
 	if err != nil {
 		return nil, err
 	}
+	temporary.Store(dir, nil)
 	d := &Dev{dir: dir, build: build, cut: map[string]bool{}}
 	if err := d.start(ctx, count); err != nil {
 		d.Close()

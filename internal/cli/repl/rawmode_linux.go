@@ -13,3 +13,9 @@ func typedAhead(fd int) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return err != nil || n > 0
 }
+
+// inForeground reports whether the process may change the terminal without being stopped.
+func inForeground(fd int) bool {
+	group, err := unix.IoctlGetUint32(fd, unix.TIOCGPGRP)
+	return err == nil && int(group) == unix.Getpgrp()
+}

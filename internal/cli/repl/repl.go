@@ -82,7 +82,7 @@ func (s *screen) Write(b []byte) (int, error) {
 
 func runTerminal(ctx context.Context, conf Config) error {
 	t := &terminal{conf: conf, colours: tty.Colours()}
-	t.keys = &typeahead{ReadCloser: os.Stdin, cells: &t.cells}
+	t.keys = &typeahead{in: tty.Stdin, cells: &t.cells}
 	t.setPrompt(ctx)
 	rl, err := readline.NewEx(&readline.Config{
 		Prompt: t.promptText(), HistoryLimit: historyLinesMax, HistorySearchFold: true,
@@ -99,7 +99,9 @@ func runTerminal(ctx context.Context, conf Config) error {
 	defer t.history.file.Close()
 	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
 		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours}})
-	defer s.Close()
+	defer func() { // a timer may be stuck in a command that only a second signal ends
+		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
+	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
 	t.console.terminal = os.Stdin
 	for _, file := range conf.Files {
@@ -246,7 +248,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		case s.Err() != nil:
 			return s.Err()
 		case errors.As(err, &exit): // a signal ended it
-			return exit
+			return err
 		case err != nil:
 			t.report(err)
 		}
@@ -255,6 +257,9 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 
 // readInput reads what is typed until Enter, or pasted.
 func (t *terminal) readInput() (string, error) {
+	if t.colours { // what an input printed may have left a colour set
+		fmt.Print(tty.Reset)
+	}
 	if os.Getenv("TERM") != "dumb" {
 		io.WriteString(os.Stdout, pasteOn)        //nolint:errcheck // readline will tell
 		defer io.WriteString(os.Stdout, pasteOff) //nolint:errcheck // as above

@@ -6,8 +6,12 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
+
+	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
@@ -25,32 +29,70 @@ func endSignals() []os.Signal {
 	return slices.DeleteFunc(signals, signal.Ignored)
 }
 
-// Interruptible runs f with a context that Ctrl-C, or a signal that asks the
-// process to end, cancels. If f ends because of such a signal, the exit code
-// tells which.
+// forceDelay is how long the process may still end in order after a second signal.
+// Signals often come in pairs: timeout(1) sends two, and so does a closing terminal.
+const forceDelay = 300 * time.Millisecond
+
+// toolRuns is set while an editor or pager has the terminal. Ctrl-C is meant for it then.
+var toolRuns atomic.Bool
+
+// temporary holds the directories that a forced exit must delete.
+var temporary sync.Map
+
+// Interruptible runs f with a context that Ctrl-C, SIGTERM or SIGHUP cancels. If f ends
+// because of one of the latter, the error carries the signal's exit code. If f does not
+// end, a second signal restores the terminal and exits the process.
 func Interruptible(ctx context.Context, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	signals := make(chan os.Signal, 1)
+	defer cancel()
+	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, append(endSignals(), os.Interrupt)...)
-	var got atomic.Pointer[os.Signal]
-	watched := make(chan struct{})
+	restore := saveTerminal()
+	var got os.Signal
+	returned, watched := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(watched)
-		select {
-		case s := <-signals:
-			got.Store(&s)
-			cancel()
-		case <-ctx.Done():
+		var force <-chan time.Time
+		for {
+			select {
+			case s := <-signals:
+				if s == os.Interrupt && toolRuns.Load() {
+					continue
+				}
+				if got != nil && force == nil {
+					force = time.After(forceDelay)
+				}
+				got = s
+				cancel()
+			case <-force:
+				restore()
+				temporary.Range(func(dir, _ any) bool { os.RemoveAll(dir.(string)); return true })
+				os.Exit(signalExit(got).Code)
+			case <-returned:
+				return
+			}
 		}
 	}()
 	err := f(ctx)
 	signal.Stop(signals)
-	cancel()
+	close(returned)
 	<-watched
-	if s := got.Load(); s != nil && *s != os.Interrupt && errors.Is(err, shell.ErrInterrupted) {
-		return signalExit(*s)
+	if got != nil && got != os.Interrupt && errors.Is(err, shell.ErrInterrupted) {
+		return errors.Join(signalExit(got), err)
 	}
 	return err
+}
+
+// saveTerminal returns a function that restores the current mode of the terminal, if
+// standard input is one.
+func saveTerminal() (restore func()) {
+	fd := int(os.Stdin.Fd())
+	state, err := term.GetState(fd)
+	return func() {
+		if err == nil && inForeground(fd) {
+			_ = term.Restore(fd, state)
+		}
+	}
 }
 
 // signalExit is the error of what a signal ended.

@@ -19,7 +19,7 @@ import (
 // readline draws the whole line again for each character: a pasted line of 10 KB took
 // 12 s. So a text that is pasted, or arrives in one piece, becomes one key.
 type typeahead struct {
-	io.ReadCloser
+	in    io.Reader
 	cells *cells
 	ahead atomic.Bool // the next Read returns what was typed while code ran
 	read  []byte      // what may be the beginning of more
@@ -70,9 +70,12 @@ func (t *typeahead) exitRaw() error {
 	return nil
 }
 
+// Close leaves standard input open.
+func (t *typeahead) Close() error { return nil }
+
 func (t *typeahead) Read(p []byte) (int, error) {
 	for len(t.keys) == 0 {
-		n, err := t.ReadCloser.Read(p)
+		n, err := t.in.Read(p)
 		ahead := t.ahead.Swap(false)
 		for _, c := range p[:n] {
 			if c == 0 && ahead {

@@ -7,7 +7,7 @@
 // A Session is one Lua state with the full standard library and the objects of a
 // cluster as globals. Client code is cooperative: a chunk, a timer's function, a
 // callback each run as a task of their own, one task at a time, and a task gives
-// way only where it waits (a call, sleep, await). A task that waits holds up no
+// way only where it waits (a call, sleep, await, a command, I/O). A task that waits holds up no
 // other. Callbacks run in the order in which replies and timers arrived.
 //
 // Replicated methods are proposed, query methods asked of the cluster, fields
@@ -23,5 +23,5 @@
 //
 // session.go has Session, task.go how tasks take turns, objects.go the proxies,
 // fields.go and paging.go reads of state,
-// local.go local methods, compile.go how input becomes code.
+// io.go and file.go I/O, local.go local methods, compile.go how input becomes code.
 package shell

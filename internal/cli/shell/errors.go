@@ -16,6 +16,8 @@ import (
 var (
 	// ErrInterrupted is returned when what ran was cancelled, as by Ctrl-C.
 	ErrInterrupted = errors.New("interrupted")
+	// ErrInterruptedWrite is the ErrInterrupted of code that was waiting for a replicated call.
+	ErrInterruptedWrite = fmt.Errorf("%w; a call was already sent and may still be applied", ErrInterrupted)
 	// ErrClosed is returned when the session was closed.
 	ErrClosed = errors.New("session closed")
 	// ErrInstructions is returned when the code of a session has executed as many

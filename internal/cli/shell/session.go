@@ -63,7 +63,9 @@ type Session struct {
 	JSON   atomic.Bool // results are printed as JSON
 	Timing atomic.Bool // the time that an input took is printed
 
-	out sync.Mutex // one line is written at a time
+	out    sync.Mutex   // one line is written at a time
+	stdout io.Writer    // the output as tasks write to it: it yields if it blocks
+	writes atomic.Int64 // replicated calls that await their response
 
 	builtins []builtin // that are documented here
 
@@ -97,6 +99,7 @@ func New(conf Config) *Session {
 		proxies: map[string]*lua.LUserData{}, scripts: map[string]*localScript{},
 		declared: map[string]bool{}, timers: map[*timer]bool{}, watches: map[*subscription]bool{},
 	}
+	s.stdout = s.yieldingWriter(s)
 	s.JSON.Store(conf.JSON)
 	if conf.Mode == wire.Stale { // which .stale off ends
 		s.Stale.Store(true)
@@ -106,6 +109,7 @@ func New(conf Config) *Session {
 	s.catalog.Store(new(api.Catalog))
 	s.openLibraries()
 	s.openFields(l)
+	files := s.openIO(l)
 	if conf.World != nil {
 		s.openWorld()
 	}
@@ -119,6 +123,7 @@ func New(conf Config) *Session {
 	go func() {
 		defer close(s.done)
 		s.sched.run(ctx, s.checkIdle)
+		files.cleanUp()
 		l.Close()
 	}()
 	return s
@@ -155,7 +160,13 @@ func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 	defer context.AfterFunc(s.ctx, cancel)()
 	result := make(chan error, 1)
 	s.sched.post(func() {
-		ok := s.sched.start(s.main, ctx, func(t *task) { result <- s.failure(t.ctx, f(t)) })
+		ok := s.sched.start(s.main, ctx, func(t *task) {
+			err := s.failure(t.ctx, f(t))
+			if err == ErrInterrupted && (t.unconfirmed || s.writes.Load() > 0) {
+				err = ErrInterruptedWrite
+			}
+			result <- err
+		})
 		if !ok {
 			result <- &LuaError{Text: fmt.Sprintf("more than %d tasks wait", tasksMax)}
 		}
@@ -289,10 +300,10 @@ func (s *Session) printResults(values []lua.LValue) error {
 		if err != nil {
 			return &LuaError{Text: err.Error()}
 		}
-		if len(values) > 0 {
-			s.writeLine(text)
+		if len(values) == 0 {
+			return nil
 		}
-		return nil
+		return s.printLine(text)
 	}
 	for i, v := range values { // an error object is for code; people read its text
 		if e, ok := s.CallError(v); ok {
@@ -310,8 +321,13 @@ func (s *Session) printResults(values []lua.LValue) error {
 		_, person := s.conf.Out.(tty.Guard)
 		lines = formatResults(values, person)
 	}
-	s.writeLine(strings.Join(lines, "\n")) // in one piece: readline redraws its line after each
-	return nil
+	return s.printLine(strings.Join(lines, "\n")) // in one piece: readline redraws its line after each
+}
+
+// printLine writes a line for the current task.
+func (s *Session) printLine(line string) error {
+	_, err := io.WriteString(s.stdout, line+"\n")
+	return err
 }
 
 // Results are those of the last input that had any, uncut.
@@ -360,6 +376,9 @@ func (s *Session) Drain(ctx context.Context, timers bool) error {
 	case <-w.done:
 	case <-s.done:
 	case <-ctx.Done():
+		if s.writes.Load() > 0 {
+			return ErrInterruptedWrite
+		}
 		return ErrInterrupted
 	}
 	return s.Err()
@@ -433,6 +452,11 @@ func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []b
 			return command.Result{}, &command.Error{Code: command.CodeNoLeader, Message: fmt.Sprintf("no leader was found within %v; nothing happened", s.conf.Timeout)}
 		}
 	}
+	write := op == wire.OpPropose && s.sched.current.ctx.Err() == nil
+	if write {
+		s.writes.Add(1)
+		defer s.writes.Add(-1)
+	}
 	werr := s.sched.current.wait(func(wake func()) {
 		s.send(s.sched.current.ctx, s.sched.current.proc.cluster, op, mode, timeout, payload, func(got command.Result, gotErr error) {
 			r, err = got, gotErr
@@ -440,6 +464,7 @@ func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []b
 		})
 	})
 	if werr != nil {
+		s.sched.current.unconfirmed = s.sched.current.unconfirmed || write
 		// Its variables may still be written: nothing of them is read.
 		return command.Result{}, werr
 	}

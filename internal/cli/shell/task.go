@@ -12,6 +12,10 @@ import (
 // tasksMax bounds the tasks that exist at once, each with a Lua stack of its own.
 const tasksMax = 4096
 
+// writePatience is how long a task may spend in writes before the others get a turn.
+// Writes that don't block thus keep a task's output together.
+const writePatience = 100 * time.Millisecond
+
 // scheduler lets tasks take turns on one Lua state. Events run one after the
 // other on its goroutine; an event that starts or continues a task lasts until
 // that task waits or ends, so exactly one of them touches the Lua state.
@@ -47,6 +51,11 @@ type task struct {
 	// looked is how long it took to learn of the objects: the call that needed it has so
 	// much less time.
 	looked time.Duration
+
+	patience time.Duration // what is left of writePatience in this turn
+	watchdog *time.Timer   // ends the turn on the task's behalf during mayBlock
+	// unconfirmed is set when the task was interrupted while waiting for the response to a write.
+	unconfirmed bool
 
 	unread  []*field           // of the expressions that it is evaluating
 	printed *lua.FunctionProto // the input that it runs, which may return a field
@@ -115,7 +124,7 @@ func (s *scheduler) start(p *Process, ctx context.Context, job func(*task)) bool
 		ctx = metered{ctx, s.left}
 	}
 	t.job, t.proc, t.ctx, t.ended, t.looked = job, p, ctx, false, 0
-	t.unread, t.printed = nil, nil
+	t.unread, t.printed, t.unconfirmed = nil, nil, false
 	p.tasks = append(p.tasks, t)
 	t.thread.SetContext(ctx)
 	s.resumeTask(t)
@@ -133,7 +142,7 @@ func (t *task) loop() {
 
 // resumeTask runs t until it waits or ends.
 func (s *scheduler) resumeTask(t *task) {
-	s.current = t
+	s.current, t.patience = t, writePatience
 	t.turn <- struct{}{}
 	<-s.parked
 	s.current = nil
@@ -174,4 +183,38 @@ func (t *task) wait(begin func(wake func())) error {
 		return ErrInterrupted
 	}
 	return nil
+}
+
+// block calls f, which blocks in the operating system, while other tasks run. f must not
+// touch the Lua state or the session. In a simulation no time passes and nothing else runs.
+func (t *task) block(f func()) {
+	t.patience = 0
+	t.mayBlock(f)
+}
+
+// mayBlock is like block for an f that usually returns at once: other tasks run only
+// once the task's patience is used up.
+func (t *task) mayBlock(f func()) {
+	s := t.sched
+	if s.step != nil {
+		f()
+		return
+	}
+	thread, began, patient := s.lua.G.CurrentThread, time.Now(), t.patience > 0
+	switch {
+	case !patient:
+		s.parked <- struct{}{}
+	case t.watchdog == nil:
+		t.watchdog = time.AfterFunc(t.patience, func() { s.parked <- struct{}{} })
+	default:
+		t.watchdog.Reset(t.patience)
+	}
+	f()
+	if patient && t.watchdog.Stop() {
+		t.patience -= time.Since(began)
+		return
+	}
+	s.post(func() { s.resumeTask(t) })
+	<-t.turn
+	s.lua.G.CurrentThread = thread
 }

@@ -6,19 +6,41 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 )
 
 // Stdout and Stderr are where commands write: names, values and messages come from other
 // people, and must not move the cursor of a terminal or change it. See Guard.
-var Stdout, Stderr = standard(os.Stdout), standard(os.Stderr)
+var Stdout, Stderr = standard(os.Stdout, &stdout), standard(os.Stderr, os.Stderr)
 
-func standard(f *os.File) io.Writer {
-	if Is(f) {
-		return Guard{f}
+var stdout checkedStdout
+
+// checkedStdout remembers the first failed write to standard output.
+type checkedStdout struct{ err atomic.Pointer[error] }
+
+func (c *checkedStdout) Write(p []byte) (int, error) {
+	n, err := os.Stdout.Write(p)
+	if failure := err; failure != nil {
+		c.err.CompareAndSwap(nil, &failure)
 	}
-	return f
+	return n, err
+}
+
+// StdoutErr returns the first error of a write to Stdout, if any.
+func StdoutErr() error {
+	if err := stdout.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func standard(f *os.File, w io.Writer) io.Writer {
+	if Is(f) {
+		return Guard{w}
+	}
+	return w
 }
 
 // Harmless writes the control characters of a text as numbers, as Lua has them: \027.
@@ -43,24 +65,80 @@ func Harmless(text string) string {
 	return b.String()
 }
 
-// painted are the escape sequences of Paint.
-var painted = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+// sgr matches the sequences that select colours and text attributes.
+const sgr = `\x1b\[[0-9;:]*m`
 
-// Guard makes what is written to a terminal harmless, but for colours. Each write has
-// whole characters.
+var (
+	colours = regexp.MustCompile(sgr)
+	// drawing adds cursor movement, erasing, scrolling, cursor visibility, line wrapping and
+	// the alternate screen. It has nothing that sets a title, reaches the clipboard, remaps
+	// characters or makes the terminal send input.
+	drawing = regexp.MustCompile(sgr + `|[\a\x08\r]|\x1b(?:[78DEMc]|\(B|\[(?:[0-9;]*[@A-HJ-MPSTXdfrsu]|\?(?:7|12|25|47|1047|1049)[hl]))`)
+	// unfinished matches the start of such a sequence at the end of a write.
+	unfinished = regexp.MustCompile(`\x1b(?:\(|\[\??[0-9;:]{0,64})?$`)
+)
+
+// Guard escapes the control characters written to a terminal, except for colours. Each
+// write must consist of whole characters.
 type Guard struct{ Terminal io.Writer }
 
 func (g Guard) Write(p []byte) (int, error) {
-	var b strings.Builder
-	at := 0
-	for _, colour := range painted.FindAllIndex(p, -1) {
-		b.WriteString(Harmless(string(p[at:colour[0]])))
-		b.Write(p[colour[0]:colour[1]])
-		at = colour[1]
-	}
-	b.WriteString(Harmless(string(p[at:])))
-	if _, err := io.WriteString(g.Terminal, b.String()); err != nil {
+	if _, err := io.WriteString(g.Terminal, escapeExcept(colours, string(p))); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// Canvas is like Guard, but also passes cursor movement and erasing. Characters and
+// sequences may span writes.
+type Canvas struct {
+	Terminal io.Writer
+	held     string // the incomplete end of the last write
+}
+
+func (c *Canvas) Write(p []byte) (int, error) {
+	text := c.held + string(p)
+	end := len(text)
+	if at := unfinished.FindStringIndex(text); at != nil {
+		end = at[0]
+	}
+	for i := max(len(text)-utf8.UTFMax, 0); i < end; i++ {
+		if !utf8.FullRuneInString(text[i:]) {
+			end = i
+		}
+	}
+	c.held = strings.Clone(text[end:])
+	if _, err := io.WriteString(c.Terminal, escapeExcept(drawing, text[:end])); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+func escapeExcept(allowed *regexp.Regexp, text string) string {
+	var b strings.Builder
+	at := 0
+	for _, m := range allowed.FindAllStringIndex(text, -1) {
+		if sequence := text[m[0]:m[1]]; !conceals(sequence) {
+			b.WriteString(Harmless(text[at:m[0]]) + sequence)
+			at = m[1]
+		}
+	}
+	return b.String() + Harmless(text[at:])
+}
+
+// conceals reports whether a sequence selects attribute 8, invisible text.
+func conceals(sequence string) bool {
+	if !strings.HasSuffix(sequence, "m") {
+		return false
+	}
+	params := strings.Split(sequence[len("\x1b["):len(sequence)-1], ";")
+	for i := 0; i < len(params); i++ {
+		switch p := strings.TrimLeft(params[i], "0"); {
+		case p == "8" || strings.HasPrefix(p, "8:"):
+			return true
+		case (p == "38" || p == "48") && i+1 < len(params): // an 8 may be part of the colour
+			i += map[string]int{"5": 2, "2": 4}[params[i+1]]
+		}
+	}
+	return false
 }

@@ -22,6 +22,9 @@ const (
 	Grey   = "90"
 )
 
+// Reset selects the default colours and attributes.
+const Reset = "\x1b[0m"
+
 // Colours follows no-color.org: NO_COLOR, whatever it is set to unless empty,
 // turns colours off, and so does a terminal that can't show them.
 func Colours() bool { return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" }
@@ -31,7 +34,7 @@ func Paint(colour, text string) string {
 	if colour == "" || text == "" {
 		return text
 	}
-	return "\x1b[" + colour + "m" + text + "\x1b[0m"
+	return "\x1b[" + colour + "m" + text + Reset
 }
 
 // Is tells whether a file is a terminal.
