@@ -36,10 +36,19 @@ func BadName(name string) string {
 	return ""
 }
 
-// objectFunction is object(name [, options]) in a script's chunk.
+// objectFunction is object(name [, options]) in a script's chunk, and object(self), the
+// object's name, in a method.
 func objectFunction(L *lua.LState) int {
 	x := execOf(L)
 	p := x.prog
+	if t, ok := state.TableOf(L.Get(1)); ok && x.mode != modeLoad && !x.limits.has(quirkNoOwnName) {
+		x.must(x.Steps(lookupSteps))
+		o := x.roots.withTable(t)
+		if o == nil {
+			throwf(L, "object: the table is not an object; object(self) returns an object's name")
+		}
+		return luastd.Push(L, lua.LString(o.name))
+	}
 	if x.mode != modeLoad || p.loading == nil {
 		throwf(L, "object: objects are defined when the script is loaded, not by methods")
 	}
@@ -75,6 +84,10 @@ func (x *exec) objectOptions(d *definition, t *state.Table) {
 	t.Each(nil, func(k, v lua.LValue) bool {
 		if k == lua.LString("stepwise") && !x.limits.has(quirkNoSteps) {
 			d.stepwise = lua.LVAsBool(v)
+			return true
+		}
+		if k == lua.LString("strict") && !x.limits.has(quirkNoStrict) {
+			d.strict = lua.LVAsBool(v)
 			return true
 		}
 		if k != lua.LString("version") {
@@ -165,7 +178,7 @@ func namespaceNewIndex(L *lua.LState) int {
 }
 
 func newMethod(name string, kind command.MethodKind, fn *lua.LFunction) *method {
-	m := &method{name: name, kind: kind, fn: fn, line: fn.Proto.LineDefined}
+	m := &method{name: name, kind: kind, fn: fn, script: fn.Proto.SourceName, line: fn.Proto.LineDefined}
 	for i := range int(fn.Proto.NumParameters) {
 		if p := fn.Proto.DbgLocals[i].Name; i > 0 || p != "self" {
 			m.params = append(m.params, p)

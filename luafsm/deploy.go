@@ -38,7 +38,7 @@ func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
 	if err := checkScripts(scripts, len(m.code.scripts)); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
 	}
-	report, err := m.activate(scripts)
+	report, err := m.activate(scripts, m.current.user)
 	if err != nil {
 		return m.refuseFailure(b, err)
 	}
@@ -60,7 +60,7 @@ func (m *Machine) flattened(s command.Script) error {
 }
 
 // activate executes a deploy and returns its report. After an error the caller rolls back.
-func (m *Machine) activate(scripts []command.Script) (report []string, err error) {
+func (m *Machine) activate(scripts []command.Script, by string) (report []string, err error) {
 	for _, s := range scripts {
 		if err := m.flattened(s); err != nil && m.current.dry { // it never reaches the log, so no version depends on it
 			return nil, err
@@ -92,10 +92,13 @@ func (m *Machine) activate(scripts []command.Script) (report []string, err error
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
 	if m.current.dry { // the client gets the report of the dry run
-		u.lines = append(m.orphans(p, u.roots), u.lines...)
+		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p))
 	}
 	if !m.limits.has(quirkNoLineage) {
 		m.noteDeployed(scripts)
+	}
+	if !m.limits.has(quirkNoDeployHistory) {
+		m.recordDeploy(p, scripts, by)
 	}
 	m.keepEvents(p.x)
 	if err := m.store.Commit(); err != nil {
@@ -108,6 +111,27 @@ func (m *Machine) activate(scripts []command.Script) (report []string, err error
 		m.announce(o)
 	}
 	return u.lines, nil
+}
+
+// removedBy lists the methods that objects have in p but not in next, a line per object.
+func (p *program) removedBy(next *program) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+		o := &object{class: name}
+		old, d := p.class(o), next.class(o)
+		if d == nil || old.name != name && old.name == d.name { // its state's line, or its prototype's, says so
+			continue
+		}
+		var removed []string
+		for _, mt := range old.order {
+			if d.methods[mt.name] == nil {
+				removed = append(removed, mt.name)
+			}
+		}
+		if len(removed) > 0 {
+			lines = append(lines, name+": "+command.RemovesMethods+strings.Join(removed, ", "))
+		}
+	}
+	return lines
 }
 
 func (m *Machine) appendLines(b []byte, lines []string) []byte {
@@ -259,7 +283,7 @@ func (u *upgrade) migrate(o *object) error {
 	}
 	if d == nil {
 		if u.m.prog.class(o) != nil {
-			u.lineAbout(o, "not defined any more, its state is kept")
+			u.lineAbout(o, command.RemovesObject)
 		}
 		return nil
 	}
@@ -420,6 +444,9 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	}
 	if next != m.code && !m.limits.has(quirkNoLineage) {
 		sure(m.store.Section(sectionLineage).SetString(m.prog.defs[name].script, lua.LNil))
+	}
+	if next != m.code && !m.limits.has(quirkNoDeployHistory) {
+		sure(m.store.Section(sectionDeploys).SetString(m.prog.defs[name].script, lua.LNil))
 	}
 	err := cmp.Or(m.store.Root().SetString(name, lua.LNil), m.store.Section(sectionMeta).SetString(name, lua.LNil), m.writeScripts(next.scripts))
 	p := m.prog

@@ -4,18 +4,23 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	lua "github.com/yuin/gopher-lua"
 	"github.com/zeebo/xxh3"
 )
 
-// describe describes the named objects; instances share the methods of their prototype.
-func (q *Querier) describe(v *Version, names []string) (objects []command.Object) {
-	methods := map[*definition][]command.Method{}
+// describe describes those of the named objects that the user may see; instances share the
+// methods of their prototype. A user who may not read everything gets only the scripts of
+// those objects, with their modules.
+func (q *Querier) describe(v *Version, names []string, scripts []command.Script) command.Description {
+	var objects []command.Object
+	methods, needed := map[*definition][]command.Method{}, map[string]bool{}
+	all := q.User.Name == "" || q.User.Rights.Allow(access.Need{Right: access.Read})
 	for _, name := range names {
 		o := v.roots.named(name)
-		if o == nil {
+		if o == nil || !all && !q.User.Rights.Sees(name) {
 			continue
 		}
 		od := command.Object{Name: name, Version: o.version}
@@ -30,16 +35,25 @@ func (q *Querier) describe(v *Version, names []string) (objects []command.Object
 			if d.name != name {
 				od.Prototype = d.name
 			}
+			if !all {
+				q.prog.modules.addRequired(needed, od.Script)
+				q.prog.modules.addRequired(needed, d.script)
+			}
 			if methods[d] == nil {
 				for _, m := range d.order {
-					methods[d] = append(methods[d], command.Method{Name: m.name, Kind: m.kind, Params: m.params, Doc: m.doc, Line: m.line})
+					if !m.private() {
+						methods[d] = append(methods[d], command.Method{Name: m.name, Kind: m.kind, Params: m.params, Doc: m.doc, Line: m.line})
+					}
 				}
 			}
 			od.Methods = methods[d]
 		}
 		objects = append(objects, od)
 	}
-	return objects
+	if !all {
+		scripts = slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool { return !needed[s.Name] })
+	}
+	return command.Description{Objects: objects, Scripts: scripts}
 }
 
 // catalog appends the result of a Catalog query.
@@ -69,7 +83,7 @@ func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 		}
 	}
 	slices.Sort(names)
-	out.Objects = q.describe(v, slices.Compact(names))
+	out.Description = q.describe(v, slices.Compact(names), out.Scripts)
 	return command.AppendCatalogResult(command.AppendOKHead(dst, uint64(v.index)), out), nil
 }
 

@@ -30,14 +30,14 @@
 //     the machine version, and quirks.go lists how earlier versions differ.
 //   - Runtime: source.go, dialect.go, code.go and memo.go compile scripts; program.go,
 //     define.go and modules.go load them. exec.go holds the budget and context of a running
-//     call, meta.go the operators, and owner.go the object that a call acts for. raise.go,
-//     errors.go and remedy.go turn failures into results.
+//     call, meta.go the operators, and owner.go the object that a call acts for. strict.go checks
+//     arguments against annotations. raise.go, errors.go and remedy.go turn failures into results.
 //   - Library: sandbox.go is the allowlist. base.go, tables.go, ordered.go, json.go and own.go
 //     implement the functions that need the state or the call, and host.go connects the pure
 //     ones in internal/lua.
 //   - Deploys: deploy.go deploys, creates and drops. scriptname.go validates names,
 //     instances.go selects the instances that a deploy affects, startup.go handles startup
-//     files, and stepwise.go runs migrations in steps.
+//     files, history.go keeps what a deploy replaced, and stepwise.go runs migrations in steps.
 //   - Sessions: sessions.go makes a retried command take effect once, chosen.go handles ids
 //     that clients choose, and streak.go batches the writes of consecutive calls.
 //   - Timers: timers.go sets and fires them, and failed.go keeps those that failed.

@@ -3,6 +3,7 @@ package luafsm
 import (
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -74,4 +75,31 @@ func (x *exec) appendError(b []byte, index uint64, r *raised) []byte {
 		}
 	}
 	return command.AppendError(b, index, code, text, x.trace, value)
+}
+
+// Failure is a client's call or query that ended with a script or budget error.
+type Failure struct {
+	Object, Method string
+	Prototype      string // the object whose method it is
+	User           string
+	Args           []byte // a msgpack array, valid during the callback only
+	Clock          int64  // of a call, in Unix milliseconds; 0 for a query
+	Result         command.Result
+}
+
+// report completes a Failure from the fields of the request and its result, and passes it to
+// failed unless the error is of another kind.
+func (p *program) report(failed func(Failure), f Failure, fields, result []byte) {
+	if failed == nil {
+		return
+	}
+	d := codec.NewDecoder(result)
+	if f.Result, _ = command.DecodeResult(&d); f.Result.Code != command.CodeScript && f.Result.Code != command.CodeBudget {
+		return
+	}
+	d.Reset(fields)
+	if o, mt, unknown := p.target(&d, ""); unknown == nil {
+		f.Object, f.Method, f.Prototype, f.Args = o.name, mt.name, p.class(o).name, d.Rest()
+		failed(f)
+	}
 }

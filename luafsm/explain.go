@@ -1,6 +1,9 @@
 package luafsm
 
 import (
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -17,9 +20,19 @@ const (
 
 // explain runs a call on a copy of v as if it were the next entry, and appends
 // what came of it. The copy shares all with v that the call does not change; it
-// is gone afterwards. index() is the next one, random() and caller() are not
-// those of the entry that a real call would be in.
-func (q *Querier) explain(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
+// is gone afterwards. index() is the next one, random() and the session of
+// caller() are not those of the entry that a real call would be in.
+func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, dst []byte) ([]byte, error) {
+	user := access.User{Name: q.User.Name, Rights: mayCallAll} // a reader may see what a call would do
+	if kind == command.ExplainAs {
+		name, err := d.String()
+		if err == nil {
+			user, err = v.impersonate(name)
+		}
+		if err != nil {
+			return dst, err
+		}
+	}
 	object, err := d.String()
 	if err != nil {
 		return dst, err
@@ -36,16 +49,31 @@ func (q *Querier) explain(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 		return dst, err
 	}
 	e := command.Explanation{Steps: command.Charge{Most: uint64(v.limits.instructions)}, Bytes: command.Charge{Most: uint64(v.limits.callBytes)}}
-	print := q.Print
-	q.Print = func(_, text string) { addPrint(&e, text) }
-	defer func() { q.Print = print }()
+	print, failed, sender := q.Print, q.Failed, q.User
+	q.Print, q.Failed, q.User = func(_, text string) { addPrint(&e, text) }, nil, user
+	defer func() { q.Print, q.Failed, q.User = print, failed, sender }()
 	if q.isQuery(v, object, method) {
 		q.explainQuery(v, &e, command.AppendQuery(nil, object, method, args))
-	} else if err := explainCall(v, q.Clock, &e, command.AppendCall(nil, 0, 0, object, method, args)); err != nil {
+	} else if err := explainCall(v, q.Clock, user, &e, command.AppendCall(nil, 0, 0, object, method, args)); err != nil {
 		return dst, err
 	}
 	dst = command.AppendOKHead(dst, uint64(v.index))
 	return command.AppendExplanation(codec.AppendArrayLen(dst, 1), &e), nil
+}
+
+var mayCallAll = access.Rights{{Right: access.Call}}
+
+// impersonate returns the user of a name. A cluster without users, as in development, takes
+// any name for that of a user who may call everything.
+func (v *Version) impersonate(name string) (access.User, error) {
+	if len(*v.users) == 0 {
+		return access.User{Name: name, Rights: mayCallAll}, access.CheckName(name)
+	}
+	u, known := (*v.users)[name]
+	if !known {
+		return u, &failure{command.CodeNotFound, fmt.Sprintf("no user %q", shown(name))}
+	}
+	return u, nil
 }
 
 // isQuery tells whether a call is that of a query method, which changes nothing.
@@ -91,10 +119,13 @@ func (v *Version) copy() (*Machine, *state.Version, error) {
 	return m, view, nil
 }
 
-func explainCall(v *Version, clock int64, e *command.Explanation, cmd []byte) error {
+func explainCall(v *Version, clock int64, user access.User, e *command.Explanation, cmd []byte) error {
 	m, view, err := v.copy()
 	if err != nil {
 		return err
+	}
+	if user.Name != "" {
+		m.users, cmd = &access.Users{user.Name: user}, command.AppendBy(nil, user.Login(), cmd)
 	}
 	m.clock = max(m.clock, clock)
 	m.current.seed = uint64(m.index) + 1

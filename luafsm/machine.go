@@ -21,6 +21,8 @@ type Options struct {
 	// TimerFailed receives the errors of timers, which no caller waits for; nil: Print
 	// does.
 	TimerFailed func(object, method, message string)
+	// Failed receives the calls of clients that end with a script or budget error.
+	Failed func(Failure)
 	// Memo, if set, spares the machine work that others have done.
 	Memo *Memo
 }
@@ -63,6 +65,7 @@ type Machine struct {
 		open   bool   // a transaction of the command is open
 		dry    bool   // DryRun
 		in     inSession
+		call   []byte // the fields of a client's call, once it runs
 
 		ceiling int64 // of the usage that the open transaction may leave; 0: none
 		fired   int64 // the ceiling before the timer that runs was removed
@@ -295,7 +298,7 @@ func reload(store *state.Store, lim *limits, print func(object, text string), c 
 	most := defaultLimits()
 	most.version, most.callBytes = lim.version, settingMax("call_bytes")
 	p := newProgram(store, &most, print)
-	p.x.start(modeLoad, chunkSteps*len(c.scripts))
+	p.x.start(modeLoad, 2*chunkSteps*len(c.scripts)) // each chunk, and its annotations
 	if err := p.load(c); err != nil {
 		return nil, err
 	}
@@ -307,7 +310,16 @@ func reload(store *state.Store, lim *limits, print func(object, text string), c 
 // the error.
 func (m *Machine) failed(b []byte, x *exec, r *raised) []byte {
 	m.rollback()
-	return x.appendError(b, m.current.index, r)
+	return m.reported(len(b), x.appendError(b, m.current.index, r))
+}
+
+// reported passes the error at b[start:] to Options.Failed if it ends a client's call, and
+// returns b.
+func (m *Machine) reported(start int, b []byte) []byte {
+	if m.current.call != nil && !m.current.dry {
+		m.prog.report(m.opts.Failed, Failure{User: m.current.user, Clock: m.clock}, m.current.call, b[start:])
+	}
+	return b
 }
 
 // refuse ends a command with an error that is not the script's.
@@ -317,13 +329,13 @@ func (m *Machine) refuse(b []byte, code command.Code, format string, args ...any
 	if code != command.CodeScript { // which may end as it likes
 		text = m.prog.x.advise(text)
 	}
-	return command.AppendError(b, m.current.index, code, text, "", nil)
+	return m.reported(len(b), command.AppendError(b, m.current.index, code, text, "", nil))
 }
 
 // command runs one command and appends its result. It may raise an error of the
 // program's Lua state instead.
 func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
-	m.current.index, m.current.open, m.current.in.t = index, false, nil
+	m.current.index, m.current.open, m.current.in.t, m.current.call = index, false, nil, nil
 	if m.err != nil {
 		return m.stopped(b)
 	}
@@ -335,7 +347,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	if err != nil || !m.streak.continuedBy(h) {
 		m.endStreak()
 	}
-	if err == nil && m.limits.has(quirkFewerCommands) && h.Kind.Since() > firstVersion {
+	if err == nil && h.Kind.Since() > m.limits.version {
 		err = fmt.Errorf("%s needs machine version %d", h.Kind, h.Kind.Since())
 	}
 	if err != nil {
@@ -369,12 +381,17 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		}
 	}
 	if user != "" && !m.current.dry { // behind enter: what has happened is told, also if the right is gone
-		if need, err := access.OfCommand(h.Kind, cmd[d.Offset():]); err != nil || !rights.Allow(need) {
-			return m.refuse(b, command.CodeDenied, "%s", access.Denied(user, need))
+		need, err := access.OfCommand(h.Kind, cmd[d.Offset():])
+		if m.limits.has(quirkNoMethodGrants) {
+			need.Method = ""
+		}
+		if err != nil || !rights.Allow(need) {
+			return m.refuse(b, command.CodeDenied, "%s", rights.Denied(user, need))
 		}
 	}
 	switch h.Kind {
 	case command.Call:
+		m.current.call = cmd[d.Offset():]
 		return m.call(b, d)
 	case command.Open:
 		return m.openSession(b, h)
@@ -395,6 +412,8 @@ func (m *Machine) administer(b []byte, h command.Head, d *codec.Decoder) []byte 
 	switch c.Kind {
 	case command.Deploy:
 		return m.deploy(b, c.Scripts)
+	case command.Replace:
+		return m.replace(b, c.Scripts, c.Expected)
 	case command.Startup:
 		return m.startup(b, c.Node, c.Scripts)
 	case command.Timers:
@@ -420,7 +439,7 @@ func (m *Machine) begins(x *exec, steps int) {
 	m.store.Fresh, m.current.ceiling = x.fresh, max(m.ceiling(), m.current.fired)
 }
 
-// call runs a replicated method. It is the hot path.
+// call runs a replicated method for a client or a timer. It is the hot path.
 func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 	p := m.prog
 	o, mt, f := p.target(d, "call")
@@ -432,6 +451,12 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 	case mt.kind == kindQuery:
 		return m.refuse(b, command.CodeBadArgument, "%s:%s is a query method: it doesn't go through the log", o.name, mt.name)
 	}
+	contract := mt.contract
+	if m.current.call == nil { // a timer
+		contract = nil
+	} else if mt.private() {
+		return m.refuseFailure(b, errPrivate(o, mt))
+	}
 	x := p.x
 	m.begins(x, m.limits.instructions)
 	x.object = o.name
@@ -439,9 +464,9 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 	L.SetTop(0)
 	L.Push(mt.fn)
 	L.Push(o.table.UserData())
-	n, err := x.pushArgs(d)
+	n, err := x.pushArgs(d, contract)
 	if err != nil {
-		return m.refuse(b, argumentCode(err), "%s:%s: arguments: %v", o.name, mt.name, err)
+		return m.refuse(b, argumentCode(err), "%s", argumentMessage(o, mt, err))
 	}
 	L.Call(n+1, lua.MultRet)
 	start := len(b)
@@ -461,8 +486,9 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 // clip is bytes from outside as a text of bounded length.
 func clip(b []byte) string { return string(b[:min(len(b), nameBytesMax)]) }
 
-// pushArgs decodes an array of arguments onto the stack.
-func (x *exec) pushArgs(d *codec.Decoder) (int, error) {
+// pushArgs decodes an array of arguments onto the stack, and checks them if there is a
+// contract.
+func (x *exec) pushArgs(d *codec.Decoder, c *contract) (int, error) {
 	n, err := d.ArrayLen()
 	if err != nil {
 		return 0, err
@@ -475,18 +501,34 @@ func (x *exec) pushArgs(d *codec.Decoder) (int, error) {
 		return 0, state.ErrBytes
 	}
 	lim := state.Limits{Depth: x.limits.nesting, Bytes: x.limits.messageBytes, Charge: x.decoded, KeepForm: !x.limits.has(quirkNoTableForms)}
-	for range n {
+	for i := range n {
 		v, err := x.store.DecodeValue(d, lim)
+		if err == nil && c != nil {
+			err = c.check(x, i, v)
+		}
 		if err != nil {
 			return 0, err
 		}
 		x.L.Push(v)
+	}
+	for i := n; c != nil && i < len(c.Params); i++ {
+		if err := c.check(x, i, lua.LNil); err != nil {
+			return 0, err
+		}
 	}
 	x.store.Slots = 0 // decoded has charged for them
 	if err := x.settle(); err != nil {
 		return 0, err
 	}
 	return n, d.End()
+}
+
+// argumentMessage is the message of an error of pushArgs.
+func argumentMessage(o *object, mt *method, err error) string {
+	if _, ok := err.(argumentError); ok {
+		return fmt.Sprintf("%s:%s: %v", o.name, mt.name, err)
+	}
+	return fmt.Sprintf("%s:%s: arguments: %v", o.name, mt.name, err)
 }
 
 // argumentCode is the code of an error of pushArgs.

@@ -13,7 +13,8 @@ import (
 // it is a require: scripts written for machine version 1 test it to find out whether they
 // may load something, and must still load after the upgrade.
 type modules struct {
-	builtin map[string]*state.Table
+	builtin  map[string]*state.Table
+	required map[string][]string // by each script, directly
 
 	// While the program is loaded:
 	scripts []*compiled
@@ -69,6 +70,9 @@ func (p *program) require(argument lua.LValue) lua.LValue {
 	if i < 0 {
 		throwf(L, "require: module '%s' is not deployed; deploy %s with this script", name, script)
 	}
+	if by := p.loading.Name; !slices.Contains(p.modules.required[by], script) {
+		p.modules.required[by] = append(p.modules.required[by], script)
+	}
 	result := p.runChunk(p.modules.scripts[i])
 	switch result {
 	case nil:
@@ -77,6 +81,16 @@ func (p *program) require(argument lua.LValue) lua.LValue {
 		throwf(L, "require: %s returns nothing; end it with 'return' and its table", script)
 	}
 	return result
+}
+
+// addRequired adds a script to a set, with the modules that it requires directly or through others.
+func (m *modules) addRequired(set map[string]bool, script string) {
+	if !set[script] {
+		set[script] = true
+		for _, module := range m.required[script] {
+			m.addRequired(set, module)
+		}
+	}
 }
 
 // RequireInMethod is the error of a method that requires a script.

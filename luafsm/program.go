@@ -30,7 +30,10 @@ type method struct {
 	fn     *lua.LFunction // nil for a local method: it runs at clients only
 	params []string
 	doc    string
+	script string // in which its function is defined
 	line   int
+
+	contract *contract // of a strict object's method; else nil
 }
 
 // definition is what a script says of an object.
@@ -39,6 +42,7 @@ type definition struct {
 	prototype string // of object(name, prototype): the object whose methods it has
 	version   int
 	stepwise  bool // migrate runs in steps
+	strict    bool // annotations are enforced
 	script    string
 	doc       string
 	line      int
@@ -128,7 +132,7 @@ func (p *program) load(c *code) (err error) {
 	lim := p.x.limits
 	p.x.mode, p.x.limits = modeLoad, loadLimits(lim.version)
 	defer func() { p.x.limits = lim }()
-	p.modules.scripts, p.modules.results = c.compiled, map[string]lua.LValue{}
+	p.modules.scripts, p.modules.results, p.modules.required = c.compiled, map[string]lua.LValue{}, map[string][]string{}
 	for _, s := range c.compiled {
 		if err = p.x.portion(chunkSteps, remedyLoad, func() error { return p.x.run(func() { p.runChunk(s) }) }); err != nil {
 			return err
@@ -138,7 +142,10 @@ func (p *program) load(c *code) (err error) {
 		p.renew()
 	}
 	p.x.mode = 0
-	return p.finish()
+	if err := p.finish(); err != nil {
+		return err
+	}
+	return p.readContracts(c)
 }
 
 // run is protect with an error as it is shown.

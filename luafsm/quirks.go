@@ -46,6 +46,18 @@ const (
 	quirkNoTableForms quirk = 2
 )
 
+// Quirks of version 2.
+const (
+	// object() has no option strict.
+	quirkNoStrict quirk = 3
+	// object(self) is an error.
+	quirkNoOwnName quirk = 3
+	// A permission for single methods grants nothing.
+	quirkNoMethodGrants quirk = 3
+	// Deploys record neither their time and user nor the sources that they replace.
+	quirkNoDeployHistory quirk = 3
+)
+
 // has reports whether the version in force has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

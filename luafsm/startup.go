@@ -121,7 +121,7 @@ func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byt
 				lines = append(lines, "updated "+s.Name)
 			}
 		}
-		report, err := m.activate(wanted)
+		report, err := m.activate(wanted, "node "+shown(node))
 		if err != nil {
 			return m.refuseFailure(b, err)
 		}

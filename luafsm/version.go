@@ -125,6 +125,11 @@ type Querier struct {
 	// query_instructions. From then on it is called every few milliseconds, and may block. An
 	// error ends the query.
 	Yield func() error
+	// User sends the queries. They are checked against the user's permissions, descriptions
+	// show only what those include, and caller() returns the name. Without a name, all is allowed.
+	User access.User
+	// Failed receives the query methods that end with a script or budget error.
+	Failed func(Failure)
 
 	code   *code
 	prog   *program
@@ -141,8 +146,19 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	d := codec.NewDecoder(query)
 	var f *failure
 	kind, err := command.DecodeQueryKind(&d)
+	if err == nil && q.User.Name != "" {
+		if need, unreadable := access.OfQuery(kind, query[d.Offset():]); unreadable != nil || !q.User.Rights.Allow(need) {
+			err = &failure{command.CodeDenied, q.User.Rights.Denied(q.User.Name, need)}
+		}
+	}
 	if err == nil {
 		switch kind {
+		case command.Deployments:
+			var withPrevious bool
+			if withPrevious, err = d.Bool(); err == nil {
+				list := deployments(v.state.Section(sectionDeploys), v.state, withPrevious)
+				return command.AppendDeployments(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), list)
+			}
 		case command.Settings:
 			return command.AppendSettingInfos(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), v.settingInfos())
 		case command.ListTimers:
@@ -166,7 +182,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			default:
 				dst = command.AppendOKHead(dst, uint64(v.index))
 				dst = codec.AppendArrayLen(dst, 1)
-				return command.AppendDescription(dst, command.Description{Objects: q.describe(v, v.roots.names()), Scripts: v.code.scripts})
+				return command.AppendDescription(dst, q.describe(v, v.roots.names(), v.code.scripts))
 			}
 		case command.Catalog:
 			dst, err = q.catalog(v, &d, dst)
@@ -178,8 +194,8 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			return command.AppendOK(dst, uint64(v.index), nil)
 		case command.Keys:
 			dst, err = q.keys(v, &d, dst)
-		case command.Explain:
-			dst, err = q.explain(v, &d, dst)
+		case command.Explain, command.ExplainAs:
+			dst, err = q.explain(v, kind, &d, dst)
 		default:
 			return q.method(v, &d, dst)
 		}
@@ -236,12 +252,16 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	if f != nil {
 		return refuse(f.code, "%s", f.text)
 	}
+	request := *d
 	o, mt, f := q.prog.target(d, "query")
 	switch {
 	case f != nil:
 		return refuse(f.code, "%s", f.text)
 	case mt.kind != kindQuery:
 		return refuse(command.CodeBadArgument, "%s:%s is a %s method, not a query", o.name, mt.name, mt.kind)
+	case mt.private():
+		f = errPrivate(o, mt)
+		return refuse(f.code, "%s", f.text)
 	}
 	x := q.prog.x
 	x.start(modeQuery, q.limits.instructions)
@@ -249,14 +269,14 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
 	}
 	// A query draws the same numbers from the same version on every node.
-	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), v.clock, uint64(v.clock), o.name, 0, ""
-	out := dst
+	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), v.clock, uint64(v.clock), o.name, 0, q.User.Name
+	out, ok := dst, false
 	failed := x.protect(func() {
 		x.L.Push(mt.fn)
 		x.L.Push(o.table.UserData())
-		n, err := x.pushArgs(d)
+		n, err := x.pushArgs(d, mt.contract)
 		if err != nil {
-			out = refuse(argumentCode(err), "%s:%s: arguments: %v", o.name, mt.name, err)
+			out = refuse(argumentCode(err), "%s", argumentMessage(o, mt, err))
 			return
 		}
 		x.L.Call(n+1, lua.MultRet)
@@ -264,9 +284,13 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		if out, err = x.appendValues(out); err != nil {
 			out = refuse(command.CodeScript, "%s:%s: result: %s", o.name, mt.name, x.advise(err.Error()))
 		}
+		ok = err == nil
 	})
 	if failed != nil {
-		return x.appendError(dst, uint64(v.index), failed)
+		out = x.appendError(dst, uint64(v.index), failed)
+	}
+	if !ok {
+		q.prog.report(q.Failed, Failure{User: q.User.Name}, request.Rest(), out[len(dst):])
 	}
 	return out
 }

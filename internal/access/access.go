@@ -34,10 +34,10 @@ var rightNames = [...]string{None: "none", Read: "read", Call: "call", Deploy: "
 
 func (r Right) String() string { return rightNames[min(r, Nobody)] }
 
-// A Grant gives a right. Read and Call may be for some objects only.
+// A Grant gives a right. Read and Call may be limited to some objects or methods.
 type Grant struct {
 	Right   Right
-	Objects []string // names, or beginnings of names with a * behind them; none: all
+	Objects []string // OBJECT or OBJECT.METHOD, where a final * matches any suffix; none: all objects
 }
 
 func (g Grant) String() string {
@@ -47,13 +47,20 @@ func (g Grant) String() string {
 	return g.Right.String() + ":" + strings.Join(g.Objects, ",")
 }
 
-// covers tells whether the grant is for an object, for all of them if the name is
-// empty.
-func (g Grant) covers(object string) bool {
-	return len(g.Objects) == 0 || object != "" && slices.ContainsFunc(g.Objects, func(o string) bool {
-		start, open := strings.CutSuffix(o, "*")
-		return o == object || open && strings.HasPrefix(object, start)
+// covers reports whether the grant is for what a request touches.
+func (g Grant) covers(n Need) bool {
+	return len(g.Objects) == 0 || slices.ContainsFunc(g.Objects, func(pattern string) bool {
+		object, method, ofMethod := strings.Cut(pattern, ".")
+		if n.Any {
+			return !ofMethod || !n.Whole
+		}
+		return n.Object != "" && matches(pattern, n.Object) || ofMethod && n.Method != "" && object == n.Object && matches(method, n.Method)
 	})
+}
+
+func matches(pattern, name string) bool {
+	prefix, open := strings.CutSuffix(pattern, "*")
+	return pattern == name || open && strings.HasPrefix(name, prefix)
 }
 
 // Rights are all grants of a user.
@@ -164,19 +171,42 @@ func (r Rights) Strings() []string {
 type Need struct {
 	Right  Right
 	Object string // which one; empty: all of them, or with Any one of them
+	Method string // the only one that is run; empty: the request needs the whole object
 	Any    bool   // the right for any object will do
+	Whole  bool   // with Any: but not one for single methods
 }
 
 // Allow tells whether the rights are enough.
 func (r Rights) Allow(n Need) bool {
 	return n.Right == None || slices.ContainsFunc(r, func(g Grant) bool {
-		return g.Right >= n.Right && (n.Any || g.covers(n.Object))
+		return g.Right >= n.Right && g.covers(n)
 	})
 }
 
-// Denied is the answer to a user who may not do something.
-func Denied(user string, n Need) string {
-	switch {
+// Sees reports whether the rights include an object or any of its methods. Its name, methods
+// and source are then listed.
+func (r Rights) Sees(object string) bool {
+	return r.Allow(Need{Right: Read, Object: object}) || r.hasMethodOf(object)
+}
+
+func (r Rights) hasMethodOf(object string) bool {
+	return slices.ContainsFunc(r, func(g Grant) bool {
+		return slices.ContainsFunc(g.Objects, func(pattern string) bool {
+			o, _, ofMethod := strings.Cut(pattern, ".")
+			return ofMethod && o == object
+		})
+	})
+}
+
+// Denied is the error message for a user whose rights, r, don't allow a request.
+func (r Rights) Denied(user string, n Need) string {
+	switch methods := r.hasMethodOf(n.Object); {
+	case methods && n.Method != "":
+		return fmt.Sprintf("%s may not %s %s:%s", user, n.Right, n.Object, n.Method)
+	case methods && n.Right == Read:
+		return fmt.Sprintf("%s may not read the state of %s, only use some of its methods", user, n.Object)
+	case n.Whole && len(r) > 0:
+		return user + " may only use single methods"
 	case n.Right == Nobody:
 		return user + " may not do this: only members may"
 	case n.Object != "":
@@ -196,10 +226,10 @@ func Denied(user string, n Need) string {
 func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 	switch kind {
 	case command.Call:
-		return onObject(Call, fields)
+		return onMethod(Call, fields)
 	case command.Open:
 		return Need{Right: Call, Any: true}, nil
-	case command.Deploy, command.Startup, command.Create, command.Drop, command.Timers:
+	case command.Deploy, command.Startup, command.Replace, command.Create, command.Drop, command.Timers:
 		return Need{Right: Deploy}, nil
 	case command.Setting, command.SetUser:
 		return Need{Right: Admin}, nil
@@ -210,15 +240,17 @@ func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 // OfQuery is what a query needs; fields are those behind its kind.
 func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 	switch kind {
-	case command.Query, command.Get, command.Keys, command.Page:
+	case command.Query:
+		return onMethod(Read, fields)
+	case command.Get, command.Keys, command.Page:
 		return onObject(Read, fields)
 	case command.CloseCursor, command.Cancel:
 		return Need{Right: Read, Any: true}, nil
 	case command.Describe, command.Catalog, command.Settings: // what is described is only what the user may read
 		return Need{Right: Read, Any: true}, nil
-	case command.Explain, command.ListTimers, command.ListMigrations: // it shows what other objects have
+	case command.Explain, command.ListTimers, command.ListMigrations, command.Deployments: // it shows what other objects have
 		return Need{Right: Read}, nil
-	case command.Users:
+	case command.Users, command.ExplainAs: // the latter reveals users and their permissions too
 		return Need{Right: Admin}, nil
 	}
 	return Need{Right: Nobody}, nil
@@ -229,4 +261,13 @@ func onObject(right Right, fields []byte) (Need, error) {
 	d := codec.NewDecoder(fields)
 	object, err := d.String()
 	return Need{Right: right, Object: cmp.Or(object, "?")}, err
+}
+
+// onMethod is a right on the method that the first two fields name. An unreadable method is
+// left for the state machine to report.
+func onMethod(right Right, fields []byte) (Need, error) {
+	d := codec.NewDecoder(fields)
+	object, err := d.String()
+	method, _ := d.String()
+	return Need{Right: right, Object: cmp.Or(object, "?"), Method: method}, err
 }

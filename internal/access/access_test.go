@@ -31,6 +31,7 @@ var commands = map[command.Kind]struct {
 	command.SetUser: {command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"read"}), "admin"},
 	command.By:      {command.AppendBy(nil, "anna", command.AppendOpen(nil)), ""},
 	command.Startup: {command.AppendStartup(nil, "n1", nil), "deploy"},
+	command.Replace: {command.AppendReplace(nil, nil, nil), "deploy"},
 	command.Timers:  {command.AppendTimers(nil, command.RetryTimers, 0), "deploy"},
 }
 
@@ -50,6 +51,8 @@ var queries = map[command.QueryKind]struct {
 	command.Catalog:        {command.AppendCatalogQuery(nil, command.CatalogQuery{}), "read:x"},
 	command.CloseCursor:    {command.AppendCloseCursor(nil, 1), "read:x"},
 	command.Cancel:         {command.AppendCancel(nil, 1), "read:x"},
+	command.ExplainAs:      {command.AppendExplainAs(nil, "anna", "o", "m", nil), "admin"},
+	command.Deployments:    {command.AppendDeploymentsQuery(nil, true), "read"},
 	command.ListTimers:     {command.AppendListTimers(nil), "read"},
 	command.ListMigrations: {command.AppendListMigrations(nil), "read"},
 }

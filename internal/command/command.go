@@ -31,6 +31,7 @@ const (
 	// By is 10, see below.
 	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips what a later one has replaced
 	Timers  Kind = 12 // [12, session, serial, action, id]: retries or discards failed timers
+	Replace Kind = 13 // [13, session, serial, [[name, source]...], [[name, hash]...]]: a Deploy, if the deployed scripts have these hashes
 )
 
 // String names the command in the log.
@@ -43,11 +44,11 @@ func (k Kind) String() string {
 
 var kindNames = map[Kind]string{
 	Call: "call", Deploy: "deploy", Create: "create", Drop: "drop", Setting: "setting", Tick: "tick", Open: "open", Upgrade: "upgrade",
-	SetUser: "user", By: "by", Startup: "startup", Timers: "timers",
+	SetUser: "user", By: "by", Startup: "startup", Timers: "timers", Replace: "replace",
 }
 
 // Deploys reports whether commands of this kind begin with scripts and need a dry run.
-func (k Kind) Deploys() bool { return k == Deploy || k == Startup }
+func (k Kind) Deploys() bool { return k == Deploy || k == Startup || k == Replace }
 
 // Warning is the prefix of the lines in a deploy's report that need attention.
 const Warning = "warning: "
@@ -55,7 +56,10 @@ const Warning = "warning: "
 // Since is the first machine version that has commands of this kind. To earlier versions
 // they are unreadable, so a leader must not propose them.
 func (k Kind) Since() int {
-	if k > By {
+	switch {
+	case k == Replace:
+		return 3
+	case k > By:
 		return 2
 	}
 	return 1
@@ -80,6 +84,9 @@ const (
 
 	ListMigrations QueryKind = 12 // [12]: the stepwise migrations that have not finished (see MigrationList)
 	Cancel         QueryKind = 13 // [13, request]: the client no longer waits for that long query
+
+	ExplainAs   QueryKind = 14 // [14, user, object, method, [arg...]]: Explain for another user
+	Deployments QueryKind = 15 // [15, with previous sources]: the last deploy of each script (see Deployment)
 )
 
 // Head is what every command starts with: [kind, session, serial, ...], or in a
@@ -210,7 +217,7 @@ func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
 }
 
 // lengths of the command arrays by kind, for commands in no session.
-var lengths = [...]int{Call: 6, Deploy: 4, Create: 5, Drop: 4, Setting: 5, Tick: 3, Open: 3, SetUser: 7, Startup: 5, Timers: 5}
+var lengths = [...]int{Call: 6, Deploy: 4, Create: 5, Drop: 4, Setting: 5, Tick: 3, Open: 3, SetUser: 7, Startup: 5, Timers: 5, Replace: 5}
 
 // DecodeHead reads the head of a command; d is left at the field after it.
 func DecodeHead(d *codec.Decoder) (Head, error) {
@@ -239,7 +246,7 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 }
 
 // queryLengths of the arrays by kind. A Describe may have one field more.
-var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5}
+var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
 // the field after the kind.

@@ -18,8 +18,9 @@ type Command struct {
 	Args      []byte // Call: a msgpack array, not validated
 	Prototype string // Create
 
-	Scripts []Script // Deploy, Startup
-	Node    string   // Startup
+	Scripts  []Script // Deploy, Startup, Replace
+	Node     string   // Startup
+	Expected []Script // Replace: each has its hash in place of its source
 
 	Name  string  // Setting, SetUser
 	Value float64 // Setting
@@ -68,13 +69,17 @@ func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 		c.Object, c.Method = r.String(), r.String()
 		c.Args = d.Rest()
 		return c, r.Err()
-	case Deploy, Startup:
+	case Deploy, Startup, Replace:
 		var err error
 		if c.Scripts, err = DecodeScripts(d); err != nil {
 			return c, err
 		}
 		if h.Kind == Startup {
 			c.Node = r.String()
+		} else if h.Kind == Replace {
+			if c.Expected, err = DecodeScripts(d); err != nil {
+				return c, err
+			}
 		}
 	case Create:
 		c.Object, c.Prototype = r.String(), r.String()

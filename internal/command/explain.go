@@ -7,6 +7,12 @@ func AppendExplain(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Explain, object, method, args)
 }
 
+// AppendExplainAs is AppendExplain for a call by the named user.
+func AppendExplainAs(b []byte, user, object, method string, args []byte) []byte {
+	b = codec.AppendUint(codec.AppendArrayLen(b, queryLengths[ExplainAs]), uint64(ExplainAs))
+	return appendArgs(codec.AppendString(codec.AppendString(codec.AppendString(b, user), object), method), args)
+}
+
 // AppendKeys appends a question for the text keys at a path that begin with a
 // prefix. keys is as in AppendGet.
 func AppendKeys(b []byte, object string, keys []byte, prefix string) []byte {

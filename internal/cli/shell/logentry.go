@@ -39,7 +39,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		var args []lua.LValue
 		args, err = decodeValues(c.Args)
 		l.Args, l.Text = plainList(args), fmt.Sprintf("%s:%s(%s)", c.Object, c.Method, formatList(args))
-	case command.Deploy, command.Startup:
+	case command.Deploy, command.Startup, command.Replace:
 		var sizes []string
 		for _, s := range c.Scripts {
 			sizes = append(sizes, fmt.Sprintf("%s (%d bytes)", s.Name, len(s.Source)))

@@ -414,7 +414,9 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	if len(call.Args) > 0 {
 		name, _ = call.Args[0].(*ast.StringExpr)
 	}
-	if name == nil {
+	if name == nil && len(call.Args) == 1 && !c.fn.chunk { // object(self)
+		return nil
+	} else if name == nil {
 		c.report("object", call.Line(), "object: the name must be a string")
 		return nil
 	}
@@ -444,7 +446,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 			switch {
 			case !ok:
 				c.report("object", call.Line(), "object %s: options are written {version = 2}", o.name)
-			case k.Value == "stepwise":
+			case k.Value == "stepwise", k.Value == "strict":
 			case k.Value != "version":
 				c.note(k.Value, k.Line())
 				c.report(k.Value, k.Line(), "object %s: unknown option '%s'", o.name, k.Value)

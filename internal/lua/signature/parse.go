@@ -15,7 +15,7 @@ type annotation struct {
 	fields  []Field // param, vararg and field have one, return one or more
 	at      int     // where the name of a param stands
 	name    string  // class, alias, enum
-	typ     Type    // alias, enum, |
+	typ     Type    // alias, enum, |; for class and field, a Map of the other keys
 	parents []string
 	generic []string // names that generic and class declare for the lines below
 	used    []use    // names of types in it
@@ -82,9 +82,9 @@ func (p *parser) annotation(a *annotation) {
 			}
 		}
 		if p.take("[") { // [string] number: all other fields
-			p.union()
+			key := p.union()
 			p.want("]")
-			p.union()
+			a.typ = Type{Kind: Map, Of: []Type{key, p.union()}}
 			return
 		}
 		a.fields = []Field{p.field(p.name("the name of a field"))}
@@ -95,6 +95,8 @@ func (p *parser) annotation(a *annotation) {
 		for more := p.take(":"); more; more = p.take(",") {
 			if t := p.union(); t.Kind == Named {
 				a.parents = append(a.parents, t.Text)
+			} else if t.Kind == Map {
+				a.typ = t
 			}
 		}
 	case "alias":
@@ -105,7 +107,7 @@ func (p *parser) annotation(a *annotation) {
 		}
 	case "enum":
 		p.take("(key)")
-		a.name = p.name("the name of an enum")
+		a.name, a.typ = p.name("the name of an enum"), Type{Enum: true}
 	case "generic":
 		for more := true; more; more = p.take(",") {
 			a.generic = append(a.generic, p.name("a name"))
@@ -231,12 +233,13 @@ func (p *parser) single() Type {
 	case p.take("{"):
 		return p.table()
 	case p.take("["): // a tuple
-		var of []Type
+		var each, of []Type
 		for more := true; more; more = p.take(",") {
-			of = append(of, alternativesOf(p.union())...)
+			each = append(each, p.union())
+			of = append(of, alternativesOf(each[len(each)-1])...)
 		}
 		p.want("]")
-		return Type{Kind: List, Of: []Type{union(of)}}
+		return Type{Kind: List, Of: []Type{union(of)}, Exact: &Type{Kind: Tuple, Of: each}}
 	case strings.HasPrefix(rest, "fun("):
 		p.take("fun(")
 		return p.function()
@@ -300,7 +303,8 @@ func (p *parser) table() Type {
 	case other != nil && len(t.Fields) == 0:
 		return *other
 	case other != nil:
-		return builtin["table"]
+		t.Of = other.Of
+		return Type{Kind: Map, Of: []Type{{}, {}}, Exact: &t}
 	}
 	return t
 }
@@ -337,11 +341,15 @@ func (p *parser) quoted(rest string) Type {
 		return Type{}
 	}
 	p.at += end + 2
-	b, err := json.Marshal(rest[1 : end+1])
+	value := rest[1 : end+1]
+	if n := len(value); rest[0] == '\'' && n >= 2 && value[0] == '"' && value[n-1] == '"' { // LuaLS reads '"red"' as "red"
+		value = value[1 : n-1]
+	}
+	b, err := json.Marshal(value)
 	if err != nil { // texts can't fail
 		panic(err)
 	}
-	return Type{Kind: Literal, Text: string(b)}
+	return Type{Kind: Literal, Text: string(b), Value: value}
 }
 
 // number reads a number that is a type.
@@ -350,12 +358,13 @@ func (p *parser) number(rest string) Type {
 	for n < len(rest) && (isDigit(rest[n]) || rest[n] == '.' && n+1 < len(rest) && isDigit(rest[n+1])) {
 		n++
 	}
-	if !json.Valid([]byte(rest[:n])) {
+	var value float64
+	if json.Unmarshal([]byte(rest[:n]), &value) != nil {
 		p.fail("'%s' is no number", rest[:n])
 		return Type{}
 	}
 	p.at += n
-	return Type{Kind: Literal, Text: rest[:n]}
+	return Type{Kind: Literal, Text: rest[:n], Value: value}
 }
 
 // rest is what is left of the line; spaces before it are passed over.

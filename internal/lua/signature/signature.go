@@ -9,8 +9,10 @@
 // what the scripts declare with @class and @alias. A frequent caller keeps the Signatures
 // of a description, which are read once.
 //
-// Nothing rests on annotations: the machine does not know them. What is missing,
-// malformed or unknown is of type any, and only Check, for syncsh check, says so.
+// What is missing, malformed or unknown is of type any, and only Check, for syncsh check,
+// says so. Strict objects are the exception: the state machine enforces their annotations
+// (see Strict), so a change to what the parser accepts, or to its errors, needs a new
+// machine version.
 package signature
 
 import (

@@ -23,14 +23,20 @@ const (
 	Union                // one of Of
 	Function             // exists at clients only
 	Named                // what @class or @alias declares as Text, see Types.Resolve
+	Tuple                // only as a Type.Exact: Of has the type of each element
 )
 
 // Type of a value. The zero Type is any.
 type Type struct {
 	Kind   Kind
 	Text   string  // Literal, Named
-	Of     []Type  // List, Map, Union
+	Of     []Type  // List, Map, Union, Tuple; of a Record that allows other keys, as of a Map
 	Fields []Field // Record
+
+	// For strict objects:
+	Value any   // of a Literal: a string, float64 or bool
+	Exact *Type // if not nil, a narrower type that generated clients can't express
+	Enum  bool  // declared by @enum, whose values are in code: Kind is Any
 }
 
 // builtin are the types that Lua and LuaLS have.
@@ -38,7 +44,7 @@ var builtin = map[string]Type{
 	"any": {}, "unknown": {}, "self": {}, "userdata": {}, "lightuserdata": {}, "thread": {},
 	"nil": {Kind: Nil}, "void": {Kind: Nil},
 	"boolean": {Kind: Boolean}, "number": {Kind: Number}, "integer": {Kind: Integer}, "string": {Kind: String},
-	"true": {Kind: Literal, Text: "true"}, "false": {Kind: Literal, Text: "false"},
+	"true": {Kind: Literal, Text: "true", Value: true}, "false": {Kind: Literal, Text: "false", Value: false},
 	"table": {Kind: Map, Of: []Type{{}, {}}}, "function": {Kind: Function}, "fun": {Kind: Function},
 }
 
@@ -141,7 +147,10 @@ func (types Types) read(source string, parents map[string][]string) {
 		switch a.tag {
 		case "class":
 			t := types[a.name]
-			t.Kind = Record
+			if t.Kind != Record {
+				t = Type{Kind: Record}
+			}
+			t.allow(a.typ.Of)
 			open, types[a.name] = a.name, t
 			parents[a.name] = append(parents[a.name], a.parents...)
 		case "alias", "enum":
@@ -151,6 +160,7 @@ func (types Types) read(source string, parents map[string][]string) {
 				for _, f := range a.fields {
 					t.add(f)
 				}
+				t.allow(a.typ.Of)
 				types[open] = t
 			}
 		case "|":
@@ -185,6 +195,13 @@ func (t *Type) add(f Field) {
 	}
 }
 
+// allow lets a record have other keys, given as the Of of a Map. The first declaration counts.
+func (t *Type) allow(others []Type) {
+	if t.Of == nil {
+		t.Of = others
+	}
+}
+
 // inherit adds the fields of a class's parents, once.
 func (types Types) inherit(name string, parents map[string][]string) {
 	of := parents[name][:min(len(parents[name]), parentsMax)]
@@ -197,7 +214,9 @@ func (types Types) inherit(name string, parents map[string][]string) {
 		has[f.Name] = true
 	}
 	for _, p := range of {
-		types.inherit(p, parents)
+		if types.inherit(p, parents); types[p].Kind == Record || types[p].Kind == Map {
+			t.allow(types[p].Of)
+		}
 		for _, f := range types[p].Fields {
 			if !has[f.Name] && len(t.Fields) < fieldsMax {
 				has[f.Name] = true

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/luafsm"
@@ -235,10 +236,14 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 	if id, ok := command.DecodeCancel(d.query.Payload); ok {
 		r.long.cancel(t.To, id)
 	}
+	querier.User = access.User{} // a watch checks permissions itself
 	if w, ok := t.To.(*watch); ok {
 		return w.answer(querier, d.version, buf[:0])
 	}
 	if c, ok := t.To.(*clientConn); ok {
+		if c.user.Name != "" {
+			querier.User = access.User{Name: c.user.Name, Rights: c.rights()}
+		}
 		buf = r.cursors.query(c, querier, d.version, d.query.Payload, buf[:0])
 	} else {
 		buf = querier.Query(d.version, d.query.Payload, buf[:0])

@@ -1,10 +1,7 @@
 package node
 
 import (
-	"slices"
-
 	"github.com/syncsh/syncsh/internal/access"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -26,7 +23,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 	case wire.OpWatch:
 		w, err := wire.DecodeWatch(req.Payload)
 		if w.Topic != "" { // only events of objects that the user may read are told
-			return access.Need{Right: access.Read, Any: true}, err
+			return access.Need{Right: access.Read, Any: true, Whole: true}, err
 		}
 		return access.Need{Right: access.Read, Object: w.Object}, err
 	case wire.OpStatus:
@@ -52,18 +49,12 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	need, err := needOf(req)
 	if c.user.Name != "" && (err != nil || !c.rights().Allow(need)) {
 		n.log.Warn("refused", append(c.auditAttrs(req), "outcome", command.CodeDenied.String(), "needs", need.Right)...)
-		c.Reply(req.ID, command.AppendError(nil, 0, command.CodeDenied, access.Denied(c.user.Name, need), "", nil))
+		c.Reply(req.ID, command.AppendError(nil, 0, command.CodeDenied, c.rights().Denied(c.user.Name, need), "", nil))
 		n.flushReplies()
 		return nil, false
 	}
 	if need.Right >= access.Deploy && isAct(req) {
 		return c.audit(req), true
-	}
-	if c.user.Name != "" && head.Query == command.Describe {
-		return described{c}, true
-	}
-	if c.user.Name != "" && head.Query == command.Catalog && !c.rights().Allow(access.Need{Right: access.Read}) {
-		return catalogued{described{c}}, true
 	}
 	return c, true
 }
@@ -76,13 +67,14 @@ func (l *loop) denied(req *wire.Request) (command.Code, string) {
 		return command.CodeOK, ""
 	}
 	need, err := needOf(req)
-	switch u, known := l.users().Of(req.Login); {
+	u, known := l.users().Of(req.Login)
+	switch {
 	case err == nil && known && u.Rights.Allow(need):
 		return command.CodeOK, ""
 	case l.replica.Applying(): // the user may be newer than what this node knows
 		return command.CodeOverloaded, "the leader has not applied the latest permissions yet"
 	}
-	return command.CodeDenied, access.Denied(command.UserOf(req.Login), need)
+	return command.CodeDenied, u.Rights.Denied(command.UserOf(req.Login), need)
 }
 
 // isAct tells whether a request that needs more than calls is one for the log: it
@@ -118,45 +110,4 @@ func (c *clientConn) rights() access.Rights {
 // mayRead tells whether the client may see what becomes of an object.
 func (c *clientConn) mayRead(object string) bool {
 	return c.user.Name == "" || c.rights().Allow(access.Need{Right: access.Read, Object: object})
-}
-
-// described takes the answer to a Describe of a user: it has only what the user may
-// read.
-type described struct{ *clientConn }
-
-func (d described) Reply(id uint64, result []byte) {
-	dec := codec.NewDecoder(result)
-	if res, err := command.DecodeResult(&dec); err == nil && res.Code == command.CodeOK && len(res.Values) > 1 { // else nothing has changed
-		r := codec.NewReader(res.Values)
-		r.Array(1)
-		all, err := command.DecodeDescription((*codec.Decoder)(&r))
-		if err != nil {
-			all = command.Description{} // does not occur
-		}
-		result = command.AppendOK(nil, res.Index, command.AppendDescription(codec.AppendArrayLen(nil, 1), d.readable(all)))
-	}
-	d.clientConn.Reply(id, result)
-}
-
-// catalogued is described for a Catalog.
-type catalogued struct{ described }
-
-func (d catalogued) Reply(id uint64, result []byte) {
-	dec := codec.NewDecoder(result)
-	if res, err := command.DecodeResult(&dec); err == nil && res.Code == command.CodeOK && len(res.Values) > 1 { // else nothing has changed
-		all, _ := command.DecodeCatalogResult(res.Values) // this node has encoded it
-		all.Description = d.readable(all.Description)
-		result = command.AppendCatalogResult(command.AppendOKHead(nil, res.Index), all)
-	}
-	d.clientConn.Reply(id, result)
-}
-
-func (d described) readable(all command.Description) command.Description {
-	scripts := map[string]bool{}
-	objects := slices.DeleteFunc(all.Objects, func(o command.Object) bool {
-		may := d.mayRead(o.Name)
-		scripts[o.Script] = scripts[o.Script] || may
-		return !may
-	})
-	return command.Description{Objects: objects, Scripts: slices.DeleteFunc(all.Scripts, func(s command.Script) bool { return !scripts[s.Name] })}
 }

@@ -28,7 +28,7 @@ var operations = []struct {
 	payload []byte
 	want    access.Need
 }{
-	{wire.OpPropose, command.AppendCall(nil, 0, 0, "counter", "inc", nil), access.Need{Right: access.Call, Object: "counter"}},
+	{wire.OpPropose, command.AppendCall(nil, 0, 0, "counter", "inc", nil), access.Need{Right: access.Call, Object: "counter", Method: "inc"}},
 	{wire.OpPropose, command.AppendOpen(nil), access.Need{Right: access.Call, Any: true}},
 	{wire.OpPropose, command.AppendDrop(nil, 0, 0, "counter"), access.Need{Right: access.Deploy}},
 	{wire.OpPropose, command.AppendSetting(nil, 0, 0, "events", 1), access.Need{Right: access.Admin}},
@@ -45,7 +45,7 @@ var operations = []struct {
 	{wire.OpTransfer, nil, access.Need{Right: access.Admin}},
 	{wire.OpBackup, nil, access.Need{Right: access.Admin}},
 	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Object: "counter"}), access.Need{Right: access.Read, Object: "counter"}},
-	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), access.Need{Right: access.Read, Any: true}},
+	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), access.Need{Right: access.Read, Any: true, Whole: true}},
 }
 
 // TestEachOperationHasARight finds the operations by what a request may have: a new one

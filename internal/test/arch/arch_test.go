@@ -27,7 +27,7 @@ var allowed = map[string][]string{
 	".":                       {"client", "persist", "scripts", "internal/lua/lint", "internal/lua", "internal/server/backup", "internal/server/node", "internal/server/service"},
 	"raft":                    {"internal/codec"},
 	"persist":                 {"raft", "internal/codec"},
-	"luafsm":                  {"raft", "internal/access", "internal/codec", "internal/command", "internal/lua"},
+	"luafsm":                  {"raft", "internal/access", "internal/codec", "internal/command", "internal/lua", "internal/lua/signature"},
 	"scripts":                 {"internal/command"},
 	"gossip":                  {"raft", "internal/codec", "internal/secure", "internal/wire"},
 	"client":                  {"raft", "internal/codec", "internal/command", "internal/secure", "internal/wire"},
@@ -109,6 +109,7 @@ var inCoreExcept = map[string][]string{
 	// of the applier.
 	"internal/server/replica": {"sync"},
 	"internal/sim/virtual":    {"container/heap"},
+	"internal/command":        {"crypto/sha256"}, // of scripts
 	"internal/codec":          {"github.com/vmihailenco/msgpack/v5/msgpcode"},
 	// gopher-lua does not export the names of globals and the variables of closures; its
 	// scanner knows the columns. Hints for scripts that are refused match patterns.

@@ -1,0 +1,43 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// ErrConflict is in the chain of DeployOver's error when a script has changed since it was read.
+var ErrConflict = errors.New("a script was changed by another deploy")
+
+// DeployOver is Deploy on the condition that each script in read is still deployed with that
+// source; an empty source requires that the script is not deployed. The check and the deploy
+// are one atomic step, except on a cluster below machine version 3.
+func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report []string, index uint64, err error) {
+	// The linearizable read also makes the node's status current.
+	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, s := range read {
+		i := slices.IndexFunc(d.Scripts, func(deployed Script) bool { return deployed.Name == s.Name })
+		if i < 0 && s.Source != "" || i >= 0 && d.Scripts[i] != s {
+			return nil, 0, &Error{Code: CodeBadArgument, Message: s.Name + command.Conflict, Cause: ErrConflict}
+		}
+	}
+	status, err := c.NodeStatus(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	if status.Machine < command.Replace.Since() {
+		return c.Deploy(ctx, scripts)
+	}
+	report, index, err = c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendReplace(nil, read, scripts)))
+	if e := (*Error)(nil); errors.As(err, &e) && e.Code == CodeBadArgument && strings.HasSuffix(e.Message, command.Conflict) {
+		e.Cause = ErrConflict
+	}
+	return report, index, err
+}

@@ -1,0 +1,75 @@
+package command
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// Hash is the SHA-256 of the source in hexadecimal, as sha256sum prints it.
+func (s Script) Hash() string {
+	sum := sha256.Sum256([]byte(s.Source))
+	return hex.EncodeToString(sum[:])
+}
+
+// AppendReplace appends a deploy that applies only if each script in read still has that
+// source. An empty source stands for a script that is not deployed.
+func AppendReplace(b []byte, read, scripts []Script) []byte {
+	hashes := make([]Script, len(read))
+	for i, s := range read {
+		hashes[i] = Script{s.Name, s.Hash()}
+	}
+	return appendScripts(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), hashes)
+}
+
+// Conflict ends the error message of a Replace whose condition fails.
+const Conflict = " was changed by another deploy since it was read; nothing was deployed"
+
+// The parts of report lines that name what a deploy removes.
+const (
+	RemovesMethods = "removes methods "
+	RemovesObject  = "not defined any more, its state is kept"
+)
+
+// IsRemoval reports whether a line of a deploy's report names removed methods or objects.
+func IsRemoval(line string) bool {
+	_, text, _ := strings.Cut(line, ": ")
+	return strings.HasPrefix(text, RemovesMethods) || text == RemovesObject
+}
+
+// Deployment is the last deploy that changed a script or, together with it, one of its modules.
+type Deployment struct {
+	Script   string
+	Index    uint64 // in the log
+	Clock    int64  // Unix time in milliseconds
+	By       string // a user, "node NAME" for a startup file, or empty without a login
+	Previous string // the source that it replaced, if that was requested and is still kept
+}
+
+// AppendDeploymentsQuery appends a Deployments query. Its result has one value, an array of
+// [script, index, clock, by, previous].
+func AppendDeploymentsQuery(b []byte, withPrevious bool) []byte {
+	return codec.AppendBool(codec.AppendUint(codec.AppendArrayLen(b, 2), uint64(Deployments)), withPrevious)
+}
+
+// AppendDeployments appends the list as one value.
+func AppendDeployments(b []byte, list []Deployment) []byte {
+	b = codec.AppendArrayLen(b, len(list))
+	for _, d := range list {
+		b = codec.AppendUint(codec.AppendString(codec.AppendArrayLen(b, 5), d.Script), d.Index)
+		b = codec.AppendString(codec.AppendString(codec.AppendInt(b, d.Clock), d.By), d.Previous)
+	}
+	return b
+}
+
+// DecodeDeployments reads what AppendDeployments wrote.
+func DecodeDeployments(d *codec.Decoder) ([]Deployment, error) {
+	r := d.Reader()
+	list := codec.List(r, func(r *codec.Reader) Deployment {
+		r.Array(5)
+		return Deployment{Script: r.String(), Index: r.Uint(), Clock: r.Int(), By: r.String(), Previous: r.String()}
+	})
+	return list, r.Err()
+}

@@ -1,0 +1,77 @@
+package luafsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// sectionDeploys has the last deploy of each script: name -> {index, clock, by, previous}.
+const sectionDeploys = "deploys"
+
+// previousBytesMax bounds the replaced sources together; the oldest are dropped first. Like
+// the scripts they don't count against the quota, or a full state would block the deploy
+// that fixes it.
+const previousBytesMax = scriptsBytesMax
+
+// replace is a deploy on the condition that scripts have the expected hashes.
+func (m *Machine) replace(b []byte, scripts, expected []command.Script) []byte {
+	seen := map[string]bool{} // hashing is not charged, so each source is hashed once at most
+	for _, e := range expected {
+		source, _ := m.code.source(e.Name)
+		if seen[e.Name] {
+			return m.refuse(b, command.CodeBadArgument, "script %s twice in one deploy", shown(e.Name))
+		} else if (command.Script{Source: source}).Hash() != e.Source {
+			return m.refuse(b, command.CodeBadArgument, "%s%s", shown(e.Name), command.Conflict)
+		}
+		seen[e.Name] = true
+	}
+	return m.deploy(b, scripts)
+}
+
+// recordDeploy records the scripts whose behaviour a deploy changes; p is the new program.
+// Deploying the same files again keeps what they replaced.
+func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) {
+	deploys := m.store.Section(sectionDeploys)
+	changed := slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool { return slices.Contains(m.code.scripts, s) })
+	for _, s := range scripts {
+		uses := map[string]bool{}
+		p.modules.addRequired(uses, s.Name)
+		if !slices.ContainsFunc(changed, func(c command.Script) bool { return uses[c.Name] }) {
+			continue
+		}
+		previous, _ := m.code.source(s.Name)
+		t := m.store.NewTable(0, 4)
+		sure(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
+			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t.UserData()))
+	}
+	list, kept := deployments(deploys, nil, true), 0
+	slices.SortStableFunc(list, func(a, b command.Deployment) int { return cmp.Compare(b.Index, a.Index) })
+	for _, d := range list {
+		if kept += len(d.Previous); kept > previousBytesMax {
+			t, _ := state.TableOf(deploys.GetString(nil, d.Script))
+			sure(t.SetString("previous", lua.LNil))
+		}
+	}
+}
+
+// deployments lists the section, which may be nil, by script name.
+func deployments(section *state.Table, view *state.Version, withPrevious bool) (list []command.Deployment) {
+	if section == nil {
+		return nil
+	}
+	section.Each(view, func(name, v lua.LValue) bool {
+		if t, ok := state.TableOf(v); ok && name.Type() == lua.LTString {
+			d := command.Deployment{Script: name.String(), Index: uint64(numberOf(t, view, "index")), Clock: int64(numberOf(t, view, "clock")), By: textOf(t, view, "by")}
+			if withPrevious {
+				d.Previous = textOf(t, view, "previous")
+			}
+			list = append(list, d)
+		}
+		return true
+	})
+	return list
+}

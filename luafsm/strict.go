@@ -1,0 +1,351 @@
+package luafsm
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+const (
+	// annotationBytesPerStep is how much source is searched for annotations in one step.
+	annotationBytesPerStep = 8
+	// aliasDepthMax bounds the names that are followed for one value: aliases may be cyclic.
+	aliasDepthMax = 16
+)
+
+// contract is what a method of a strict object requires of clients. Timers and other
+// methods are trusted. The check sees decoded values only, so it needs no interpreter.
+type contract struct {
+	signature.Contract
+	types signature.Types
+}
+
+// private reports whether clients may not call the method.
+func (m *method) private() bool { return m.contract != nil && m.contract.Private }
+
+func errPrivate(o *object, m *method) *failure {
+	return &failure{command.CodeNotFound, fmt.Sprintf("%s:%s is private: only timers and other methods can call it", o.name, m.name)}
+}
+
+// readContracts gives the methods of strict objects their contracts. Each script has the
+// budget of a chunk for that.
+func (p *program) readContracts(c *code) error {
+	strict := map[string][]*definition{}
+	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+		if d := p.defs[name]; d.strict {
+			strict[d.script] = append(strict[d.script], d)
+		}
+	}
+	if len(strict) == 0 {
+		return nil
+	}
+	lines := map[string]map[int]bool{} // at which methods are defined, by script
+	for _, d := range p.defs {
+		for _, m := range d.order {
+			if lines[m.script] == nil {
+				lines[m.script] = map[int]bool{}
+			}
+			lines[m.script][m.line] = true
+		}
+	}
+	for _, script := range slices.Sorted(maps.Keys(strict)) {
+		err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readScript(c, script, strict[script], lines[script]) })
+		if f, exhausted := err.(*failure); exhausted {
+			return &failure{f.code, script + ": " + f.text + " while reading annotations"}
+		} else if err != nil {
+			return &failure{command.CodeBadArgument, err.Error()}
+		}
+	}
+	return nil
+}
+
+// readScript is readContracts for the strict objects of one script.
+func (p *program) readScript(c *code, script string, defs []*definition, lines map[int]bool) error {
+	needed := map[string]bool{}
+	p.modules.addRequired(needed, script)
+	for _, d := range defs {
+		for _, m := range d.order {
+			p.modules.addRequired(needed, m.script)
+		}
+	}
+	sources := slices.DeleteFunc(slices.Clone(c.scripts), func(s command.Script) bool { return !needed[s.Name] })
+	for _, s := range sources {
+		if err := p.x.Steps(len(s.Source) / annotationBytesPerStep); err != nil {
+			return err
+		}
+	}
+	annotations, err := signature.ReadStrict(sources)
+	if err != nil {
+		return err
+	}
+	for _, d := range defs {
+		for _, m := range d.order {
+			if m.kind == kindLocal {
+				continue
+			}
+			read, err := annotations.Contract(m.script, m.line, m.arguments())
+			if err == nil {
+				err = p.x.Steps(read.Bytes / annotationBytesPerStep)
+			}
+			if err != nil {
+				return err
+			}
+			m.contract = &contract{read, annotations.Types}
+		}
+	}
+	return annotations.Detached(script, lines)
+}
+
+// arguments are the parameters that take a client's arguments: the first takes the object,
+// whatever its name.
+func (m *method) arguments() []string {
+	if proto := m.fn.Proto; proto.NumParameters > 0 && proto.DbgLocals[0].Name != "self" {
+		return m.params[1:]
+	}
+	return m.params
+}
+
+// argumentError is a violation of a contract.
+type argumentError string
+
+func (e argumentError) Error() string { return string(e) }
+
+// check checks argument i, counted from 0. A missing argument is nil, and a surplus nil is
+// harmless. The error is an argumentError, or that of the meter.
+func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
+	last := len(c.Params) - 1
+	if i > last && (last < 0 || c.Params[last].Name != "...") {
+		if v == lua.LNil {
+			return nil
+		}
+		return argumentError(fmt.Sprintf("too many arguments: it takes %s", signature.Signature{Params: c.Params}.Short()))
+	}
+	param, k := &c.Params[min(i, last)], checker{types: c.types, meter: meter}
+	fits := k.field(param, v)
+	if k.charge(); k.err != nil || fits {
+		return k.err
+	}
+	name := param.Name
+	if name == "..." {
+		name = fmt.Sprintf("argument %d", i+1)
+	}
+	if k.want == "" {
+		return argumentError(name + k.path + ": unknown field")
+	}
+	return argumentError(fmt.Sprintf("%s%s: expected %s, got %s", name, k.path, k.want, k.got))
+}
+
+// checker matches one argument against its type, for a step per type that it tries.
+type checker struct {
+	types signature.Types
+	meter lualib.Meter
+	steps int   // not charged yet
+	err   error // of the meter; nothing fits once it is set
+
+	// The last mismatch:
+	path      string // from the argument to the value
+	want, got string // empty for an unknown field
+}
+
+// chargeEvery is how many steps a checker takes before it charges them.
+const chargeEvery = 256
+
+func (k *checker) charge() {
+	if k.err == nil {
+		k.err, k.steps = k.meter.Steps(k.steps), 0
+	}
+}
+
+func (k *checker) field(f *signature.Field, v lua.LValue) bool {
+	return f.Optional && v == lua.LNil || k.value(&f.Type, v)
+}
+
+// value reports whether v is of type t, and records the mismatch if not.
+func (k *checker) value(t *signature.Type, v lua.LValue) bool {
+	inside := 0
+	if k.fits(t, v, 0, &inside) {
+		return true
+	}
+	if inside != 1 && k.err == nil { // no table type fits, or it is unclear which was meant
+		resolved := k.types.Resolve(*t)
+		if resolved.Kind == signature.Record || resolved.Kind == signature.Any {
+			resolved = *t
+		}
+		want := resolved.String()
+		k.steps += len(want) / annotationBytesPerStep
+		k.path, k.want, k.got = "", shown(want), rejected(v)
+	}
+	return false
+}
+
+// fits tries the alternatives of t. inside counts those that failed within the table v.
+func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int) bool {
+	if k.steps++; k.steps >= chargeEvery {
+		if k.charge(); k.err != nil {
+			return false
+		}
+	}
+	switch t.Kind {
+	case signature.Any:
+		return true
+	case signature.Nil:
+		return v == lua.LNil
+	case signature.Boolean:
+		return v == lua.LTrue || v == lua.LFalse
+	case signature.String:
+		_, ok := v.(lua.LString)
+		return ok
+	case signature.Number:
+		n, ok := v.(lua.LNumber)
+		return ok && math.Abs(float64(n)) <= math.MaxFloat64
+	case signature.Integer:
+		n, ok := v.(lua.LNumber)
+		return ok && whole(math.Abs(float64(n)))
+	case signature.Literal:
+		k.steps += len(t.Text) / compareBytes
+		return isLiteral(v, t.Value)
+	case signature.Named:
+		declared := k.types[t.Text] // any for a generic parameter
+		return aliases < aliasDepthMax && k.fits(&declared, v, aliases+1, inside)
+	case signature.Union:
+		for i := range t.Of {
+			if k.fits(&t.Of[i], v, aliases, inside) {
+				return true
+			}
+		}
+	case signature.List, signature.Map, signature.Record:
+		if t.Exact != nil {
+			t = t.Exact
+		}
+		if table, ok := state.TableOf(v); ok && (t.Kind != signature.List || table.Len(nil) > 0 || !hasNames(table)) {
+			if k.table(t, table) {
+				return true
+			}
+			*inside++
+		}
+	}
+	return false
+}
+
+// hasNames reports whether a table has a string key.
+func hasNames(t *state.Table) bool {
+	r := t.Range(nil, lua.LString(""), false)
+	key, _, _ := r.Next()
+	_, ok := key.(lua.LString)
+	return ok
+}
+
+// table checks the entries of a table. Arguments are not in the state, so there is no view.
+func (k *checker) table(t *signature.Type, table *state.Table) bool {
+	known := 0 // entries that the type names
+	entry := func(key, v lua.LValue, fits bool) bool {
+		if !fits {
+			k.path = pathStep(key) + k.path
+			k.steps += len(k.path) / compareBytes
+		} else if v != lua.LNil {
+			known++
+		}
+		return fits
+	}
+	for i := range t.Fields {
+		f := &t.Fields[i]
+		k.steps += 1 + len(f.Name)/compareBytes
+		if v := table.GetString(nil, f.Name); k.field(f, v) {
+			entry(nil, v, true)
+		} else {
+			return entry(lua.LString(f.Name), v, false)
+		}
+	}
+	for i := 0; t.Kind == signature.Tuple && i < len(t.Of); i++ {
+		if v := table.GetIndex(nil, i+1); !entry(lua.LNumber(i+1), v, k.value(&t.Of[i], v)) {
+			return false
+		}
+	}
+	count, ok := table.Count(nil), true
+	if count == known || t.Kind == signature.Map && t.Of[0].Kind == signature.Any && t.Of[1].Kind == signature.Any {
+		return true
+	}
+	table.Each(nil, func(key, v lua.LValue) bool {
+		ok = entry(key, v, k.other(t, table, key, v))
+		return ok
+	})
+	return ok
+}
+
+// other checks an entry of a table, unless it is a field or an element of a tuple.
+func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue) bool {
+	n, _ := key.(lua.LNumber)
+	isIndex := n >= 1 && whole(float64(n))
+	switch k.steps += len(t.Fields) / fieldsPerStep; {
+	case t.Kind == signature.List && isIndex:
+		if hole := table.Len(nil) + 1; float64(n) > float64(hole) && !k.value(&t.Of[0], lua.LNil) {
+			k.want, k.got = "a list without gaps", fmt.Sprintf("nil at [%d]", hole)
+			return false
+		}
+		return k.value(&t.Of[0], v)
+	case t.Kind == signature.Tuple && isIndex && float64(n) <= float64(len(t.Of)),
+		slices.ContainsFunc(t.Fields, func(f signature.Field) bool { return isLiteral(key, f.Name) }):
+		return true
+	case t.Kind == signature.List, t.Kind == signature.Tuple, t.Of == nil:
+		k.path, k.want = "", ""
+		return false
+	case !k.value(&t.Of[0], key):
+		k.want = "a key of type " + k.want
+		return false
+	}
+	return k.value(&t.Of[1], v)
+}
+
+// fieldsPerStep is how many names of fields are compared with a key in one step.
+const fieldsPerStep = 8
+
+// isLiteral compares v with the value of a literal type.
+func isLiteral(v lua.LValue, literal any) bool {
+	switch v := v.(type) {
+	case lua.LString:
+		return literal == any(string(v))
+	case lua.LNumber:
+		return literal == any(float64(v))
+	case lua.LBool:
+		return literal == any(bool(v))
+	}
+	return false
+}
+
+// pathStep is a key as it appears in a path: .name, [2] or ["two words"].
+func pathStep(key lua.LValue) string {
+	switch key := key.(type) {
+	case lua.LString:
+		name := shown(string(key))
+		if state.IsName(name) {
+			return "." + name
+		}
+		return fmt.Sprintf("[%+q]", name) // ASCII: what is printable varies with Go's version
+	case lua.LNumber:
+		return "[" + lualib.FormatNumber(float64(key)) + "]"
+	}
+	return "[" + key.String() + "]"
+}
+
+// rejected describes a rejected value without quoting it.
+func rejected(v lua.LValue) string {
+	n, ok := v.(lua.LNumber)
+	switch f := math.Abs(float64(n)); {
+	case !ok || whole(f):
+		return typeName(v)
+	case math.IsNaN(f):
+		return "NaN"
+	case math.IsInf(f, 0):
+		return "infinity"
+	case f > 1<<53:
+		return "number beyond 2^53"
+	}
+	return "number with a fraction"
+}
