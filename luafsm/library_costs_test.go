@@ -62,7 +62,7 @@ o:try_acquire("new", "a", 9)
 o:prolong("new", "a", 5)
 o:expire("new", "a", select(3, o:is_held("new", "a")))
 o:release("k1", "k1")`, linear: "o:acquire('k1', 'last', 9)\no:status('k1')\no:release('k1', 'last')"},
-	"election": {fill: `o:stand(k, "a", 9)`, constant: "o:stand('new', 'a', 9)\no:expire('new', select(3, o:leader('new')))\no:resign('k1', 'a')"},
+	"election": {fill: `o:stand(k, "a", 9)`, constant: "o:stand('new', 'a', 9)\no:expire('new', select(3, o:leader('new')))\no:resign('k1', 'a')\nlocal t = o:elect('k1', 'a', 9) assert(o:prolong('k1', t, 9) and o:step_down('k1', t))"},
 	"lease": {limit: 1000, fill: `o:grant(9) if i <= n / 10 then o:attach(next(o.leases), k, i) end`, constant: `o:attach(o:grant(9), "k1", 1)
 o:prolong(next(o.leases)) o:expire(next(o.leases))
 o:get("k2") o:left(next(o.leases))`, linear: "assert(o:revoke(next(o.leases)))"},
@@ -74,6 +74,7 @@ o:forget()`},
 o:renew("s", "k1", 5)
 o:expire("s", "k1", select(2, o:get("s", "k1")))
 o:remove("s", "k1")
+local c = o:claim("s", "k2", 1, 9) assert(o:refresh("s", "k2", 9, c) and o:withdraw("s", "k2", c))
 o:find("s", 10, "k5") o:names(10)`, linear: "o:pick('s')"},
 	"scheduler": {fill: `o:set(k, 60)`, constant: `o:set("k1", 60)
 o:set("k2", "0 0 * * *")
@@ -107,6 +108,7 @@ o:get()
 o:ack(o:reserve().receipt)
 o:extend((next(o.taken))) o:expire(next(o.taken))
 o:fail((next(o.taken)))
+o:reserve_once("k") assert(o:release(o:reserve_once("k").receipt))
 o:revive(next(o.dead))
 o:forget(next(o.dead))
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`

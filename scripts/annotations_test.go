@@ -58,7 +58,8 @@ var more = map[string]string{
 }
 
 const moreOfQueue = `queue:configure({tries = 1}) queue:put({1}) queue:peek() local job = queue:reserve(9) queue:extend(job.receipt) queue:fail(job.receipt)
-	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()`
+	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()
+	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)`
 
 // What the specs hand to methods and get from them is what the annotations say.
 func TestAnnotationsAreTrue(t *testing.T) {

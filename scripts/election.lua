@@ -9,11 +9,14 @@ local Election = object "election"
 ---@class election.Handle
 ---@field leading boolean
 ---@field token? integer while it leads
+---@field problem any the last error
 ---@field resign fun(self: election.Handle): boolean
 
 function Election:init()
   self.offices = {}                          -- name -> {leader, token, expires, timer}
 end
+
+local guards = require("lib.guard")
 
 local function check(method, name, candidate)
   if type(name) ~= "string" or name == "" or #name > 256 then
@@ -21,6 +24,12 @@ local function check(method, name, candidate)
   end
   if type(candidate) ~= "string" or candidate == "" or #candidate > 256 then
     error("election:" .. method .. ": candidate must be a text of 1 to 256 bytes", 0)
+  end
+end
+
+local function check_ttl(method, ttl)
+  if type(ttl) ~= "number" or not (ttl > 0 and ttl <= 86400) then
+    error("election:" .. method .. ": ttl must be a number of seconds, above 0 and at most 86400", 0)
   end
 end
 
@@ -51,9 +60,7 @@ end
 ---@return string? leader
 function Election.replicated:stand(name, candidate, ttl)
   check("stand(name, candidate, ttl)", name, candidate)
-  if type(ttl) ~= "number" or not (ttl > 0 and ttl <= 86400) then
-    error("election:stand(name, candidate, ttl): ttl must be a number of seconds, above 0 and at most 86400", 0)
-  end
+  check_ttl("stand(name, candidate, ttl)", ttl)
   local office = settle(self, name)
   if office and office.leader ~= candidate then
     return nil, office.leader
@@ -88,6 +95,42 @@ function Election.replicated:resign(name, candidate)
   return true
 end
 
+--- Like `stand`, but wins only a vacant office, even if its leader has the same name.
+---@param name string
+---@param candidate string
+---@param ttl number
+---@return integer? token
+---@return string? leader
+function Election.replicated:elect(name, candidate, ttl)
+  check("elect(name, candidate, ttl)", name, candidate)
+  check_ttl("elect(name, candidate, ttl)", ttl)
+  local office = settle(self, name)
+  if office then
+    return nil, office.leader
+  end
+  return (self:stand(name, candidate, ttl))
+end
+
+--- Renews the term `token` for `ttl` seconds. Returns false if it has ended.
+---@param name string
+---@param token integer
+---@param ttl number
+---@return boolean leads
+function Election.replicated:prolong(name, token, ttl)
+  check_ttl("prolong(name, token, ttl)", ttl)
+  local office = settle(self, name)
+  return office ~= nil and office.token == token and self:stand(name, office.leader, ttl) == token
+end
+
+--- Ends the term `token`. Returns false if it had ended.
+---@param name string
+---@param token integer
+---@return boolean led
+function Election.replicated:step_down(name, token)
+  local office = settle(self, name)
+  return office ~= nil and office.token == token and self:resign(name, office.leader)
+end
+
 --- Ends a term that was not renewed. Called by a timer.
 ---@param name string
 ---@param token integer
@@ -118,8 +161,9 @@ end
 
 --- Campaigns in the background: watches until the office is vacant, and once elected
 --- renews four times per `ttl` (default 10). Calls on_elected(handle) and on_lost(handle)
---- at each change. Returns a handle with `leading`, `token` and `handle:resign()`, which
---- ends the campaign.
+--- at each change. Returns a handle with `leading`, `token`, the last error as `problem`,
+--- and `handle:resign()`, which ends the campaign. Of campaigns that share a candidate name,
+--- only one leads. Invalid arguments, a missing permission and a dropped object raise.
 ---@param name string
 ---@param candidate string
 ---@param ttl? number
@@ -128,82 +172,84 @@ end
 ---@return election.Handle handle
 function Election:campaign(name, candidate, ttl, on_elected, on_lost)
   ttl = ttl or 10
-  local election, handle, doom, over = self, {leading = false}, nil, false
-  local news ---@type syncsh.Watch
-  local function lose()
-    if handle.leading then
-      handle.leading, handle.token = false, nil
+  check("campaign(name, candidate, ttl)", name, candidate)
+  check_ttl("campaign(name, candidate, ttl)", ttl)
+  local election, handle, over = self, {}, false
+  local term ---@type integer? the last one won, which may outlast the guard
+  local guard, changes ---@type table?, syncsh.Watch?
+  local function lead(token, sent)
+    handle.token = token
+    guard = guards.keep(ttl, sent, function() return election:prolong(name, token, ttl) end, function()
+      guard, handle.token = nil, nil
       if on_lost then
         on_lost(handle)
       end
-    end
-  end
-  -- Stands if the office may be had. Returns false when the cluster did not answer.
-  local function step()
-    if not handle.leading then               -- looking costs no write
-      local answered, leader = pcall(function() return election:leader(name) end)
-      if over or not answered or leader and leader ~= candidate then
-        return answered
-      end
-    end
-    -- It counts from before a call that the cluster counts from later: the handle
-    -- never says that it leads when it does not any more.
-    local late = false
-    local next_doom = after(ttl, function()
-      late = true
-      lose()
     end)
-    local answered, token = pcall(function() return election:stand(name, candidate, ttl) end)
-    if over or late or not answered or not token then
-      next_doom:stop()
-      if answered and not token then
-        lose()
+    after(0, function()
+      if on_elected and not over then
+        on_elected(handle)
       end
-      return answered
-    end
-    if doom then
-      doom:stop()
-    end
-    doom = next_doom
-    if token ~= handle.token then
-      lose()                                 -- that was an earlier leadership
-      handle.leading, handle.token = true, token
-      if on_elected then
-        after(0, function() on_elected(handle) end)
-      end
-    end
-    return true
+    end)
   end
-  -- Waits until it is time to stand again. That the office is vacant is news; a leader
-  -- has only to stand again in time.
-  local function wait()
-    local due = now() + (handle.leading and ttl / 4 or math.huge)
-    repeat
-      news:wait(math.max(0, due - now()))
-    until over or not handle.leading or now() >= due
+  local function stand()
+    local leader, _, token = election:leader(name) -- checking first costs no write
+    if over or leader and token ~= term then
+      return
+    end
+    term = token
+    local sent = guards.obtain(ttl, function()
+      if not (term and election:prolong(name, term, ttl)) then
+        term = not over and election:elect(name, candidate, ttl) or nil
+      end
+      return term
+    end)
+    if term and over then
+      election:step_down(name, term)
+    elseif term and sent then
+      lead(term, sent)
+    end
+  end
+  -- Stands unless it leads. Returns false after an error that may pass.
+  local function step()
+    if guard or over then
+      return true
+    end
+    local ok, problem = pcall(stand)
+    handle.problem = problem
+    local code = type(problem) == "table" and problem.code
+    if (code == "denied" or code == "not_found") and not over then
+      over = true
+      if changes then
+        changes:stop()
+      end
+      error(problem, 0)
+    end
+    return ok
   end
   function handle:resign()
     over = true
-    if news then
-      news:stop()
+    if changes then
+      changes:stop()
     end
-    if doom then
-      doom:stop()
+    if guard then
+      guard.stop()
     end
-    self.leading, self.token = false, nil
-    return election:resign(name, candidate)
+    guard, self.token = nil, nil
+    return term ~= nil and election:step_down(name, term)
   end
   step()
   after(0, function()
     while not over do
-      pcall(function()                       -- a cluster out of reach can't be watched
-        news = watch({object = election, path = {"offices", name, "leader"}})
-        repeat
-          wait()
-        until over or news.blind or not step()
-      end)
-      if news then
-        news:stop()
+      local watching, found = pcall(watch, {object = election, path = {"offices", name, "token"}})
+      if watching then                       -- a cluster out of reach can't be watched
+        changes = found
+        while not over and not found.blind do
+          found:wait(guard and ttl / 4 or math.huge) -- losing touch changes nothing to watch
+          if not step() then
+            break
+          end
+        end
+        found:stop()
       end
       if not over then
         sleep(math.min(0.5, ttl / 4))
@@ -211,5 +257,5 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
       end
     end
   end)
-  return handle
+  return guards.computed(handle, "leading", function() return guard ~= nil and not guard.lost() end)
 end

@@ -13,7 +13,7 @@ local Lease = object "lease"
 ---@field attach fun(self: lease.Handle, key: string, value: any): boolean
 ---@field release fun(self: lease.Handle): boolean
 
-local new_guard = require("lib.guard")
+local guards = require("lib.guard")
 
 local leases_most, keys_most = 100000, 1000
 
@@ -174,17 +174,20 @@ end
 ---@return lease.Handle handle
 function Lease:hold(ttl, on_lost)
   ttl = ttl or 10
-  local lease, handle = self, {lost = false}
-  local guard = new_guard(handle, ttl, function()
-    if on_lost and handle.id then
+  local lease, id = self, nil
+  local sent = guards.obtain(ttl, function()
+    id = id and lease:prolong(id) and id or lease:grant(ttl)
+    return id
+  end)
+  if not sent then
+    error("lease:hold(ttl): responses take longer than half the ttl", 0)
+  end
+  local handle = {id = id}
+  local guard = guards.keep(ttl, sent, function() return lease:prolong(id) end, function()
+    if on_lost then
       on_lost(handle)
     end
   end)
-  local answered, id = guard.call(function() return lease:grant(ttl) end)
-  if not answered then
-    error(id, 0)
-  end
-  handle.id = id
   function handle:attach(key, value)
     return lease:attach(id, key, value)
   end
@@ -192,6 +195,5 @@ function Lease:hold(ttl, on_lost)
     guard.stop()
     return lease:revoke(id)
   end
-  guard.start(function() return lease:prolong(id) end)
-  return handle
+  return guards.computed(handle, "lost", guard.lost)
 end

@@ -13,6 +13,7 @@ local PQueue = object "pqueue"
 ---@field receipt integer
 
 ---@class pqueue.Taken: pqueue.Job
+---@field lost? boolean in `run`: true once the reservation could not be kept
 ---@field ack fun(self: pqueue.Taken): boolean
 ---@field fail fun(self: pqueue.Taken, delay?: number): boolean
 ---@field extend fun(self: pqueue.Taken, seconds?: number): boolean
@@ -56,8 +57,8 @@ local workers = require("lib.workers")
 
 --- Changes limits, such as {capacity = 100}, and returns all of them. A lower capacity
 --- drops no job; surplus dead letters are dropped ten at a time, with each new one.
----@param options {capacity?: integer, tries?: integer, dead?: integer}
----@return {capacity: integer, tries: integer, dead: integer} options
+---@param options {capacity?: integer, tries?: integer, dead?: integer, backoff?: number, backoff_max?: number}
+---@return {capacity: integer, tries: integer, dead: integer, backoff?: number, backoff_max?: number} options
 function PQueue.replicated:configure(options)
   return (jobs.configure(self, options))
 end
@@ -93,6 +94,23 @@ function PQueue.replicated:reserve(seconds)
   return (jobs.reserve(self, seconds))
 end
 
+--- Like `reserve`, but safe to repeat after a lost response: while a job is reserved under
+--- `key`, a unique string, extends that reservation and returns the same job.
+---@param key string
+---@param seconds? number
+---@return pqueue.Job? job
+function PQueue.replicated:reserve_once(key, seconds)
+  return (jobs.reserve_once(self, key, seconds))
+end
+
+--- Gives back a job that was not started, without using a try. Returns false if the
+--- receipt has expired.
+---@param receipt integer
+---@return boolean valid
+function PQueue.replicated:release(receipt)
+  return (jobs.release(self, receipt))
+end
+
 --- Acknowledges and removes a job. Returns false if the receipt has expired.
 ---@param receipt integer
 ---@return boolean valid
@@ -100,8 +118,9 @@ function PQueue.replicated:ack(receipt)
   return (jobs.ack(self, receipt))
 end
 
---- Returns a job, to be retried after `delay` seconds (default 0) or, after its last try,
---- to become a dead letter. Returns false if the receipt has expired.
+--- Returns a job, to be retried after `delay` seconds (default 0) or the backoff if that
+--- is longer. After its last try it becomes a dead letter. Returns false if the receipt has
+--- expired.
 ---@param receipt integer
 ---@param delay? number
 ---@return boolean valid
@@ -193,9 +212,10 @@ end
 
 --- Calls work(value, job) for each job, in the background. If it returns, the job is
 --- acknowledged; if it raises, the job is retried after `delay` seconds (default 1).
---- Meanwhile the reservation of `seconds` (default 30) is extended three times per
---- period. Returns a worker with the counts `done` and `failed`, the last error as
---- `problem`, and `worker:stop()`, which lets the current job finish.
+--- Meanwhile the reservation of `seconds` (default 30) is extended four times per
+--- period; if that fails, `job.lost` is true. Returns a worker with the counts `done` and
+--- `failed`, the last error as `problem`, and `worker:stop()`, which lets the current job
+--- finish.
 ---@param work fun(value: any, job: pqueue.Taken)
 ---@param seconds? number
 ---@param delay? number

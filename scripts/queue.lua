@@ -4,7 +4,8 @@
 ---
 --- `configure` sets the limits: `capacity` for ready and reserved jobs (10,000), `tries`
 --- before a job is a dead letter (5), and how many `dead` letters are kept, those of the
---- newest jobs (1,000). Writes are O(log n).
+--- newest jobs (1,000). With `backoff` (0), a failed job waits that many seconds, twice as
+--- long after each further try, up to `backoff_max` (3,600). Writes are O(log n).
 ---
 --- Events: `ready` when a job arrives in an empty queue; `dead` (id, tries).
 local Queue = object "queue"
@@ -18,6 +19,7 @@ local Queue = object "queue"
 ---@field receipt integer
 
 ---@class queue.Taken: queue.Job
+---@field lost? boolean in `run`: true once the reservation could not be kept
 ---@field ack fun(self: queue.Taken): boolean
 ---@field fail fun(self: queue.Taken, delay?: number): boolean
 ---@field extend fun(self: queue.Taken, seconds?: number): boolean
@@ -46,8 +48,8 @@ local workers = require("lib.workers")
 
 --- Changes limits, such as {capacity = 100}, and returns all of them. A lower capacity
 --- drops no job; surplus dead letters are dropped ten at a time, with each new one.
----@param options {capacity?: integer, tries?: integer, dead?: integer}
----@return {capacity: integer, tries: integer, dead: integer} options
+---@param options {capacity?: integer, tries?: integer, dead?: integer, backoff?: number, backoff_max?: number}
+---@return {capacity: integer, tries: integer, dead: integer, backoff?: number, backoff_max?: number} options
 function Queue.replicated:configure(options)
   return (jobs.configure(self, options))
 end
@@ -77,6 +79,23 @@ function Queue.replicated:reserve(seconds)
   return (jobs.reserve(self, seconds))
 end
 
+--- Like `reserve`, but safe to repeat after a lost response: while a job is reserved under
+--- `key`, a unique string, extends that reservation and returns the same job.
+---@param key string
+---@param seconds? number
+---@return queue.Job? job
+function Queue.replicated:reserve_once(key, seconds)
+  return (jobs.reserve_once(self, key, seconds))
+end
+
+--- Gives back a job that was not started, without using a try. Returns false if the
+--- receipt has expired.
+---@param receipt integer
+---@return boolean valid
+function Queue.replicated:release(receipt)
+  return (jobs.release(self, receipt))
+end
+
 --- Acknowledges and removes a job. Returns false if the receipt has expired.
 ---@param receipt integer
 ---@return boolean valid
@@ -84,8 +103,9 @@ function Queue.replicated:ack(receipt)
   return (jobs.ack(self, receipt))
 end
 
---- Returns a job, to be retried after `delay` seconds (default 0) or, after its last try,
---- to become a dead letter. Returns false if the receipt has expired.
+--- Returns a job, to be retried after `delay` seconds (default 0) or the backoff if that
+--- is longer. After its last try it becomes a dead letter. Returns false if the receipt has
+--- expired.
 ---@param receipt integer
 ---@param delay? number
 ---@return boolean valid
@@ -176,9 +196,10 @@ end
 
 --- Calls work(value, job) for each job, in the background. If it returns, the job is
 --- acknowledged; if it raises, the job is retried after `delay` seconds (default 1).
---- Meanwhile the reservation of `seconds` (default 30) is extended three times per
---- period. Returns a worker with the counts `done` and `failed`, the last error as
---- `problem`, and `worker:stop()`, which lets the current job finish.
+--- Meanwhile the reservation of `seconds` (default 30) is extended four times per
+--- period; if that fails, `job.lost` is true. Returns a worker with the counts `done` and
+--- `failed`, the last error as `problem`, and `worker:stop()`, which lets the current job
+--- finish.
 ---@param work fun(value: any, job: queue.Taken)
 ---@param seconds? number
 ---@param delay? number

@@ -15,9 +15,11 @@ local Registry = object "registry"
 
 ---@class registry.Handle
 ---@field token integer
+---@field replaced boolean true while a successor has the id
 ---@field update fun(self: registry.Handle, data: any)
 ---@field stop fun(self: registry.Handle): boolean
 
+local guards = require("lib.guard")
 local tables = require("lib.tables")
 
 local service_most, instances_most, data_most = 100000, 500000, 4096
@@ -65,6 +67,19 @@ local function current(self, service, id)
   return instance
 end
 
+-- Returns the instance if it belongs to the claim. A claim is the token that it began with.
+local function claimed(self, service, id, claim)
+  local instance = current(self, service, id)
+  if instance and (instance.claim or instance.token) == claim then
+    return instance
+  end
+end
+
+local function next_token(self)
+  self.last_token = math.max(index(), (self.last_token or 0) + 1) -- one call may register twice
+  return self.last_token
+end
+
 local function prolong(instance, service, id, ttl)
   local expires = now() + ttl
   if not instance.timer or expires < instance.expires then
@@ -103,8 +118,7 @@ function Registry.replicated:register(service, id, data, ttl)
       error("registry:" .. method .. ": " .. service .. " has " .. service_most .. " instances already", 0)
     end
     self.count = self.count + 1
-    self.last_token = math.max(index(), (self.last_token or 0) + 1) -- one call may register twice
-    instance = {token = self.last_token}
+    instance = {token = next_token(self)}
     self.services[service] = self.services[service] or {}
     self.services[service][id] = instance
   end
@@ -141,6 +155,51 @@ function Registry.replicated:remove(service, id)
   end
   drop(self, service, id, "removed")
   return true
+end
+
+--- Like `register`, but takes an existing instance over with a new token, which is also the
+--- `claim`. With `claim`, updates or restores that instance; nil if a successor has the id.
+---@param service string
+---@param id string
+---@param data any
+---@param ttl number
+---@param claim? integer
+---@return integer? token
+function Registry.replicated:claim(service, id, data, ttl, claim)
+  if claim ~= nil and type(claim) ~= "number" then
+    error("registry:claim(service, id, data, ttl, claim): claim must be a number", 0)
+  end
+  local before = current(self, service, id)
+  local owner = before and (before.claim or before.token)
+  if owner and claim and owner > claim then
+    return nil
+  end
+  if before and owner ~= claim then
+    cancel(before.timer)
+    before.token, before.timer = next_token(self), nil
+  end
+  local token = self:register(service, id, data, ttl)
+  find(self, service, id).claim = claim
+  return token
+end
+
+--- Like `renew`, but only for the instance of `claim`.
+---@param service string
+---@param id string
+---@param ttl number
+---@param claim integer
+---@return integer? token
+function Registry.replicated:refresh(service, id, ttl, claim)
+  return claimed(self, service, id, claim) and self:renew(service, id, ttl)
+end
+
+--- Like `remove`, but only for the instance of `claim`.
+---@param service string
+---@param id string
+---@param claim integer
+---@return boolean removed
+function Registry.replicated:withdraw(service, id, claim)
+  return claimed(self, service, id, claim) ~= nil and self:remove(service, id)
 end
 
 --- Removes an instance that was not renewed. Called by a timer.
@@ -232,6 +291,7 @@ end
 --- Registers an instance and renews it in the background, four times per `ttl` (default
 --- 10). If it was lost, registers it again and calls on_lost(handle). Returns a handle
 --- with `token`, `handle:update(data)` and `handle:stop()`, which removes the instance.
+--- While a later `announce` has the id, `replaced` is true and the handle changes nothing.
 ---@param service string
 ---@param id string
 ---@param data any
@@ -240,30 +300,36 @@ end
 ---@return registry.Handle handle
 function Registry:announce(service, id, data, ttl, on_lost)
   ttl = ttl or 10
-  local registry, handle, over = self, {}, false
-  handle.token = self:register(service, id, data, ttl)
+  local registry, handle, over = self, {replaced = false}, false
+  local claim ---@type integer?
+  local function register()
+    local token = registry:claim(service, id, data, ttl, claim)
+    claim = claim or token
+    handle.token, handle.replaced = token or handle.token, not token
+    if token and over then
+      registry:withdraw(service, id, claim)  -- it was stopped meanwhile
+    end
+    return token
+  end
+  guards.obtain(ttl, register)
   local beat = every(ttl / 4, function()
-    local answered, token = pcall(function() return registry:renew(service, id, ttl) end)
-    if answered and not token and not over then
-      answered, token = pcall(function() return registry:register(service, id, data, ttl) end)
-      if answered then
-        handle.token = token
-        if over then
-          registry:remove(service, id)       -- it was stopped while it came back
-        elseif on_lost then
-          on_lost(handle)
-        end
-      end
+    local responded, back = pcall(function()
+      return (handle.replaced or not registry:refresh(service, id, ttl, claim)) and not over and register()
+    end)
+    if responded and back and not over and on_lost then
+      on_lost(handle)
     end
   end)
   function handle:update(new)
     data = new
-    self.token = registry:register(service, id, data, ttl)
+    if not over then
+      register()
+    end
   end
   function handle:stop()
     over = true
     beat:stop()
-    return registry:remove(service, id)
+    return registry:withdraw(service, id, claim)
   end
   return handle
 end

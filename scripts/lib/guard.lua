@@ -1,54 +1,96 @@
--- Keeps something alive that expires after ttl seconds, for local methods. Sets
--- handle.lost and calls on_lost() when that fails.
+-- The client's side of a lease, for local methods. docs/GUARANTEES.md has the rules.
 --
--- guard.call(f) calls f, whose first result confirms another ttl. That ttl counts from
--- before the call and the cluster's from later, so the handle never outlives what it
--- stands for. guard.start(f) does this four times per ttl.
----@param handle table
+-- A lease counts from when its request was sent, and the cluster counts from later. The log
+-- clock may run fast, so only part of the ttl is trusted.
+local guards = {}
+
+local trusted, slow_most = 0.9, 3
+
+-- Calls request(), whose first result grants or renews a lease, until it is refused or
+-- responds within half the ttl. Returns when that request was sent, or nil if all were too
+-- slow, followed by its results.
 ---@param ttl number
----@param on_lost fun()
----@return table guard
-return function(handle, ttl, on_lost)
-  local guard = {over = false}
-  function guard.stop()
-    guard.over = true
-    if guard.deadline then
-      guard.deadline:stop()
-    end
-    if guard.beat then
-      guard.beat:stop()
+---@param request fun(): any, any
+---@return number? sent
+---@return any granted
+---@return any detail
+function guards.obtain(ttl, request)
+  local granted, detail
+  for _ = 1, slow_most do
+    local sent = now()
+    granted, detail = request()
+    if not granted or now() - sent <= ttl / 2 then
+      return sent, granted, detail
     end
   end
+  return nil, granted, detail
+end
+
+-- Calls renew() four times per ttl, counting from `sent`, until guard.stop(). Calls
+-- on_lost() when a renewal is refused or the lease runs out. guard.lost() reads the clock, so
+-- it is right even while a busy script keeps the timers from running.
+---@param ttl number
+---@param sent number
+---@param renew fun(): boolean
+---@param on_lost fun()
+---@return {lost: (fun(): boolean), stop: fun()} guard
+function guards.keep(ttl, sent, renew, on_lost)
+  local guard, lost, stopped, attempts, confirmed = {}, false, false, 0, 0
+  local deadline, beat ---@type syncsh.Timer, syncsh.Timer
+
+  -- now() is a wall clock: the bounds keep a step from delaying the timer much.
+  local function after_sent(seconds, f)
+    return after(math.max(0, math.min(seconds, sent + seconds - now())), f) --[[@as syncsh.Timer]]
+  end
+  function guard.lost()
+    lost = lost or not stopped and now() >= sent + trusted * ttl
+    return lost
+  end
+  function guard.stop()
+    guard.lost()
+    stopped = true
+    deadline:stop()
+    beat:stop()
+  end
   local function lose()
-    if not guard.over then
+    if not stopped then
+      lost = true
       guard.stop()
-      handle.lost = true
       on_lost()
     end
   end
-  function guard.call(f)
-    local deadline = after(ttl, lose)
-    local answered, kept, more = pcall(f)
-    if guard.over or not answered or not kept then
+  -- Each attempt is a task of its own, so it does not wait for an earlier one's response.
+  local function attempt()
+    if guard.lost() then
+      return lose()
+    end
+    attempts = attempts + 1
+    beat = after(ttl / 4, attempt)
+    local number, began = attempts, now()
+    local responded, kept = pcall(renew)
+    if guard.lost() or responded and not kept then
+      lose()
+    elseif responded and not stopped and number > confirmed then
+      confirmed, sent = number, began
       deadline:stop()
-    else
-      if guard.deadline then
-        guard.deadline:stop()
-      end
-      guard.deadline = deadline
+      deadline = after_sent(trusted * ttl, lose)
     end
-    return answered, kept, more
   end
-  function guard.start(f)
-    if guard.over then                       -- the first call took longer than the ttl
-      return
-    end
-    guard.beat = every(ttl / 4, function()
-      local answered, kept = guard.call(f)
-      if answered and not kept then          -- without a response the next beat retries
-        lose()
-      end
-    end)
-  end
+  deadline, beat = after_sent(trusted * ttl, lose), after_sent(ttl / 4, attempt)
   return guard
 end
+
+-- Gives a table a field whose value is get() at each read, and returns the table.
+---@param handle table
+---@param field string
+---@param get fun(): boolean
+---@return table handle
+function guards.computed(handle, field, get)
+  return setmetatable(handle, {__index = function(_, key)
+    if key == field then
+      return get()
+    end
+  end})
+end
+
+return guards

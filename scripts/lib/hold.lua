@@ -1,5 +1,5 @@
 -- The local method hold of lock, rwlock and semaphore.
-local new_guard = require("lib.guard")
+local guards = require("lib.guard")
 
 -- how.acquire(ttl, patience) tries once, and joins the line if there is a patience.
 -- how.watch() watches what changes when the line moves, and how.turn() reports without a
@@ -15,28 +15,13 @@ local new_guard = require("lib.guard")
 ---@return any holder
 return function(lock, name, owner, ttl, on_lost, wait, how)
   ttl = ttl or 10
-  local handle = {name = name, owner = owner, lost = false}
   local patience, deadline = math.max(ttl, 5), now() + (wait or 0)
-  local guard, changes ---@type table, table
-  local function lost()
-    if on_lost and handle.token then
-      on_lost(handle)
-    end
-  end
+  local changes ---@type table?
   local function acquire()
     while true do
-      guard = new_guard(handle, ttl, lost)
-      local answered, token, holder = guard.call(function() return how.acquire(ttl, wait and patience) end)
-      if answered and token then
-        return token
-      end
-      guard.stop()
-      if not answered then
-        error(token, 0)
-      end
-      handle.lost = false                    -- set if the call took longer than a ttl
-      if now() >= deadline then
-        return nil, holder
+      local sent, token, holder = guards.obtain(ttl, function() return how.acquire(ttl, wait and patience) end)
+      if token and sent or now() >= deadline then
+        return sent, token, holder
       end
       local renew = math.min(deadline, now() + patience / 2) -- the place in line
       changes = changes or how.watch()
@@ -45,24 +30,28 @@ return function(lock, name, owner, ttl, on_lost, wait, how)
       until now() >= renew or how.turn()
     end
   end
-  local ok, token, holder = pcall(acquire)
+  local ok, sent, token, holder = pcall(acquire)
   if changes then
     changes:stop()
   end
   if not ok then
-    error(token, 0)
+    error(sent, 0)                           -- the lock or the place in line expires
   end
-  if not token then
-    if wait and lock:release(name, owner) then
-      return nil, nil                        -- it was granted just after the deadline
+  if not (token and sent) then
+    if (wait or token) and lock:release(name, owner, token) then
+      return nil, nil                        -- it was granted too late to use
     end
     return nil, holder
   end
-  handle.token = token
+  local handle = {name = name, owner = owner, token = token}
+  local guard = guards.keep(ttl, sent, function() return lock:prolong(name, owner, ttl) == token end, function()
+    if on_lost then
+      on_lost(handle)
+    end
+  end)
   function handle:release()
     guard.stop()
     return lock:release(name, owner, self.token)
   end
-  guard.start(function() return lock:prolong(name, owner, ttl) == token end)
-  return handle
+  return guards.computed(handle, "lost", guard.lost)
 end

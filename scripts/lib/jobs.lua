@@ -4,7 +4,7 @@
 -- and `emit` would bind to the calling object.
 local least = {capacity = 1, tries = 1, dead = 0}
 local most = {capacity = 100000, tries = 1000, dead = 100000}
-local seconds_most, lag_most = 86400, 100000
+local seconds_most, lag_most, key_most, backoff_max = 86400, 100000, 256, 3600
 
 -- key_of returns a job's key in self.ready: the lowest is next.
 ---@param kind string
@@ -17,9 +17,9 @@ return function(kind, key_of)
     error(kind .. ":" .. method .. ": " .. text, 0)
   end
 
-  local function check_seconds(method, seconds, low)
+  local function check_seconds(method, seconds, low, name)
     if type(seconds) ~= "number" or not (seconds >= low and seconds <= seconds_most) then
-      fail(method, "seconds must be a number from " .. low .. " to " .. seconds_most)
+      fail(method, (name or "seconds") .. " must be a number from " .. low .. " to " .. seconds_most)
     end
   end
 
@@ -63,7 +63,10 @@ return function(kind, key_of)
     local job = self.taken[receipt]
     cancel(job.timer)
     self.taken[receipt] = nil
-    job.due, job.timer = nil, nil
+    if job.key then
+      self.keys[job.key] = nil
+    end
+    job.due, job.timer, job.key = nil, nil, nil
     return job
   end
 
@@ -92,10 +95,11 @@ return function(kind, key_of)
     end
     local changed = copy(self.options)
     for name, n in pairs(options) do
-      if not most[name] then
-        fail(method, "no option " .. tostring(name) .. "; there are capacity, tries and dead")
-      end
-      if type(n) ~= "number" or n % 1 ~= 0 or n < least[name] or n > most[name] then
+      if name == "backoff" or name == "backoff_max" then
+        check_seconds(method, n, 0, name)
+      elseif not most[name] then
+        fail(method, "no option " .. tostring(name) .. "; there are capacity, tries, dead, backoff and backoff_max")
+      elseif type(n) ~= "number" or n % 1 ~= 0 or n < least[name] or n > most[name] then
         fail(method, name .. " must be a whole number from " .. least[name] .. " to " .. most[name])
       end
       changed[name] = n
@@ -137,6 +141,37 @@ return function(kind, key_of)
     return reserved
   end
 
+  -- self.keys has the receipts of the jobs that are reserved under a key.
+  function jobs.reserve_once(self, key, seconds)
+    local method = "reserve_once(key, seconds)"
+    if type(key) ~= "string" or key == "" or #key > key_most then
+      fail(method, "key must be a string of 1 to " .. key_most .. " bytes")
+    end
+    check_seconds(method, seconds or 30, 0.001)
+    local receipt = self.keys and self.keys[key]
+    if receipt and jobs.extend(self, receipt, seconds) then
+      local same = copy(self.taken[receipt])
+      same.receipt, same.due, same.timer, same.key = receipt, nil, nil, nil
+      return same
+    end
+    local reserved = jobs.reserve(self, seconds)
+    if reserved then
+      self.keys = self.keys or {}
+      self.keys[key], self.taken[reserved.receipt].key = reserved.receipt, key
+    end
+    return reserved
+  end
+
+  function jobs.release(self, receipt)
+    if not self.taken[receipt] then
+      return false
+    end
+    local job = take_back(self, receipt)
+    job.tries = job.tries - 1
+    line_up(self, job)
+    return true
+  end
+
   function jobs.ack(self, receipt)
     if not self.taken[receipt] then
       return false
@@ -153,6 +188,8 @@ return function(kind, key_of)
       return false
     end
     local job = take_back(self, receipt)
+    local backoff = (self.options.backoff or 0) * 2 ^ (job.tries - 1)
+    delay = math.max(delay, math.min(backoff, self.options.backoff_max or backoff_max))
     if delay > 0 and job.tries < self.options.tries then
       hand_out(self, job, delay)             -- to nobody
     else

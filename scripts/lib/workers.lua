@@ -1,5 +1,9 @@
 -- The local methods of queue and pqueue. They pass in `watch`, which exists only there.
-local workers = {}
+local guards = require("lib.guard")
+
+local workers = {keys = 0}
+
+local outages = {timeout = true, no_leader = true, overloaded = true, closed = true, diverged = true}
 
 -- Calls f with a watch on the number of ready jobs.
 local function with_changes(queue, watch, f)
@@ -12,27 +16,56 @@ local function with_changes(queue, watch, f)
   return result
 end
 
--- Reserves a job if one is ready; checking first costs no write.
-local function try(queue, seconds)
-  local job = not queue:empty() and queue:reserve(seconds)
+-- Returns a key for reserve_once that no other consumer has. math.random would not do: scripts
+-- seed it. The count separates simulated clients, which share their clocks.
+local function new_key()
+  workers.keys = workers.keys + 1
+  return string.format("%.6f %.9f %d", now(), os.clock(), workers.keys)
+end
+
+-- Reserves a job if one is ready. Sets taker.sent to when it was requested.
+--
+-- taker.key outlasts an error, after which a job may be reserved under it.
+local function try(queue, taker)
+  if not taker.key and queue:empty() then    -- checking first costs no write
+    return nil
+  end
+  taker.key = taker.key or new_key()
+  local seconds = taker.seconds
+  local sent, job = guards.obtain(seconds, function()
+    while true do
+      local ok, result = pcall(queue.reserve_once, queue, taker.key, seconds)
+      if ok then
+        return result
+      elseif type(result) ~= "table" or result.code ~= "happened" then
+        error(result, 0)
+      end
+    end
+  end)
+  taker.key = nil
   if not job then
     return nil
+  end
+  if not sent then
+    queue:release(job.receipt)
+    error("responses take longer than half of the reservation of " .. seconds .. " seconds", 0)
   end
   function job:ack() return queue:ack(self.receipt) end
   function job:fail(delay) return queue:fail(self.receipt, delay) end
   function job:extend(more) return queue:extend(self.receipt, more or seconds) end
+  taker.sent = sent
   return job
 end
 
 -- Waits for a job until the deadline, or until the watch is stopped.
-local function take(queue, changes, deadline, seconds)
-  while true do
-    local job = changes.value ~= 0 and try(queue, seconds)
+local function take(queue, changes, deadline, taker)
+  while not changes.stopped do
+    local job = (changes.value ~= 0 or taker.key) and try(queue, taker)
     if job then
       return job
     end
     local left = deadline - now()
-    if left <= 0 or changes.stopped then
+    if left <= 0 then
       return nil
     end
     changes:wait(left)
@@ -45,9 +78,9 @@ end
 ---@param seconds? number
 ---@return table? job
 function workers.take(queue, watch, timeout, seconds)
-  local deadline = now() + (timeout or math.huge)
-  return try(queue, seconds) or with_changes(queue, watch, function(changes)
-    return take(queue, changes, deadline, seconds)
+  local deadline, taker = now() + (timeout or math.huge), {seconds = seconds or 30}
+  return try(queue, taker) or with_changes(queue, watch, function(changes)
+    return take(queue, changes, deadline, taker)
   end)
 end
 
@@ -60,7 +93,7 @@ end
 function workers.run(queue, watch, work, seconds, delay)
   seconds = seconds or 30
   local worker = {done = 0, failed = 0, stopped = false}
-  local watching
+  local taker, watching = {seconds = seconds}, nil
   function worker:stop()
     self.stopped = true
     if watching then
@@ -68,21 +101,48 @@ function workers.run(queue, watch, work, seconds, delay)
     end
   end
   local function one(job)
-    local beat = every(seconds / 3, function() pcall(job.extend, job, seconds) end)
+    local guard = guards.keep(seconds, taker.sent, function() return job:extend() end, function() end)
+    local outcome ---@type string? "ack" or "fail", once the job is settled
+    local valid = false
+    -- Retries through an outage for as long as the reservation lasts.
+    local function settle(method, ...)
+      if outcome then
+        return false
+      end
+      outcome = method
+      while true do
+        local responded, result = pcall(queue[method], queue, job.receipt, ...)
+        if responded then
+          valid = result
+          guard.stop()
+          return valid
+        elseif guard.lost() or type(result) ~= "table" or not outages[result.code] then
+          outcome = nil
+          error(result, 0)
+        end
+        sleep(seconds / 20)
+      end
+    end
+    function job:ack() return settle("ack") end
+    function job:fail(after_seconds) return settle("fail", after_seconds) end
+    guards.computed(job, "lost", function() return not valid and guard.lost() end)
     local ok, problem = pcall(work, job.value, job)
-    beat:stop()
-    if ok and job:ack() then
+    local settled, trouble = pcall(function() return ok and job:ack() or not ok and job:fail(delay or 1) end)
+    guard.stop()
+    if outcome == "ack" and valid then
       worker.done = worker.done + 1
     else
-      worker.problem, worker.failed = problem or "its time was over", worker.failed + 1
-      job:fail(delay or 1)
+      worker.failed = worker.failed + 1
+      worker.problem = not ok and problem or not settled and trouble or not valid and "the reservation expired" or worker.problem
     end
   end
   local function work_on(changes)
     watching = changes
     while not worker.stopped do
-      local job = take(queue, changes, now() + 1, seconds)
-      if job then
+      local job = take(queue, changes, now() + 1, taker)
+      if job and worker.stopped then
+        queue:release(job.receipt)
+      elseif job then
         one(job)
       end
     end
@@ -94,6 +154,12 @@ function workers.run(queue, watch, work, seconds, delay)
         worker.problem = problem
         sleep(0.5)
       end
+    end
+    if taker.key then                        -- a job may be reserved that no code has seen
+      pcall(function()
+        local job = try(queue, taker)
+        return job and queue:release(job.receipt)
+      end)
     end
   end
   after(0, loop)

@@ -85,3 +85,80 @@ test("dead letters beyond a lower bound go ten at a time", function(t)
   bury()
   t:equal(#queue:dead_letters(), 2)
 end)
+
+test("a reservation that is repeated under its key returns the same job", function(t)
+  queue:put("a")
+  queue:put("b")
+  local job = queue:reserve_once("k", 15)
+  t:equal(job, {id = job.id, value = "a", tries = 1, receipt = job.receipt})
+  t:equal(queue:reserve_once("k", 600), job)
+  t:sleep(16)
+  t:truthy(queue:ack(job.receipt), "repeating has extended it")
+  t:equal(queue:reserve_once("k", 1).value, "b")
+  t:sleep(4)
+  t:equal(queue.keys, {})
+  t:equal(queue:reserve_once("k", 600).tries, 2)
+  t:fails("key must be", function() queue:reserve_once(7) end)
+end)
+
+test("a released job keeps its position and its tries", function(t)
+  queue:configure({tries = 1, backoff = 600})
+  queue:put("a")
+  queue:put("b")
+  local job = queue:reserve(600)
+  t:truthy(queue:release(job.receipt))
+  t:falsy(queue:release(job.receipt))
+  local again = queue:reserve(600)
+  t:equal({again.value, again.tries}, {"a", 1})
+end)
+
+test("the backoff doubles up to its maximum, unless the delay is longer", function(t)
+  t:calm()
+  t:sleep(3)
+  queue:configure({tries = 9, backoff = 1, backoff_max = 3})
+  queue:put("job")
+  for _, step in ipairs({{waits = 1}, {waits = 2, delay = 1}, {waits = 3}, {waits = 5, delay = 5}}) do
+    queue:fail(queue:reserve(600).receipt, step.delay)
+    t:sleep(step.waits - 0.4)
+    t:truthy(queue:empty(), "too early")
+    t:sleep(0.8)
+    t:falsy(queue:empty(), "too late")
+  end
+  t:fails("backoff must be", function() queue:configure({backoff = -1}) end)
+end)
+
+test("a worker's function may settle its job", function(t)
+  local began = {}
+  queue:put("job")
+  local worker = queue:run(function(_, job)
+    began[job.tries] = now()
+    t:truthy(job.tries == 1 and job:fail(10) or job:ack())
+    t:falsy(job.lost)
+  end)
+  t:eventually(function() return worker.done == 1 end)
+  t:equal({worker.failed, worker.problem}, {1})
+  t:truthy(began[2] - began[1] > 9)
+end)
+
+test("a worker that is stopped while it reserves gives the job back", function(t)
+  t:calm()
+  t:sleep(3)
+  queue:configure({tries = 1})
+  -- One of these moments falls between the request and its response.
+  for i = 0, 40 do
+    local seen = 0
+    queue:put(i)
+    local worker
+    worker = queue:run(function() seen = seen + (worker.stopped and 100 or 1) end)
+    t:sleep(i / 2000)
+    worker:stop()
+    t:sleep(0.3)
+    t:equal(seen + (queue:get() and 1 or 0), 1)
+  end
+end)
+
+test("large jobs survive lost responses", function(t)
+  queue:configure({tries = 1})
+  for _ = 1, 8 do queue:put(string.rep("x", 70000)) end
+  for _ = 1, 8 do t:truthy(queue:take(0, 600):ack()) end
+end)
