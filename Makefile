@@ -64,19 +64,22 @@ check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time 
 	$(GO) test -short ./internal/test/simulator ./internal/sim/spec
 	$(GO) run ./internal/test/simulator -mutants $(MUTANTS_SHORT) -seeds 50
 
-# The last release, whose programs and data must keep working.
-RELEASE := 93d06b2
+# The releases, whose programs and data must keep working.
+RELEASES := 93d06b2 3d08e19
 APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 MODULE  := github.com/syncsh/syncsh
 
 upgrade: export CGO_ENABLED := 0
-upgrade: ## compare the public Go API with the last release's, and upgrade a cluster of it under load
+upgrade: ## compare the public Go API with that of each release, and upgrade a cluster of each under load
 	@set -e; old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive $(RELEASE) | tar -x -C "$$old"; \
-	(cd "$$old" && $(GO) build -o syncsh ./cmd/syncsh && $(APIDIFF) -m -w api $(MODULE) 2>/dev/null); \
-	$(APIDIFF) -m -incompatible "$$old/api" $(MODULE) >"$$old/report" 2>/dev/null; \
-	if grep -v -f internal/test/release/testdata/apidiff-allowed "$$old/report"; then echo "apidiff: incompatible with $(RELEASE)"; exit 1; fi; \
-	RELEASED_SYNCSH="$$old/syncsh" $(GO) test -count=1 -run 'Release' ./internal/test/e2e
+	$(APIDIFF) -m -w "$$old/new.api" $(MODULE) 2>/dev/null; \
+	for release in $(RELEASES); do \
+		git archive --prefix=src-$$release/ $$release | tar -x -C "$$old"; \
+		(cd "$$old/src-$$release" && $(GO) build -o ../$$release ./cmd/syncsh && $(APIDIFF) -m -w api $(MODULE) 2>/dev/null); \
+		$(APIDIFF) -m -incompatible "$$old/src-$$release/api" "$$old/new.api" >"$$old/report" 2>/dev/null; \
+		if grep -v -f internal/test/release/testdata/apidiff-allowed "$$old/report"; then echo "apidiff: incompatible with $$release"; exit 1; fi; \
+	done; \
+	RELEASES="$$old" $(GO) test -count=1 -timeout 20m -run 'Release' ./internal/test/e2e
 
 race: ## race tests of the packages with goroutines
 ifeq ($(CC_FOUND),)

@@ -71,6 +71,12 @@ func (c *cluster) writeClients(name string) (dir string, commands [][]string) {
 		c.syncsh("generate", ext, "-c", c.connect(), "-o", filepath.Join(dir, "syncsh."+ext))
 		copyFile(c.t, "testdata/clients/"+name+"."+ext, filepath.Join(dir, name+"."+ext))
 	}
+	return dir, c.compileClients(dir, name)
+}
+
+// compileClients compiles NAME.ts in dir, and returns the commands that run it and NAME.py.
+func (c *cluster) compileClients(dir, name string) [][]string {
+	c.t.Helper()
 	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
@@ -86,7 +92,7 @@ func (c *cluster) writeClients(name string) (dir string, commands [][]string) {
 	if out, err := tsc.CombinedOutput(); err != nil {
 		c.t.Fatalf("tsc: %v\n%s", err, out)
 	}
-	return dir, [][]string{{"node", name + ".js"}, {"python3", name + ".py"}}
+	return [][]string{{"node", name + ".js"}, {"python3", name + ".py"}}
 }
 
 func copyFile(t *testing.T, from, to string) {
@@ -132,8 +138,11 @@ func TestClientsCountExactly(t *testing.T) {
 }
 
 // startTally starts programs that count through freshly generated clients.
-func (c *cluster) startTally() (programs []*program) {
-	dir, commands := c.writeClients("tally")
+func (c *cluster) startTally() []*program {
+	return c.startPrograms(c.writeClients("tally"))
+}
+
+func (c *cluster) startPrograms(dir string, commands [][]string) (programs []*program) {
 	for _, command := range commands {
 		programs = append(programs, c.startProgram(dir, command, "SYNCSH_CONNECT="+c.connect()))
 	}

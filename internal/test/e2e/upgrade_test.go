@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,13 +67,59 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// TestUpgradeFromRelease upgrades a cluster of the released program node by node, under load
-// from old and new clients of each kind. `make upgrade` builds that program and runs this.
-func TestUpgradeFromRelease(t *testing.T) {
-	released := os.Getenv("RELEASED_SYNCSH")
-	if released == "" {
-		t.Skip("needs the released program: make upgrade")
+// eachRelease runs a test with the binary of each release. `make upgrade` builds them into the
+// directory RELEASES, named by their commits.
+func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
+	dir := os.Getenv("RELEASES")
+	if dir == "" {
+		t.Skip("needs the released binaries: make upgrade")
 	}
+	fixtures, _ := filepath.Glob("../release/testdata/*/trace")
+	if len(fixtures) == 0 {
+		t.Fatal("no releases")
+	}
+	for _, f := range fixtures {
+		commit := filepath.Base(filepath.Dir(f))
+		t.Run(commit, func(t *testing.T) { test(t, filepath.Join(dir, commit)) })
+	}
+}
+
+// machineVersion returns the highest machine version that a binary runs.
+func machineVersion(t *testing.T, binary string) int {
+	var version struct{ Machine int }
+	out, err := exec.Command(binary, "version", "--json").Output()
+	if err == nil {
+		err = json.Unmarshal(out, &version)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return version.Machine
+}
+
+// startReleasedTally is startTally with the clients that a release generated for its bundled
+// objects. Their class Counter has the one method that the programs call.
+func (c *cluster) startReleasedTally(commit string) []*program {
+	dir := c.t.TempDir()
+	for _, ext := range []string{".py", ".ts"} {
+		copyFile(c.t, filepath.Join("../release/testdata", commit, "syncsh"+ext), filepath.Join(dir, "syncsh"+ext))
+		source, err := os.ReadFile("testdata/clients/tally" + ext)
+		if err == nil {
+			source := strings.NewReplacer("Tally(cluster)", `Counter(cluster, "tally")`, "Tally", "Counter").Replace(string(source))
+			err = os.WriteFile(filepath.Join(dir, "tally"+ext), []byte(source), 0o600)
+		}
+		if err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	return c.startPrograms(dir, c.compileClients(dir, "tally"))
+}
+
+// TestUpgradeFromRelease upgrades a cluster of each release node by node, under load from old
+// and new clients of each kind.
+func TestUpgradeFromRelease(t *testing.T) { eachRelease(t, upgradeUnderLoad) }
+
+func upgradeUnderLoad(t *testing.T, released string) {
 	needClients(t)
 	c := newCluster(t, 3, "--snapshot-entries", "2000")
 	c.cli = released
@@ -81,8 +129,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
 	c.syncsh("deploy", "testdata/clients/tally.lua", "-c", c.connect())
-	programs := c.startTally()
+	programs := c.startReleasedTally(filepath.Base(released))
 	c.cli = ""
+	before := machineVersion(t, released)
 	programs = append(programs, c.startTally()...)
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -104,7 +153,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	for i, p := range c.nodes {
 		c.awaitTally(500)
 		s := c.awaitHealthy(3)
-		if old := len(c.nodes) - i; s.Machine != 1 || i > 0 && len(s.UpgradeHeldBy) != old {
+		if old := len(c.nodes) - i; s.Machine != before || i > 0 && len(s.UpgradeHeldBy) != old {
 			t.Errorf("with %d old nodes: machine version %d, held back by %v", old, s.Machine, s.UpgradeHeldBy)
 		}
 		if i > 0 { // a new leader with old followers, then the reverse
@@ -130,10 +179,10 @@ func TestUpgradeFromRelease(t *testing.T) {
 // TestNewFeaturesBeforeUpgradeFromRelease checks that commands which need the new machine
 // version say so, instead of reporting what the old state machine makes of them.
 func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
-	released := os.Getenv("RELEASED_SYNCSH")
-	if released == "" {
-		t.Skip("needs the released program: make upgrade")
-	}
+	eachRelease(t, refusesNewFeatures)
+}
+
+func refusesNewFeatures(t *testing.T, released string) {
 	c := newCluster(t, 1)
 	c.nodes[0].Binary = released
 	c.startAll()
@@ -145,13 +194,20 @@ func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, args := range [][]string{
-		{"timers"}, {"timers", "retry", "all"}, {"settings", "autopilot", "0"}, {"settings", "autopilot"},
-		{"deploy", steps}, {"deploy", "--dry-run", module},
+	for version, commands := range map[int][][]string{
+		2: {
+			{"timers"}, {"timers", "retry", "all"}, {"settings", "autopilot", "0"}, {"settings", "autopilot"},
+			{"deploy", steps}, {"deploy", "--dry-run", module},
+		},
 	} {
-		out, err := c.command(append(args, "-c", c.connect())...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "machine version 2: upgrade every node") {
-			t.Errorf("%v: %v: %s", args, err, out)
+		if machineVersion(t, released) >= version {
+			continue
+		}
+		for _, args := range commands {
+			out, err := c.command(append(args, "-c", c.connect())...).CombinedOutput()
+			if err == nil || !strings.Contains(string(out), fmt.Sprintf("machine version %d: upgrade ", version)) {
+				t.Errorf("%v: %v: %s", args, err, out)
+			}
 		}
 	}
 }

@@ -19,6 +19,16 @@ type continued struct {
 	clock int64
 }
 
+// continueFrom restores a release's last snapshot and applies the log after it.
+func continueFrom(t *testing.T, fixtures string) *continued {
+	log := must(persist.OpenPast(unpack(t, fixtures), nil))
+	snapshot := must(log.OpenSnapshot(log.Snapshots[len(log.Snapshots)-1]))
+	defer snapshot.Close()
+	m := must(luafsm.Restore(snapshot, luafsm.Options{}))
+	replay(t, log, m)
+	return &continued{t: t, m: m, clock: m.Clock()}
+}
+
 func (c *continued) apply(cmd []byte) {
 	c.t.Helper()
 	data := codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: c.clock, Count: 1}), cmd)
@@ -52,18 +62,17 @@ func (c *continued) pass(seconds int64) {
 // after it.
 func TestLibraryOverReleasedState(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
-		for _, version := range []int{1, luafsm.MachineVersion} {
-			t.Run(fmt.Sprint("machine ", version), func(t *testing.T) {
-				c := &continued{t: t, m: luafsm.New(luafsm.Options{})}
-				replay(t, must(persist.OpenPast(unpack(t, fixtures), nil)), c.m)
-				c.clock = c.m.Clock()
+		for _, upgraded := range []bool{false, true} {
+			t.Run(fmt.Sprint("upgraded ", upgraded), func(t *testing.T) {
+				c := continueFrom(t, fixtures)
+				released := c.m.Version()
 				c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))
 				c.run(25, `for i = 200 * n + 1, 200 * n + 200 do
   ledger:deposit("12345", 1, "old" .. i) list:append({id = i}) registry:register("many", "i" .. i, i, 60)
 end
 barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
-				if version > 1 {
-					c.apply(command.AppendUpgrade(nil, version))
+				if upgraded {
+					c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
 				}
 				before := c.m.Charged().Steps
 				c.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
@@ -92,9 +101,11 @@ assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1,
 				c.run(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
 assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many"))`)
 				c.pass(401)
-				c.run(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))
-assert(rwlock.rooms.stock, "after.lua leaves a holder without a timer")
+				c.run(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
+				if released == 1 {
+					c.run(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")
 assert(rwlock:try_acquire("stock", "ben", "write", 9))`)
+				}
 			})
 		}
 	})

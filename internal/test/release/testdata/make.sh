@@ -6,6 +6,7 @@ trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT
 git -C "$here/../../../.." archive --prefix=src/ "$1" | tar -x -C "$work"
 (cd "$work/src" && go build -o ../syncsh ./cmd/syncsh)
 mkdir -p "$out" && cd "$work"
+machine=$(./syncsh version | sed 's/.*machine version //')
 
 addr=127.0.0.1:${PORT:-27400}
 export SYNCSH_CONNECT=$addr SYNCSH_KEY_FILE=cluster.key
@@ -20,17 +21,26 @@ export SYNCSH_CONNECT=$addr SYNCSH_KEY_FILE=cluster.key
 ./syncsh user add anna read call:counter >"$out/login"
 ./syncsh run "$here/before.lua"
 SYNCSH_KEY_FILE= SYNCSH_CONNECT=$(cat "$out/login") ./syncsh call counter inc
-./syncsh snapshot
-./syncsh backup "$out/backup.snap"
+if [ "$machine" = 1 ]; then
+	./syncsh snapshot
+	./syncsh backup "$out/backup.snap"
+else
+	. "$here/machine2/migrate.sh"
+fi
 
 ./syncsh settings instructions 100000
 ./syncsh run "$here/after.lua"
 ./syncsh settings instructions 1000000
-./syncsh drop gone
+if [ "$machine" = 1 ]; then
+	./syncsh run "$here/faults1.lua"
+	./syncsh drop gone
+else
+	. "$here/machine2/faults.sh"
+fi
 post() { curl -sS "http://$addr/v1/$1" -d "$2" "${@:3}"; }
-session=$(post session '' | tr -dc 0-9)
+session=$(post session '' | sed -E 's/.*: *"?([0-9a-f]+).*/\1/')
 post call/probe/keep '["first", {"a": [], "1": 76561198000000016}]' -H "Idempotency-Key: $session.1"
-post call/counter/inc '[]' -H "Idempotency-Key: $session.1" # gets the other call's result
+post call/counter/inc '[]' -H "Idempotency-Key: $session.1" # version 1 returns the other call's result
 kill %1 && wait
 
 rm data/lock

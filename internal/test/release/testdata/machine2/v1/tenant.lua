@@ -1,0 +1,2 @@
+local T = object "tenant"
+function T:init() self.plan = "free" end

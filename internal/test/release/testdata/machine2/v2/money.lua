@@ -1,0 +1,1 @@
+return {cents = function(n) assert(n ~= 2, "a bug") return n * 100 end}
