@@ -134,7 +134,7 @@ func appendValue(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 	case codec.KindString, codec.KindBytes:
 		text := r.Bytes()
 		if utf8.Valid(text) {
-			return AppendText(b, text)
+			return appendString(b, text, s)
 		}
 		if s == strictStyle {
 			r.Refuse(fmt.Errorf("text that is not UTF-8 %w", ErrStrict))
@@ -197,6 +197,15 @@ func AppendText[T string | []byte](b []byte, s T) []byte {
 	return append(append(b, s[from:]...), '"')
 }
 
+// appendString appends valid UTF-8. The strict style escapes it as json.encode does in methods.
+func appendString[T string | []byte](b []byte, text T, s style) []byte {
+	if s != strictStyle {
+		return AppendText(b, text)
+	}
+	b, _ = lualib.AppendJSONString(b, string(text)) // fails only for invalid UTF-8
+	return b
+}
+
 func appendArray(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 	n := r.Len()
 	if n == 0 {
@@ -256,7 +265,7 @@ func appendMap(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 			b = append(b, ',')
 		}
 		key := keyText(r)
-		b = append(AppendText(b, key), ':')
+		b = append(appendString(b, key, s), ':')
 		if b = appendValue(b, r, depth+1, s, under(as, key)); r.Err() != nil {
 			return b
 		}
@@ -322,7 +331,7 @@ func isObject(r *codec.Reader, s style) bool {
 		switch {
 		case isText && (texts[key] || !utf8.ValidString(key)),
 			!isText && s == exactStyle,
-			n == 1 && (key == numberKey || key == bytesKey || key == mapKey):
+			n == 1 && s != strictStyle && (key == numberKey || key == bytesKey || key == mapKey):
 			return false
 		case !isText: // they come before those that are
 			if texts == nil {

@@ -303,7 +303,10 @@ func luaUnpack(l *lua.LState) int {
 // tableConcat is table.concat(t [, separator [, i [, j]]]).
 func tableConcat(l *lua.LState) int {
 	h, t := hostOf(l), l.CheckTable(1)
-	separator := l.OptString(2, "")
+	separator := ""
+	if l.Get(2) != lua.LNil {
+		separator = luastd.String(h, l, 2)
+	}
 	i, j := luastd.OptInt(h, l, 3, 1), luastd.OptInt(h, l, 4, int64(items(t)))
 	var b strings.Builder
 	for ; i <= j; i++ {

@@ -11,6 +11,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // JSON is a Lua value as JSON on one line, for programs that know only JSON.
@@ -83,7 +85,74 @@ func plainList(values []lua.LValue) []any {
 	return list
 }
 
-// ParseJSON reads a JSON text as a Lua value; null is nil.
+// luaEncode is json.encode.
+func luaEncode(l *lua.LState) int {
+	text, err := JSON(l.Get(1))
+	if err != nil {
+		l.RaiseError("json.encode: %s", err.Error())
+	}
+	return Return(l, lua.LString(text))
+}
+
+// luaDecode is json.decode. It uses the parser of methods, in which keys such as "$bytes"
+// have no special meaning.
+func luaDecode(l *lua.LState) int {
+	h, tree := hostOf(l), jsonTree{open: []jsonLevel{{}}}
+	var v lua.LValue
+	err := lualib.ParseLenientJSON(h, luastd.String(h, l, 1), &tree)
+	if err == nil {
+		v, err = luaValue(tree.open[0].elements[0])
+	}
+	if err != nil {
+		l.RaiseError("json.decode: %s", err.Error())
+	}
+	return Return(l, v)
+}
+
+// jsonTree is a lualib.Handler that builds Go values. The outermost level receives the result.
+type jsonTree struct{ open []jsonLevel }
+
+// jsonLevel is an open array or object.
+type jsonLevel struct {
+	keys     []string
+	elements []any
+}
+
+func (t *jsonTree) top() *jsonLevel { return &t.open[len(t.open)-1] }
+
+func (t *jsonTree) add(v any) error {
+	t.top().elements = append(t.top().elements, v)
+	return nil
+}
+
+func (t *jsonTree) Null() error            { return t.add(nil) }
+func (t *jsonTree) Bool(v bool) error      { return t.add(v) }
+func (t *jsonTree) Number(f float64) error { return t.add(f) }
+func (t *jsonTree) String(s string) error  { return t.add(s) }
+
+func (t *jsonTree) Key(s string) error {
+	t.top().keys = append(t.top().keys, s)
+	return nil
+}
+
+func (t *jsonTree) Begin(bool) error {
+	t.open = append(t.open, jsonLevel{elements: []any{}})
+	return nil
+}
+
+func (t *jsonTree) End(array bool) error {
+	level := *t.top()
+	if t.open = t.open[:len(t.open)-1]; array {
+		return t.add(level.elements)
+	}
+	object := make(map[string]any, len(level.keys))
+	for i, key := range level.keys {
+		object[key] = level.elements[i]
+	}
+	return t.add(object)
+}
+
+// ParseJSON reads a command-line argument by the rules of package jsonvalue; null is nil.
 func ParseJSON(text string) (lua.LValue, error) {
 	v, err := jsonvalue.Parse([]byte(text))
 	if err != nil {

@@ -506,19 +506,3 @@ func (s *Session) luaHelp(l *lua.LState) int {
 	s.must(l, s.help(l, name))
 	return 0
 }
-
-func luaEncode(l *lua.LState) int {
-	text, err := JSON(l.Get(1))
-	if err != nil {
-		l.RaiseError("json.encode: %s", err.Error())
-	}
-	return Return(l, lua.LString(text))
-}
-
-func luaDecode(l *lua.LState) int {
-	v, err := ParseJSON(l.CheckString(1))
-	if err != nil {
-		l.RaiseError("json.decode: %s", err.Error())
-	}
-	return Return(l, v)
-}

@@ -106,6 +106,9 @@ type Handler interface {
 // limit.
 const jsonDepthMax = 100
 
+// lenientDepthMax is that bound for ParseLenientJSON; the Go client has the same limit.
+const lenientDepthMax = 128
+
 // jsonKeyBytes is what remembering a key is charged, beside its text.
 const jsonKeyBytes = 48
 
@@ -122,13 +125,21 @@ func ParseJSON(m Meter, s string, h Handler) error {
 // ParseExactJSON is ParseJSON, except that an integer that a float can't hold is an error,
 // and a leading byte order mark is skipped.
 func ParseExactJSON(m Meter, s string, h Handler) error {
-	rest := strings.TrimPrefix(s, "\ufeff")
-	p := jsonParser{meter: m, s: s, h: h, i: len(s) - len(rest), exact: true}
+	p := jsonParser{meter: m, s: s, h: h, exact: true}
+	return p.parse()
+}
+
+// ParseLenientJSON is ParseExactJSON, except that keys may repeat and values may nest 128 deep.
+func ParseLenientJSON(m Meter, s string, h Handler) error {
+	p := jsonParser{meter: m, s: s, h: h, exact: true, lenient: true}
 	return p.parse()
 }
 
 func (p *jsonParser) parse() error {
 	m, s := p.meter, p.s
+	if p.exact {
+		p.i = len(s) - len(strings.TrimPrefix(s, "\ufeff"))
+	}
 	if err := m.Steps(1 + len(s)/plainBytesPerStep); err != nil {
 		return err
 	}
@@ -148,7 +159,8 @@ type jsonParser struct {
 	i     int
 	h     Handler
 	open  []jsonKeys
-	exact bool
+
+	exact, lenient bool
 }
 
 // jsonKeys are those of an open object; nil for an array. They are only looked up,
@@ -243,7 +255,7 @@ func (p *jsonParser) key(keys jsonKeys) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := keys[k]; twice {
+	if _, twice := keys[k]; twice && !p.lenient {
 		return p.fail(at, "key occurs twice")
 	}
 	if err := p.meter.Bytes(jsonKeyBytes); err != nil {
@@ -283,7 +295,7 @@ func (p *jsonParser) value() (opened bool, err error) {
 }
 
 func (p *jsonParser) push(l jsonKeys) error {
-	if len(p.open) == jsonDepthMax {
+	if len(p.open) == jsonDepthMax && !p.lenient || len(p.open) == lenientDepthMax {
 		return p.fail(p.i, "nested too deep")
 	}
 	p.i++

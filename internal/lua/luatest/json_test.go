@@ -1,0 +1,40 @@
+package luatest
+
+import "testing"
+
+// Methods and client code read and write the same JSON, so that a text built on one side can
+// be compared, hashed or parsed on the other.
+func TestJSONAgrees(t *testing.T) {
+	j := newJudge(t)
+	defer j.close()
+	for e, want := range map[string]string{
+		`json.encode("\b\f\0") == [["\b\f\u0000"]]`:                                        `true`,
+		`json.encode({["\b"] = 1}) == [[{"\b":1}]]`:                                        `true`,
+		`json.encode({["$bytes"] = "x"}) == [[{"$bytes":"x"}]]`:                            `true`,
+		`json.encode({b = 1, a = 2, [10] = 3, [2] = 4}) == [[{"2":4,"10":3,"a":2,"b":1}]]`: `true`,
+		`json.encode(json.decode('{"a":[],"b":{}}')) == '{"a":[],"b":{}}'`:                 `true`,
+		`json.encode({1, ["1"] = 2})`:                                                      `error`,
+		`json.encode(0 / 0)`:                                                               `error`,
+		`json.decode('{"$number":"nan"}')["$number"]`:                                      `"nan"`,
+		`json.decode('{"$bytes":"AAH/"}')["$bytes"]`:                                       `"AAH/"`,
+		`json.decode('{"$map":1}')["$map"]`:                                                `1`,
+		`json.decode('[1,null,[{"a":null}]]')[2], json.decode("[1,null,3]")[3]`:            `nil, 3`,
+		`json.decode(12), json.decode("null"), json.decode("\239\187\191true")`:            `12, nil, true`,
+		`json.decode("9007199254740993")`:                                                  `error`,
+		`json.decode("1 2")`:                                                               `error`,
+	} {
+		if v := j.ours(expressionProgram(e), want); v.differs() {
+			t.Errorf("%s\n%v", e, v)
+		}
+	}
+}
+
+// What client code accepted in a release, it still does.
+func TestClientJSONAcceptsMore(t *testing.T) {
+	j := newJudge(t)
+	defer j.close()
+	const script = `print(json.decode('{"a":1,"a":2}').a, json.encode({[true] = 1}), #json.decode(("["):rep(120) .. ("]"):rep(120)))`
+	if got, want := j.client.chunk(script), "2\t{\"true\":1}\t1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
