@@ -81,6 +81,8 @@ type Result = command.Result
 //		Name   string
 //		Source string
 //	}
+//
+//	func (s Script) Hash() string
 type Script = command.Script
 
 // Description lists what is deployed.

@@ -11,6 +11,7 @@ local Leaderboard = object "leaderboard"
 local players_most = 1000000
 local block_most, block_least = 512, 128     -- players of a block; fewer are joined with the next
 local last_block = "~"                       -- after all keys of players
+local paging_seconds = 10                    -- how long a client is assumed to take between two pages
 
 function Leaderboard:init()
   self.scores = {}                           -- player -> score
@@ -111,6 +112,10 @@ local function store(self, method, player, score)
   else
     self.count = self.count + 1
   end
+  if before ~= nil and score < before then
+    self.fell = self.fell or {}              -- player -> when the score last fell; see top
+    self.fell[player] = now()
+  end
   self.scores[player] = score
   include(self, player, score)
   local now_first = first(self)
@@ -171,6 +176,9 @@ function Leaderboard.replicated:remove(player)
   end
   exclude(self, player, before)
   self.scores[player] = nil
+  if self.fell then
+    self.fell[player] = nil
+  end
   self.count = self.count - 1
   if leader == player and self.count > 0 then
     local now_first = first(self)
@@ -212,19 +220,31 @@ function Leaderboard.query:rank(player)
   end
 end
 
---- Returns up to `limit` (default 10) players after `after_player`, as a list of {player,
---- score}.
+-- The score at which a client that names only the player last saw it. If it has just
+-- fallen, continuing from the new one would skip the players in between.
+local function cursor_score(self, player)
+  local fell = self.fell and self.fell[player]
+  if not self.scores[player] then
+    error("leaderboard:top(limit, after_player): no player " .. tostring(player), 0)
+  elseif fell and math.abs(now() - fell) < paging_seconds then
+    error("leaderboard:top(limit, after_player): the score of " .. player .. " has just fallen; pass after_score too", 0)
+  end
+  return self.scores[player]
+end
+
+--- Returns up to `limit` (default 10) players as a list of {player, score}. For the next
+--- page, pass both values of the last entry. Without `after_score` the page starts at the
+--- player's current position, and the call fails for 10 seconds after that score fell.
 ---@param limit? integer
 ---@param after_player? string
+---@param after_score? number
 ---@return [string, number][] players
-function Leaderboard.query:top(limit, after_player)
+function Leaderboard.query:top(limit, after_player, after_score)
   limit = limit or 10
   local out, key, last, block = {}, nil, nil, nil
   if after_player ~= nil then
-    local score = self.scores[after_player]
-    if not score then
-      error("leaderboard:top(limit, after_player): no player " .. tostring(after_player), 0)
-    end
+    local score = after_score or cursor_score(self, after_player)
+    check_score("top(limit, after_player, after_score)", "after_score", score)
     key = sortable(score) .. after_player
     block, last = block_of(self, key)
   else

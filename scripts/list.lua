@@ -282,7 +282,7 @@ function List.query:count(value)
 end
 
 --- Returns up to `limit` (default 1000) values, starting at position `from` (default 1).
---- O(limit).
+--- Insertions and removals shift the positions after them, also between two pages. O(limit).
 ---@param limit? integer
 ---@param from? integer
 ---@return any[] values

@@ -37,3 +37,24 @@ test("players that leave leave no empty blocks", function(t)
     t:truthy(block.count > 0)
   end
 end)
+
+test("a page continues where the last one ended, whatever became of its last player", function(t)
+  for i = 1, 6 do leaderboard:set("p" .. i, 100 - i) end
+  local player, score = unpack(leaderboard:top(2)[2])
+  for _, change in ipairs({0, 500}) do
+    leaderboard:set(player, change)
+    t:equal(leaderboard:top(2, player, score), {{"p3", 97}, {"p4", 96}})
+  end
+  leaderboard:remove(player)
+  t:equal(leaderboard:top(2, player, score), {{"p3", 97}, {"p4", 96}})
+end)
+
+test("a name alone is refused as a cursor while it could skip players", function(t)
+  for i = 1, 3 do leaderboard:set("p" .. i, 100 - i) end
+  leaderboard:add("p1", 5)
+  t:equal(leaderboard:top(1, "p1"), {{"p2", 98}})
+  leaderboard:set("p1", 97.5)
+  t:fails("after_score", function() leaderboard:top(1, "p1") end)
+  sleep(11)
+  t:equal(leaderboard:top(1, "p1"), {{"p3", 97}})
+end)
