@@ -29,9 +29,13 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 		}
 	}
 	f, err := d.fs.Open(d.file(name))
+	if name == spareName && inUse(err) {
+		return d.begin(l, head, m) // with a new file, as the spare is taken
+	}
 	if err != nil {
 		return err
 	}
+	wanted := head
 	head.node, head.size = d.identity.NodeID, size
 	b, prev := encodeStart(head, m)
 	end := int64(len(b))
@@ -44,6 +48,9 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	}
 	if err == nil {
 		err = d.fs.Rename(d.file(name), d.file(final))
+	}
+	if name == spareName && inUse(err) {
+		return d.begin(l, wanted, m) // as above; Load removes what was written to the spare
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -116,7 +123,9 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 func (d *Dir) prepare(size int64) {
 	err := d.makeZeroed(spareName+tmpSuffix, size)
 	if err == nil {
-		err = d.fs.Rename(d.file(spareName+tmpSuffix), d.file(spareName))
+		if err = d.fs.Rename(d.file(spareName+tmpSuffix), d.file(spareName)); err != nil {
+			_ = d.fs.Remove(d.file(spareName + tmpSuffix))
+		}
 	}
 	err = spaceError(err)
 	d.mu.Lock()

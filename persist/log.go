@@ -368,7 +368,11 @@ func (d *Dir) Compact(upTo raft.Index) error {
 func (d *Dir) shorten(l *log, upTo raft.Index) error {
 	before := len(l.segments)
 	for len(l.segments) > 1 && l.segments[0].end <= upTo {
-		if err := d.giveUp(segmentName(l.segments[0].number)); err != nil {
+		err := d.giveUp(segmentName(l.segments[0].number))
+		if inUse(err) {
+			break // until the next compaction; removing later segments would leave a gap
+		}
+		if err != nil {
 			return err
 		}
 		l.segments = slices.Delete(l.segments, 0, 1)

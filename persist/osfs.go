@@ -37,7 +37,7 @@ func (osFS) Create(path string) (File, error) {
 	return osFile{f}, nil
 }
 
-func (osFS) Rename(oldpath, newpath string) error { return os.Rename(oldpath, newpath) }
+func (osFS) Rename(oldpath, newpath string) error { return rename(oldpath, newpath) }
 
 func (osFS) Remove(path string) error { return os.Remove(path) }
 

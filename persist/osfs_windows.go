@@ -2,9 +2,30 @@ package persist
 
 import (
 	"os"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/windows"
 )
+
+var (
+	diskFullErrors = []error{syscall.ENOSPC, windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED}
+	// Replacing an open file, or removing a mapped one, is reported as "access denied".
+	inUseErrors = []error{syscall.EBUSY, windows.ERROR_SHARING_VIOLATION, windows.ERROR_ACCESS_DENIED}
+)
+
+// renameWaitMax bounds the retries of a rename, and is well below an election timeout.
+const renameWaitMax = 256 * time.Millisecond
+
+// rename retries while the file is in use: virus scanners briefly open each file that was written.
+func rename(oldpath, newpath string) error {
+	err := os.Rename(oldpath, newpath)
+	for wait := time.Millisecond; inUse(err) && wait < renameWaitMax; wait *= 2 {
+		time.Sleep(wait)
+		err = os.Rename(oldpath, newpath)
+	}
+	return err
+}
 
 func lockFile(f *os.File) error {
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY

@@ -25,6 +25,10 @@ const (
 	replacedPrefix = "replaced-by-"
 )
 
+// ScratchPattern names temporary files, as for os.CreateTemp, that other processes may keep in
+// a data directory. Restore ignores them, and Load removes them.
+const ScratchPattern = ".syncsh-*" + tmpSuffix
+
 // rebuildSaveBytes is about how much goes into one Save.
 const rebuildSaveBytes = 4 << 20
 
@@ -59,7 +63,10 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return n == "lost+found" })
+	names = slices.DeleteFunc(names, func(n string) bool {
+		scratch, _ := filepath.Match(ScratchPattern, n)
+		return scratch || n == "lost+found"
+	})
 	if len(names) > 0 {
 		return raft.SnapshotMeta{}, fmt.Errorf("%s: %w", dir, ErrNotEmpty)
 	}

@@ -3,13 +3,20 @@ package persist
 import (
 	"errors"
 	"fmt"
-	"syscall"
+	"slices"
 )
 
-// spaceError makes the error of a segment that could not be made ErrNoSpace, if it
-// was for want of space.
+func isAny(err error, targets []error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+}
+
+// inUse reports whether a file could not be opened, renamed or removed because another program,
+// such as a backup tool on Windows, has it open.
+func inUse(err error) bool { return isAny(err, inUseErrors) }
+
+// spaceError wraps an error in ErrNoSpace if it means that the disk is full.
 func spaceError(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if isAny(err, diskFullErrors) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	return err
