@@ -1,0 +1,122 @@
+package gossip
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+)
+
+// AdvertiseAddr returns the address that others use for a node that listens on
+// bind: advertise if that is given, else bind, with an address of this machine
+// in the place of 0.0.0.0 or [::]. It returns ErrBadConfig when there is none.
+func AdvertiseAddr(bind, advertise string) (string, error) {
+	if advertise != "" {
+		if _, _, err := net.SplitHostPort(advertise); err != nil {
+			return "", fmt.Errorf("%w: advertised address: %w", ErrBadConfig, err)
+		}
+		return advertise, nil
+	}
+	a, err := resolveAdvertise(bind, "")
+	if err != nil {
+		return "", err
+	}
+	return a.String(), nil
+}
+
+// resolveAdvertise returns the one IP address and port that packets to this
+// member are sent to.
+func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
+	addr := bind
+	if advertise != "" {
+		addr = advertise
+	}
+	if host, port, err := net.SplitHostPort(addr); err == nil && host == "" {
+		addr = net.JoinHostPort("0.0.0.0", port) // ":7400"
+	}
+	addrs, err := resolve(context.Background(), addr)
+	if err == nil && len(addrs) == 0 {
+		err = fmt.Errorf("address %s: the host has none", addr)
+	}
+	if err != nil {
+		return netip.AddrPort{}, fmt.Errorf("%w: %w", ErrBadConfig, err) // err names the address
+	}
+	a := addrs[0]
+	if a.Port() == 0 {
+		return netip.AddrPort{}, fmt.Errorf("%w: address %s: port 0", ErrBadConfig, addr)
+	}
+	if !a.Addr().IsUnspecified() {
+		return a, nil
+	}
+	if advertise != "" {
+		return netip.AddrPort{}, fmt.Errorf("%w: %s can't be advertised", ErrBadConfig, advertise)
+	}
+	ip, err := ownAddr()
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.AddrPortFrom(ip, a.Port()), nil
+}
+
+// hostAddr is an address of one of this host's interfaces.
+type hostAddr struct {
+	iface string
+	ip    netip.Addr
+}
+
+// ownAddr picks an address of this host that others are likely to reach.
+func ownAddr() (netip.Addr, error) {
+	ifaces, err := net.Interfaces()
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("%w: no address to advertise: %w", ErrBadConfig, err)
+	}
+	var addrs []hostAddr
+	for _, iface := range ifaces {
+		if iface.Flags&net.FlagUp == 0 {
+			continue
+		}
+		ifaddrs, _ := iface.Addrs() // the interface may be gone by now
+		for _, a := range ifaddrs {
+			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+				addrs = append(addrs, hostAddr{iface.Name, prefix.Addr()})
+			}
+		}
+	}
+	return bestAddr(addrs)
+}
+
+// bestAddr returns the first address of the highest rank.
+func bestAddr(addrs []hostAddr) (netip.Addr, error) {
+	var best hostAddr
+	for _, a := range addrs {
+		if a.rank() > best.rank() {
+			best = a
+		}
+	}
+	if best.rank() == 0 {
+		return netip.Addr{}, fmt.Errorf("%w: no address to advertise", ErrBadConfig)
+	}
+	return best.ip, nil
+}
+
+// hostOnly matches the interfaces that container engines and hypervisors create for their
+// guests. Their addresses are often the same on every host.
+var hostOnly = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|flannel|kube-|nodelocaldns|cilium_|virbr|lx[cd]br|incusbr|` +
+	`vboxnet|vmnet|bridge1\d\d$|vEthernet \((WSL|Default Switch|nat\))|VirtualBox Host-Only|VMware Network Adapter)`)
+
+// rank prefers a private IPv4 address, since hosts that also have a public one usually talk
+// over their private network. Rank 0 is never advertised.
+func (a hostAddr) rank() int {
+	switch ip := a.ip; {
+	case ip.IsLoopback():
+		return 1
+	case !ip.IsGlobalUnicast() || hostOnly.MatchString(a.iface):
+		return 0
+	case ip.Is4() && ip.IsPrivate():
+		return 4
+	case ip.Is4():
+		return 3
+	}
+	return 2
+}
