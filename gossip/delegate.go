@@ -132,6 +132,19 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 		"other", nodeAddr(other), "otherid", metaID(other.Meta))
 }
 
+// AckPayload is part of memberlist.PingDelegate: a response to a probe names its cluster.
+func (d delegate) AckPayload() []byte { return []byte(d.g.Meta().Cluster) }
+
+// NotifyPingComplete is part of memberlist.PingDelegate. A node responds to any probe for its
+// name, so a namesake of another cluster at a dead member's address would keep that member
+// alive. Nothing is sent there until memberlist has noticed the death.
+func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluster []byte) {
+	if own := d.g.Meta(); foreign(own, Meta{Cluster: string(cluster)}) {
+		d.g.logRefused(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
+		d.g.transport.shunned.Store(nodeAddr(n), time.Now().Add(shunMax))
+	}
+}
+
 // metaID is the id in b for a log line.
 func metaID(b []byte) string {
 	m, err := decodeMeta(b)
@@ -148,7 +161,10 @@ func (d delegate) NotifyJoin(n *memberlist.Node) { d.g.seen(n, true) }
 func (d delegate) NotifyUpdate(n *memberlist.Node) { d.g.seen(n, true) }
 
 // NotifyLeave is part of memberlist.EventDelegate.
-func (d delegate) NotifyLeave(n *memberlist.Node) { d.g.seen(n, false) }
+func (d delegate) NotifyLeave(n *memberlist.Node) {
+	d.g.transport.shunned.Delete(nodeAddr(n))
+	d.g.seen(n, false)
+}
 
 // seen notes what memberlist reports of n. The table is our own because
 // memberlist changes the nodes that it returns while others read them.

@@ -173,7 +173,7 @@ func (g *Gossip) settings() *memberlist.Config {
 	c.DeadNodeReclaimTime = goneReclaim
 	c.Logger = log.New(g.log, "", 0)
 	d := delegate{g}
-	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict = d, d, d, d, d
+	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict, c.Ping = d, d, d, d, d, d
 	return c
 }
 

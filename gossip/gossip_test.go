@@ -436,3 +436,22 @@ func TestStreamsAreBounded(t *testing.T) {
 		t.Error("a closed stream did not free its slot")
 	}
 }
+
+// A member is noticed as dead although a namesake of another cluster responds at its address,
+// and can return there afterwards.
+func TestNamesakeOfAnotherCluster(t *testing.T) {
+	of := func(cluster string, join ...string) func(*bound) {
+		return func(c *bound) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }
+	}
+	n1 := startPeer(t, "n1", of("a"))
+	addr := wiretest.Addrs(t, 1)[0]
+	for _, step := range []struct {
+		config func(*bound)
+		alive  string
+	}{{of("a", n1.addr), "n1 n2"}, {of("b"), "n1"}, {of("a", n1.addr), "n1 n2"}} {
+		t.Run(step.alive, func(t *testing.T) {
+			startPeer(t, "n2", func(c *bound) { step.config(c); c.Bind = addr })
+			until(t, n1, step.alive, func() bool { return n1.alive() == step.alive })
+		})
+	}
+}

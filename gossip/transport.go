@@ -28,6 +28,8 @@ const (
 	streamsMax = 32
 	// unheardAfter is how long a member whose packets can't be opened is given.
 	unheardAfter = 10 * time.Second
+	// shunMax is how long an address is shunned at most: long enough for every member to probe it.
+	shunMax = 30 * time.Second
 )
 
 // ErrPortInUse is returned when the UDP port is taken.
@@ -46,6 +48,7 @@ type transport struct {
 	streams chan net.Conn
 	slots   chan struct{} // one taken per stream that is handled
 	reader  sync.WaitGroup
+	shunned sync.Map // members' addresses to which nothing is sent, each until a time.Time
 
 	sealed *secure.Packets // nil: packets are in the clear
 	open   bool            // packets in the clear are sent and taken too
@@ -181,11 +184,19 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
 
+func (t *transport) shuns(addr string) bool {
+	until, ok := t.shunned.Load(addr)
+	return ok && time.Now().Before(until.(time.Time))
+}
+
 // WriteTo is part of memberlist.Transport.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return time.Time{}, err
+	}
+	if t.shuns(addr) {
+		return time.Now(), nil // as if the packet were lost
 	}
 	var packets [][]byte
 	if t.sealed != nil {
@@ -207,6 +218,9 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
 // DialTimeout is part of memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	if t.shuns(addr) {
+		return nil, fmt.Errorf("gossip: %s belongs to another cluster", addr)
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	conn, err := t.dial(ctx, addr)
