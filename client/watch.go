@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,17 @@ type WatchOptions struct {
 	// OnOutage, if set, is called when that time is over, once in an outage, and a watch
 	// that has begun goes on. Without it the watch ends then.
 	OnOutage func(why error)
+
+	// The remaining options are what a [Mirror] is built on. They need a node of this release
+	// or a later one; with an older one, OnProgress is never called and UntilDropped fails.
+
+	// OnProgress, if set, is called between events: once the watch has begun, then at every
+	// Heartbeat (default 1s, at least 100ms) while the node is current, and when Sync requests it.
+	OnProgress func(Progress)
+	Heartbeat  time.Duration
+	Sync       *WatchSync
+	// UntilDropped ends the watch with CodeNotFound when the object is dropped.
+	UntilDropped bool
 }
 
 // WatchKind says what a WatchEvent is.
@@ -90,30 +102,41 @@ type Event struct {
 // errStop ends a watch whose user has had enough.
 var errStop = errors.New("stopped")
 
-// Watch tells, as a range over it goes on, what becomes of a place of the state,
-// or the events of a topic. First comes the value of the place, then each change after
-// it once, in the order of the log. When the node is lost the watch goes on at another one: events follow without a gap and none comes twice;
-// of a place its whole value comes again, no older than what was told before.
+// Watch returns an iterator over the changes at a state path, or the events of a topic. For a
+// path it yields the initial value, then each later change once, in log order. For a topic
+// without a starting point, Watch waits for a node before it returns: the iterator yields the
+// events from then on, however late it is used.
 //
-// It ends without an error when ctx does, and with one that says why otherwise:
-// with CodeNotFound when there is no such object or the events that come next are
-// no longer kept, with CodeNoLeader when no node was there for the whole of
-// Timeout, unless there is an OnOutage. It has a connection of its own: a slow loop
-// delays nothing but its own watch.
+// If its node is lost, the watch resumes on another one. Events continue without gaps or
+// duplicates. A path yields its whole value again, never older than the last update.
+//
+// The iterator ends without an error when ctx does. Otherwise it yields CodeNotFound if the
+// object doesn't exist or the next events are no longer kept, or CodeNoLeader if no node was
+// usable for Timeout and OnOutage is nil. It has its own connection, so a slow loop delays
+// only itself.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
-	return func(yield func(WatchEvent, error) bool) {
+	var start *Progress
+	var failed error
+	if o.Topic != "" && !o.Resume && o.AfterEvent == 0 {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(c.ctx, cancel)()
-		w := &watch{c: c, o: o, yield: func(e WatchEvent) error {
-			if !yield(e, nil) {
-				return errStop
-			}
-			return nil
+		now := WatchOptions{Object: o.Object, Topic: o.Topic, Timeout: o.Timeout, OnStart: func(index, seq uint64) {
+			start = &Progress{Index: index, Seq: seq}
+			cancel()
 		}}
-		err := w.prepare()
+		if failed = c.watch(ctx, now, nil, func(WatchEvent) error { return errStop }); start != nil {
+			failed = nil
+		}
+	}
+	return func(yield func(WatchEvent, error) bool) {
+		err := failed
 		if err == nil {
-			err = w.run(ctx)
+			err = c.watch(ctx, o, start, func(e WatchEvent) error {
+				if !yield(e, nil) {
+					return errStop
+				}
+				return nil
+			})
 		}
 		switch {
 		case errors.Is(err, errStop):
@@ -123,6 +146,22 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 			yield(WatchEvent{}, err)
 		}
 	}
+}
+
+// watch runs a watch until it fails. start, if not nil, is where that of a topic has begun.
+func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yield func(WatchEvent) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	w := &watch{c: c, o: o, yield: yield}
+	if err := w.prepare(); err != nil {
+		return err
+	}
+	if start != nil {
+		w.spec.Start, w.spec.After = wire.WatchAfterNumber, start.Seq
+		w.begin(start.Index)
+	}
+	return w.run(ctx)
 }
 
 // watch is a Watch that runs.
@@ -138,7 +177,10 @@ type watch struct {
 	again bool      // the same node is to be asked first
 	seen  uint64    // last index that was told
 	live  time.Time // when frames began to follow
-	since time.Time // when a node was lost, or the watch began
+	// The watch was known to be current at this time, elapsed after the last request.
+	current time.Time
+	elapsed time.Duration
+	since   time.Time // when a node was lost, or the watch began
 	// answered: the node that was asked last has, and not only refused the connection.
 	answered bool
 }
@@ -156,6 +198,13 @@ func (w *watch) prepare() error {
 	}
 	w.mode, w.since = w.c.cfg.Mode, time.Now()
 	w.spec = wire.Watch{Object: o.Object, Topic: o.Topic, MustExist: true}
+	w.spec.Paged, w.spec.UntilDropped = o.Topic == "", o.UntilDropped
+	if o.OnProgress != nil || o.Topic != "" { // progress keeps the cursor of a quiet topic from expiring
+		w.spec.HeartbeatMs = uint64(millis(cmp.Or(max(o.Heartbeat, 0), time.Second)))
+	}
+	if o.OnProgress != nil { // the first progress rests on the read
+		w.mode = Linearizable
+	}
 	if o.Topic != "" {
 		if o.Resume {
 			w.spec.Start, w.spec.After = wire.WatchAfterIndex, o.From
@@ -233,6 +282,7 @@ func (w *watch) atNode(ctx context.Context) error {
 		}
 		if live {
 			w.live, w.blind = time.Now(), false
+			defer w.serveSync(k, id)()
 			return w.follow(k, id)
 		}
 	}
@@ -267,9 +317,14 @@ func (w *watch) connect(ctx context.Context) (*conn, error) {
 func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	timeout := max(w.o.Timeout/tryPart, tryMin) // then another node is asked
 	k.quietMax = timeout + graceMax
-	b, mark := wire.BeginFrame(nil)
-	b = wire.AppendRequest(b, wire.Request{ID: id, Op: wire.OpWatch, Mode: w.mode, TimeoutMs: millis(timeout), Payload: wire.AppendWatch(nil, w.spec)})
-	if _, err := k.nc.Write(wire.EndFrame(b, mark)); err != nil {
+	spec := w.spec
+	if k.node.Version < wire.WatchOptionsSince {
+		if spec.WatchOptions = (wire.WatchOptions{}); w.o.UntilDropped {
+			return false, fmt.Errorf("%s runs a release without mirrors", k.addr)
+		}
+	}
+	w.current, w.elapsed = time.Now(), 0
+	if err := k.sendWatch(wire.Request{ID: id, Mode: w.mode, TimeoutMs: millis(timeout)}, spec); err != nil {
 		return false, err
 	}
 	var res command.Result
@@ -301,7 +356,15 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 		}
 		return live, err
 	}
-	return true, w.picture(res)
+	return true, w.picture(k, res)
+}
+
+// sendWatch sends an OpWatch on a connection that has no writer.
+func (k *conn) sendWatch(req wire.Request, spec wire.Watch) error {
+	req.Op, req.Payload = wire.OpWatch, wire.AppendWatch(nil, spec)
+	b, mark := wire.BeginFrame(nil)
+	_, err := k.nc.Write(wire.EndFrame(wire.AppendRequest(b, req), mark))
+	return err
 }
 
 func (w *watch) begin(index uint64) {
@@ -311,22 +374,35 @@ func (w *watch) begin(index uint64) {
 	w.began = true
 }
 
-// picture tells what is at the place.
-func (w *watch) picture(res command.Result) error {
+// picture yields the initial value.
+func (w *watch) picture(k *conn, res command.Result) error {
 	if w.o.Resume && w.o.From > res.Index {
 		return badArgument("there is no index %d yet, the newest is %d", w.o.From, res.Index)
 	}
 	if res.Index < w.seen {
 		return fmt.Errorf("%s is at index %d, behind %d", w.last, res.Index, w.seen)
 	}
-	w.spec.MustExist = false
-	v, err := DecodeValues(res.Values)
-	if err != nil || len(v) != 1 {
-		return unreadable(err)
+	k.quietMax = aliveTimeout
+	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(k) }, 0)
+	if err != nil {
+		return err
 	}
-	w.seen = res.Index
+	w.seen, w.spec.MustExist = res.Index, w.o.UntilDropped
 	w.begin(res.Index)
-	return w.yield(WatchEvent{Kind: WatchValue, Index: res.Index, Value: v[0]})
+	return w.yield(WatchEvent{Kind: WatchValue, Index: res.Index, Value: v})
+}
+
+func (w *watch) nextPage(k *conn) ([]byte, error) {
+	frame, err := k.frames.Next()
+	if err != nil {
+		return nil, err
+	}
+	if kind, _ := wire.FrameType(frame); kind == wire.FrameWatchEnd {
+		return nil, w.over(frame)
+	}
+	w.since = time.Now()
+	_, page, err := wire.DecodePage(frame)
+	return page, err
 }
 
 // replay tells the kept events of an answer.
@@ -380,6 +456,9 @@ func (w *watch) follow(k *conn, id uint64) error {
 			if _, e, err = wire.DecodeEventFrame(frame); err == nil {
 				err = w.event(e)
 			}
+		case wire.FrameProgress:
+			err = w.progress(frame)
+		case wire.FrameReply: // to a Sync
 		case wire.FrameWatchEnd:
 			return w.over(frame)
 		case wire.FrameRefuse:
@@ -417,22 +496,18 @@ func (w *watch) changed(frame []byte) error {
 	return w.yield(e)
 }
 
-// over takes the node's last word.
+// over handles the last frame of a watch. Its error is never nil.
 func (w *watch) over(frame []byte) error {
 	end, err := wire.DecodeWatchEnd(frame)
 	if err != nil {
 		return err
 	}
-	switch end.Reason {
-	case wire.EndLagged:
-		w.again = true
-		if err := w.yield(WatchEvent{Kind: WatchLagged, Index: end.Index}); err != nil {
-			return err
-		}
-		return errors.New("the watch was too slow")
-	case wire.EndReplaced:
-		w.again = true
-		return errors.New("the node has replaced its state")
+	w.again = end.Reason != wire.EndNoLeader
+	switch {
+	case end.Reason == wire.EndDropped:
+		return errorf(CodeNotFound, "the object %q was dropped at index %d", w.o.Object, end.Index)
+	case end.Reason == wire.EndLagged && w.began:
+		err = w.yield(WatchEvent{Kind: WatchLagged, Index: max(end.Index, w.seen+1)})
 	}
-	return errors.New("the node has no leader")
+	return cmp.Or(err, error(end))
 }

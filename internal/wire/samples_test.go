@@ -99,6 +99,20 @@ func forms() []form {
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
 			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+		{"watch-options",
+			func(r *rand.Rand) any {
+				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{r.UintN(2) == 0, r.UintN(2) == 0, 1 + r.Uint64N(1000), randomUint(r)}}
+			},
+			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
+			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+		{"page",
+			func(r *rand.Rand) any { return randomArray(r) },
+			func(b []byte, v any) []byte { return AppendPage(b, 1, v.([]byte)) },
+			func(f []byte) (any, error) { _, page, err := DecodePage(f); return page, err }},
+		{"progress",
+			func(r *rand.Rand) any { return Progress{randomUint(r), randomUint(r), randomUint(r), randomUint(r)} },
+			func(b []byte, v any) []byte { return AppendProgress(b, v.(Progress)) },
+			func(f []byte) (any, error) { return wrap(DecodeProgress(f)) }},
 		{"change",
 			func(r *rand.Rand) any {
 				c := changeValue{Request: randomUint(r), Index: randomUint(r)}

@@ -50,6 +50,10 @@ const (
 	FrameEvent    = 7 // [7, request, [index, number, object, topic, [value...]]]
 	FrameWatchEnd = 8 // [8, request, index, reason] the watch is over
 	FrameAlive    = 9 // [9] nothing has happened
+
+	// Since version 6, if the watch asks for them:
+	FramePage     = 10 // [10, request, page] more of the initial value
+	FrameProgress = 11 // [11, request, index, number, elapsed ms]
 )
 
 // Op says what a Request wants.
@@ -213,6 +217,7 @@ type NodeStatus struct {
 	CatchingUp bool    `msgpack:"catching_up,omitempty" json:"catching_up,omitempty"` // it replays its log, or trails the leader's
 	LagSeconds float64 `msgpack:"lag_seconds,omitempty" json:"lag_seconds,omitempty"` // how long it has been behind
 	LogMissing string  `msgpack:"log_missing,omitempty" json:"log_missing,omitempty"` // which file of its data directory is gone
+	Deploying  bool    `msgpack:"deploying,omitempty" json:"deploying,omitempty"`     // it has yet to deploy its startup files
 
 	Arch     string `msgpack:"arch" json:"arch"`           // operating system and architecture, as linux/amd64
 	ClockMs  int64  `msgpack:"clock_ms" json:"clock_ms"`   // the wall clock when the node answered, Unix time

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/syncsh/syncsh/internal/codec"
 )
@@ -25,7 +26,18 @@ const (
 	EndLagged   = 1 // the client took its frames too slowly, or a change was too large
 	EndReplaced = 2 // a snapshot has replaced the state
 	EndNoLeader = 3 // the node hears no leader, is behind it, or out of service
-	endMax      = EndNoLeader
+	EndDropped  = 4 // the object of a watch with UntilDropped was dropped
+	endMax      = EndDropped
+)
+
+// WatchOptionsSince is the first protocol version with the options of a Watch, and with
+// the frames that they request.
+const WatchOptionsSince = 6
+
+// Flags of a Watch.
+const (
+	watchPaged = 1 << iota
+	watchUntilDropped
 )
 
 // Watch is the payload of an OpWatch: a place of the state or a topic.
@@ -37,28 +49,59 @@ type Watch struct {
 	Topic string // not empty: Object, Keys and MustExist have no meaning
 	Start uint64
 	After uint64 // of WatchAfterIndex and WatchAfterNumber
+
+	WatchOptions
 }
 
-// AppendWatch appends the payload of an OpWatch: [1, object, [key...], must
-// exist] or [2, topic, start, after].
+// WatchOptions are what protocol version 6 adds to a Watch.
+type WatchOptions struct {
+	Paged        bool   // the initial value comes in pages: the first in the reply, the others in frames
+	UntilDropped bool   // dropping the object ends the watch
+	HeartbeatMs  uint64 // interval of Progress frames; 0: none
+	// Sync, unless 0, starts no watch. It requests a Progress frame for the watches of the
+	// connection as soon as they have passed this index.
+	Sync uint64
+}
+
+// AppendWatch appends the payload of an OpWatch: [1, object, [key...], must exist] or
+// [2, topic, start, after], followed by flags, heartbeat and sync if it has options.
 func AppendWatch(b []byte, w Watch) []byte {
-	b = codec.AppendArrayLen(b, 4)
-	if w.Topic != "" {
+	n := 7
+	if w.WatchOptions == (WatchOptions{}) {
+		n = 4
+	}
+	if b = codec.AppendArrayLen(b, n); w.Topic != "" {
 		b = codec.AppendString(codec.AppendUint(b, watchTopic), w.Topic)
-		return codec.AppendUint(codec.AppendUint(b, w.Start), w.After)
+		b = codec.AppendUints(b, w.Start, w.After)
+	} else {
+		b = codec.AppendString(codec.AppendUint(b, watchPlace), w.Object)
+		if w.Keys == nil {
+			b = codec.AppendArrayLen(b, 0)
+		}
+		b = codec.AppendBool(append(b, w.Keys...), w.MustExist)
 	}
-	b = codec.AppendString(codec.AppendUint(b, watchPlace), w.Object)
-	if w.Keys == nil {
-		b = codec.AppendArrayLen(b, 0)
+	if n == 4 {
+		return b
 	}
-	return codec.AppendBool(append(b, w.Keys...), w.MustExist)
+	flags := uint64(0)
+	if w.Paged {
+		flags |= watchPaged
+	}
+	if w.UntilDropped {
+		flags |= watchUntilDropped
+	}
+	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync)
 }
 
-// DecodeWatch reads what AppendWatch wrote. Keys aliases the payload and is
-// checked by whom it is for, but for being an array.
+// DecodeWatch reads what AppendWatch wrote. Keys aliases the payload, and is only checked
+// to be an array.
 func DecodeWatch(payload []byte) (w Watch, err error) {
 	r := codec.NewReader(payload)
-	r.Array(4)
+	n := 4
+	if ahead := r; ahead.Len() > n {
+		n = 7
+	}
+	r.Array(n)
 	switch kind := r.UintIn("watch of kind", watchPlace, watchTopic); kind {
 	case watchPlace:
 		w.Object, w.Keys, w.MustExist = r.StringMax(NameBytesMax), r.RawArray(), r.Bool()
@@ -68,7 +111,47 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 			r.Refuse(fmt.Errorf("watch of no topic: %w", codec.ErrRange))
 		}
 	}
+	if n == 7 {
+		flags := r.UintIn("watch with flags", 0, watchPaged|watchUntilDropped)
+		w.WatchOptions = WatchOptions{flags&watchPaged != 0, flags&watchUntilDropped != 0, r.UintIn("heartbeat", 0, math.MaxUint32), r.Uint()}
+	}
 	return w, r.End()
+}
+
+// AppendPage appends a frame with a further page of an initial value: the values of a
+// Page query's result. The pages of a nested table precede the next one of its parent.
+func AppendPage(b []byte, request uint64, page []byte) []byte {
+	return append(codec.AppendUint(appendFrameHead(b, 3, FramePage), request), page...)
+}
+
+// DecodePage reads what AppendPage wrote; the page aliases the frame.
+func DecodePage(frame []byte) (request uint64, page []byte, err error) {
+	r := codec.NewReader(frame)
+	openFrame(&r, 3, FramePage)
+	request, page = r.Uint(), r.RawArray()
+	return request, page, r.End()
+}
+
+// Progress reports how far a watch has come.
+type Progress struct {
+	Request    uint64
+	Index, Seq uint64 // everything up to this log index and event number has been sent
+	// ElapsedMs after the node received the request, a quorum confirmed that nothing later
+	// was committed.
+	ElapsedMs uint64
+}
+
+// AppendProgress appends a Progress frame.
+func AppendProgress(b []byte, p Progress) []byte {
+	return codec.AppendUints(appendFrameHead(b, 5, FrameProgress), p.Request, p.Index, p.Seq, p.ElapsedMs)
+}
+
+// DecodeProgress reads what AppendProgress wrote.
+func DecodeProgress(frame []byte) (Progress, error) {
+	r := codec.NewReader(frame)
+	openFrame(&r, 5, FrameProgress)
+	p := Progress{r.Uint(), r.Uint(), r.Uint(), r.Uint()}
+	return p, r.End()
 }
 
 // Change is one place that a call has changed: where, below the watched place, and
@@ -177,6 +260,11 @@ type WatchEnd struct {
 	Request uint64
 	Index   uint64 // lagged: of the first change left out; replaced: of the snapshot
 	Reason  uint64
+}
+
+// Error implements error.
+func (e WatchEnd) Error() string {
+	return [...]string{"", "the watch was too slow", "the node has replaced its state", "the node has no leader", "the object was dropped"}[e.Reason]
 }
 
 // AppendWatchEnd appends the last frame of a watch.

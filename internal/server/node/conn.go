@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -164,9 +165,12 @@ type clientConn struct {
 	dirty bool // stands in node.dirty; guarded by out.mu
 	own   ownInputs
 
+	ctx     context.Context // ends with the connection
+	drained signal          // bytes have left out
+
 	// Guarded by out.mu too:
 	open    openCalls
-	watches map[*watch]bool
+	watches map[*Watch]bool
 }
 
 // Reply adds an answer; Node.flushReplies lets it leave. Answers that are not
@@ -282,12 +286,17 @@ func (n *Node) serveClient(conn *caller) error {
 	if err := conn.greeted(); err != nil {
 		return err
 	}
-	c := &clientConn{node: n, conn: conn.Conn, user: conn.user, out: newOutbox()}
+	ctx, cancel := context.WithCancel(n.ctx)
+	defer cancel()
+	c := &clientConn{node: n, conn: conn.Conn, user: conn.user, out: newOutbox(), ctx: ctx, drained: newSignal()}
 	if c.user.Name != "" {
 		c.login = c.user.Login()
 	}
 	c.out.keep = clientKeepBytesMax
-	c.out.sent = func(n int) { c.node.unfetched.Add(-int64(n)) }
+	c.out.sent = func(n int) {
+		c.node.unfetched.Add(-int64(n))
+		c.drained.set()
+	}
 	head, mark := wire.BeginFrame(nil)
 	c.out.buf = wire.EndFrame(wire.AppendWelcome(head, wire.Welcome{
 		Version: version, Cluster: n.Cluster(), NodeName: n.cfg.Name, NodeID: n.id, Build: n.cfg.Build, Run: n.run,
@@ -297,7 +306,6 @@ func (n *Node) serveClient(conn *caller) error {
 	done := make(chan struct{})
 	n.group.Go(func() { c.write(done) })
 	defer close(done)
-	defer n.watches.dropAll(c)
 	defer n.readers.cursors.closeAll(c)
 	defer func() {
 		c.out.mu.Lock()

@@ -256,11 +256,13 @@ func TestWatchPathIsBounded(t *testing.T) {
 	if res := c.answer(); res.Code != command.CodeOK {
 		t.Errorf("a path of %d bytes: %v %s", watchPathBytesMax/2, res.Code, res.Message)
 	}
-	conn := &clientConn{node: n, out: newOutbox()}
+	conn := &clientConn{node: n, out: newOutbox(), ctx: t.Context()}
 	r := long(100)
 	onLoop(n, func(l *loop) { n.watches.subscribe(l, conn, r) })
 	clear(r.Payload)
 	onLoop(n, func(l *loop) {
+		conn.out.mu.Lock()
+		defer conn.out.mu.Unlock()
 		for w := range conn.watches {
 			if want := long(100); !bytes.Equal(wire.AppendWatch(nil, w.spec), want.Payload) {
 				t.Error("the watch keeps the bytes of the request")

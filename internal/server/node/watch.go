@@ -1,204 +1,242 @@
 package node
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"math"
+	"slices"
+	"sync"
 	"time"
 
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
-	"github.com/syncsh/syncsh/raft"
-	lua "github.com/yuin/gopher-lua"
 )
 
 const (
-	// watchesMax bounds the watches that are open at a node.
+	// watchesMax bounds the watches that are open at a node, native and HTTP together.
 	watchesMax = 10_000
 	// watchPathBytesMax bounds the payload of an OpWatch: the node keeps it, and the
 	// keys of its path, for as long as the watch is open.
 	watchPathBytesMax = 4 << 10
-	// watchUnfetchedMax is how many bytes may wait for a client, for each watch that it
-	// has, when another frame comes; a single one is always let in. watchAllUnfetchedMax
-	// is for all clients together.
-	watchUnfetchedMax    = 1 << 20
-	watchAllUnfetchedMax = 256 << 20
-	// watchNewsBytesMax bounds changes that the applier has reported and nobody
-	// has distributed yet.
-	watchNewsBytesMax = 64 << 20
-	// aliveEvery is how often the client of a quiet watch hears that the node lives, and
-	// a peer that has connected.
-	aliveEvery = time.Second
-	// leaderlessTicks is for how long a node may hear no leader, or lack entries of its, before
-	// it ends its watches, 3 s: it may be cut off or its disk full, and the others go on.
-	leaderlessTicks = 150
-	// One answer has at most so many kept events, of so many bytes, and looks at no
-	// more than that.
-	replayEventsMax = 1000
-	replayBytesMax  = 1 << 20
-	replayScanMax   = 10_000
+	// A watch lags when backlogBytes of updates wait for it, plus backlogPerValue times the
+	// size of its initial value: starting over would take longer than catching up.
+	backlogBytes    = 4 << 20
+	backlogPerValue = 4
+	// batchBytes ends what Next returns at once.
+	batchBytes = 64 << 10
 )
 
-// watch is a subscription of a client. To the replica it is the sender of a query,
-// the picture that the watch begins with.
-type watch struct {
-	conn *clientConn
-	id   uint64 // of the request
-	spec wire.Watch
-	keys []lua.LValue
-	mode wire.Mode
+// ErrWatchLimit is returned when the node has as many watches as it allows.
+var ErrWatchLimit = &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d watches are open at this node", watchesMax)}
 
-	// Guarded by conn.out.mu.
-	handle *luafsm.Watch // once the machine reports changes
-	live   bool          // the picture is on its way, frames may follow
-	early  []byte        // frames that came before it
-	ended  bool
+// Watch is a subscription to a path or a topic. One goroutine consumes it: Start, for a path
+// Load, then Next until that fails, and always Close.
+//
+// To the replica it is the sender of a query. That fixes its position: what precedes the query
+// is in the initial value, and what follows arrives as updates.
+type Watch struct {
+	s         *watches
+	user      access.User
+	login     string
+	spec      wire.Watch
+	keys      []lua.LValue
+	mode      wire.Mode
+	began     time.Time
+	interrupt func()      // makes a consumer that is blocked in a write give up
+	started   chan []byte // the query's result
+	wake      signal
+
+	// Guarded by s.mu.
+	handles      []*luafsm.Watch
+	version      *pin      // of the initial value, while it has further pages
+	held, loaded int       // bytes of the initial value: in memory now, and in all
+	queue, taken []*Update // before and after Next
+	queued       int       // bytes of queue
+	allowance    int       // for queued
+	reported     time.Time // the last heartbeat
+	idle         bool      // Next returns even without an update
+	end          wire.WatchEnd
+	closed       bool
 }
 
-// Watch implements replica.Watcher.
-func (w *watch) Watch(m *luafsm.Machine) {
-	out := &w.conn.out
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	if w.ended {
+// Update is the changes of one call, an event, or else progress. Watches share it.
+type Update struct {
+	Index   uint64
+	Changes []wire.Change
+	Event   *wire.Event
+	// Of progress: everything up to Index and the event number Seq has been delivered, and a
+	// quorum has confirmed that this includes all that was committed at the time Current.
+	Seq     uint64
+	Current time.Time
+
+	bytes int // about its size on the wire
+
+	s            *watches
+	refs, memory int // guarded by s.mu
+
+	mu    sync.Mutex
+	texts [2][]byte
+}
+
+// Text returns the update in one of two encodings, 0 or 1, which is made once for all watches.
+func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byte, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.texts[encoding] == nil {
+		text, err := encode(u)
+		if err != nil {
+			return nil, err
+		}
+		if u.texts[encoding] = text; u.s != nil {
+			u.s.grow(u, cap(text))
+		}
+	}
+	return u.texts[encoding], nil
+}
+
+func sizeOf(updates []*Update) (bytes int) {
+	for _, u := range updates {
+		bytes += u.bytes
+	}
+	return bytes
+}
+
+// Watch opens a watch for a user in this process; a user without a name has all permissions.
+// When the node runs out of memory for watches, it may call interrupt, which must not block.
+func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, interrupt func()) (*Watch, error) {
+	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec)}
+	if need, _ := needOf(&req); user.Name != "" && !user.Rights.Allow(need) {
+		n.log.Warn("refused", "user", user.Name, "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", need.Right)
+		return nil, &command.Error{Code: command.CodeDenied, Message: user.Rights.Denied(user.Name, need)}
+	}
+	w, err := n.watches.newWatch(user, req, interrupt)
+	if err != nil {
+		return nil, err
+	}
+	if taken, _ := n.inbox.addRequests([]request{{w, req}}, &ownInputs{}); taken == 0 {
+		w.Reply(0, readsBusy)
+	}
+	return w, nil
+}
+
+// newWatch checks a request and counts its watch.
+func (s *watches) newWatch(user access.User, req wire.Request, interrupt func()) (w *Watch, err *command.Error) {
+	bad := func(format string, args ...any) (*Watch, *command.Error) {
+		return nil, &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(format, args...)}
+	}
+	if n := len(req.Payload); n > watchPathBytesMax {
+		return bad("a path or topic of %d bytes, at most %d can be watched", n, watchPathBytesMax)
+	}
+	spec, malformed := wire.DecodeWatch(bytes.Clone(req.Payload)) // or it would keep a chunk of the stream
+	if malformed != nil {
+		return bad("malformed watch: %v", malformed)
+	}
+	keys, malformed := luafsm.DecodePath(spec.Keys)
+	if malformed != nil {
+		return bad("path of the watch: %v", malformed)
+	}
+	if s.open.Add(1) > watchesMax {
+		s.open.Add(-1)
+		s.node.log.Warn("a watch was refused: too many are open", "limit", watchesMax)
+		return nil, ErrWatchLimit
+	}
+	w = &Watch{
+		s: s, user: user, spec: spec, keys: keys, mode: req.Mode, began: time.Now(), interrupt: interrupt,
+		started: make(chan []byte, 1), wake: newSignal(), allowance: math.MaxInt,
+	}
+	if user.Name != "" {
+		w.login = user.Login()
+	}
+	return w, nil
+}
+
+// Next waits for updates and returns the oldest. They count as memory until the next call.
+// About once a second it returns none, as long as the node is alive. When the node has
+// ended the watch, the error is a wire.WatchEnd.
+func (w *Watch) Next(ctx context.Context) ([]*Update, error) {
+	for {
+		if updates, ok, err := w.take(); ok {
+			return updates, err
+		}
+		select {
+		case <-w.wake:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-w.s.node.ctx.Done():
+			return nil, errStopping
+		}
+	}
+}
+
+var errStopping = &command.Error{Code: command.CodeClosed, Message: "the node is stopping"}
+
+// take is Next without waiting.
+func (w *Watch) take() (updates []*Update, ok bool, err error) {
+	s := w.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.allowance == math.MaxInt { // the initial value is through
+		w.allowance = w.queued + backlogBytes + backlogPerValue*w.loaded
+		w.unload()
+	}
+	s.release(&w.taken)
+	n := 0
+	for size := 0; n < len(w.queue) && size < batchBytes; n++ {
+		size += w.queue[n].bytes
+		w.queued -= w.queue[n].bytes
+	}
+	switch {
+	case n == 0 && w.end.Reason != 0:
+		return nil, true, w.end
+	case n == len(w.queue):
+		w.taken, w.queue = w.queue, nil
+	default:
+		w.taken = slices.Clone(w.queue[:n])
+		clear(w.queue[:n])
+		w.queue = w.queue[n:]
+	}
+	ok, w.idle = n > 0 || w.idle, false
+	return w.taken, ok, nil
+}
+
+// Sync requests progress as soon as the watch has passed an index. Any goroutine may call it.
+func (w *Watch) Sync(index uint64) {
+	s, applied, now := w.s, w.s.applied.Load(), time.Now()
+	s.add(func() {
+		if s.all[w] {
+			s.wanted[w] = wanted{max(index, s.wanted[w].index), now}
+			s.passed(applied)
+		}
+	})
+}
+
+// Close releases the watch. Only the consumer may call it.
+func (w *Watch) Close() {
+	s := w.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.closed {
 		return
 	}
-	if w.spec.Topic != "" {
-		w.handle = m.WatchTopic(w.spec.Topic)
-	} else {
-		w.handle = m.WatchPlace(w.spec.Object, w.keys)
-	}
-	// Under the lock, so that it comes before the news that the watch is over.
-	s := w.conn.node.watches
-	s.add(func() { s.opened(w) })
+	w.closed = true
+	s.end(w, wire.EndNoLeader, 0)
+	s.release(&w.queue)
+	s.release(&w.taken)
+	w.unload()
+	delete(s.all, w)
+	s.open.Add(-1)
 }
 
-// Reply implements replica.Replier. Only refusals come this way: the picture is
-// made by answer.
-func (w *watch) Reply(id uint64, result []byte) {
-	w.conn.Reply(id, result)
-	w.conn.node.watches.drop(w)
-}
-
-// Gone tells whether nobody waits for the answer any more.
-func (w *watch) Gone() bool { return w.conn.Gone() }
-
-// answer sends the picture and lets the frames follow.
-func (w *watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) []byte {
-	ok := false
-	if w.spec.Topic != "" {
-		buf, ok = w.replay(v, buf)
-	} else {
-		buf, ok = replica.Picture(querier, v, w.spec.Object, w.spec.Keys, w.spec.MustExist, buf)
+// mayRead reports whether the user may see the events of an object.
+func (w *Watch) mayRead(object string) bool {
+	if w.user.Name == "" {
+		return true
 	}
-	if !ok {
-		w.Reply(w.id, buf)
-		return buf
-	}
-	w.conn.Reply(w.id, buf)
-	out := &w.conn.out
-	out.mu.Lock()
-	if w.live = true; !out.closed {
-		out.buf, w.early = append(out.buf, w.early...), nil
-	}
-	if w.ended {
-		delete(w.conn.watches, w)
-	}
-	out.mu.Unlock()
-	out.wake.set()
-	return buf
-}
-
-// replay appends kept events. False says that no frames follow: it is refused, or
-// there are more events and the client asks again.
-func (w *watch) replay(v *luafsm.Version, buf []byte) ([]byte, bool) {
-	index := uint64(v.Index())
-	var events []luafsm.Event
-	complete, behind, newest := true, "index", index
-	switch w.spec.Start {
-	case wire.WatchAfterIndex:
-		events, complete = v.EventsFrom(raft.Index(w.spec.After)+1, replayScanMax)
-	case wire.WatchAfterNumber:
-		behind, newest = "event", v.LastEvent()
-		events, complete = v.EventsAfter(w.spec.After, replayScanMax)
-	}
-	if w.mode == wire.Linearizable && w.spec.After > newest { // of another cluster, or of one before it was restored
-		text := fmt.Sprintf("there is no %s %d yet, the newest is %d", behind, w.spec.After, newest)
-		return command.AppendError(buf, index, command.CodeBadArgument, text, "", nil), false
-	}
-	if before, after, skipped := v.Skipped(raft.Index(w.spec.After)); skipped && w.spec.Start == wire.WatchAfterIndex {
-		text := fmt.Sprintf("index %d is of a history that was lost: the cluster was restored to index %d, and continues after index %d", w.spec.After, before, after)
-		return command.AppendError(buf, index, command.CodeNotFound, text, "", nil), false
-	}
-	if !complete {
-		text := fmt.Sprintf("events after %s %d are no longer kept; all after index %d are", behind, w.spec.After, v.EventsLost())
-		return command.AppendError(buf, index, command.CodeNotFound, text, "", nil), false
-	}
-	r := wire.Replay{Live: len(events) < replayScanMax}
-	bytes := 0
-	for _, e := range events {
-		if len(r.Events) == replayEventsMax || bytes > replayBytesMax {
-			r.Live = false
-			break
-		}
-		r.Last = e.Seq
-		if (w.spec.Topic == luafsm.TopicAll || w.spec.Topic == e.Topic) && w.conn.mayRead(e.Object) {
-			r.Events = append(r.Events, wireEvent(e))
-			bytes += len(e.Values)
-		}
-	}
-	if r.Live {
-		r.Last = v.LastEvent()
-		if w.spec.Start == wire.WatchAfterNumber { // a stale read may not have come so far
-			r.Last = max(r.Last, w.spec.After)
-		}
-	}
-	return command.AppendOK(buf, index, wire.AppendReplay(nil, r)), r.Live
-}
-
-func wireEvent(e luafsm.Event) wire.Event {
-	return wire.Event{Index: uint64(e.Index), Seq: e.Seq, Object: e.Object, Topic: e.Topic, Values: e.Values}
-}
-
-// push sends a frame that frame appends, n bytes or a little more. False says that too
-// much waits for the client.
-func (w *watch) push(n int, frame func(b []byte) []byte) bool {
-	out := &w.conn.out
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	waiting := out.waiting() + len(w.early)
-	if waiting > 0 && !w.ended &&
-		(waiting+n > watchUnfetchedMax*len(w.conn.watches) || w.conn.node.unfetched.Load() > watchAllUnfetchedMax) {
-		return false
-	}
-	w.append(frame)
-	return true
-}
-
-// append adds a frame behind the picture; conn.out.mu is held.
-func (w *watch) append(frame func(b []byte) []byte) {
-	out := &w.conn.out
-	if w.ended || out.closed {
-		return
-	}
-	to := &w.early
-	if w.live {
-		to = &out.buf
-	}
-	before := len(*to)
-	b, mark := wire.BeginFrame(*to)
-	*to = wire.EndFrame(frame(b), mark)
-	w.conn.node.unfetched.Add(int64(len(*to) - before))
-	out.wake.set()
-}
-
-// alive tells the client of a connection with nothing to send that the node lives.
-func (c *clientConn) alive() {
-	c.out.mu.Lock()
-	defer c.out.mu.Unlock()
-	if len(c.out.buf) == 0 && !c.out.closed {
-		c.out.buf = appendAlive(c.out.buf)
-		c.node.unfetched.Add(int64(len(c.out.buf)))
-		c.out.wake.set()
-	}
+	u, known := w.s.node.users().Of(w.login)
+	return known && u.Rights.Allow(access.Need{Right: access.Read, Object: object})
 }

@@ -325,7 +325,7 @@ func TestWatchLagged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if b := n.unfetched.Load(); b > 2*(watchUnfetchedMax+2*size) {
+	if b := n.unfetched.Load() + n.watching.Load(); b > 2*backlogBytes {
 		t.Errorf("%d bytes wait for two clients", b)
 	}
 	next, lagged := 0, false
@@ -379,20 +379,17 @@ func TestWatchBehind(t *testing.T) {
 	t.Cleanup(release)
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	place.picture()
-	n.watches.mu.Lock()
-	n.watches.newsMax = 10_000
-	n.watches.mu.Unlock()
+	const limit = 100_000
+	n.watching.limit.Store(limit)
 	text := strings.Repeat("x", 1000)
-	for i := range 15 {
+	for i := range 40 {
 		if _, err := cl.Call(context.Background(), "tally", "put", "x", fmt.Sprint(i, text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n.watches.mu.Lock()
-	if n.watches.newsBytes > n.watches.newsMax || n.watches.lost == 0 {
-		t.Errorf("%d bytes of news, lost at %d", n.watches.newsBytes, n.watches.lost)
+	if b := n.watching.Load(); b > limit/3 {
+		t.Errorf("%d bytes of news", b)
 	}
-	n.watches.mu.Unlock()
 	release()
 	for next := 0; ; next++ {
 		e := place.next()
@@ -569,11 +566,11 @@ func TestWatchLeaks(t *testing.T) {
 		}
 	}
 	deadline := time.Now().Add(patience)
-	for (n.watches.open.Load() != 0 || n.unfetched.Load() != 0) && time.Now().Before(deadline) {
+	for (n.watches.open.Load() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0) && time.Now().Before(deadline) {
 		time.Sleep(TickInterval)
 	}
-	if n.watches.open.Load() != 0 || n.unfetched.Load() != 0 {
-		t.Errorf("%d watches and %d bytes are left", n.watches.open.Load(), n.unfetched.Load())
+	if n.watches.open.Load() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0 {
+		t.Errorf("%d watches and %d+%d bytes are left", n.watches.open.Load(), n.unfetched.Load(), n.watching.Load())
 	}
 	cl.Close()
 	stop(t, n)

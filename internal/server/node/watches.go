@@ -1,10 +1,7 @@
 package node
 
 import (
-	"bytes"
-	"fmt"
-	"maps"
-	"slices"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,263 +13,400 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// watches distributes what the applier reports to the clients that watch. The
-// applier only hands over; a goroutine of its own does the rest.
-type watches struct {
-	node *Node
-	open atomic.Int64
+const (
+	// aliveEvery is how often the client of a quiet watch, and a peer that has connected, hear
+	// that the node is alive.
+	aliveEvery = time.Second
+	// heartbeatMin is the shortest interval at which a watch gets progress.
+	heartbeatMin = 100 * time.Millisecond
+	// leaderlessTicks is for how long a node may hear no leader, or lack entries of its, before
+	// it ends its watches, 3 s: it may be cut off or its disk full, and the others go on.
+	leaderlessTicks = 150
+	// What an Update, a change in it and its place in a queue take in memory, beside their data.
+	updateBytes, changeBytes, slotBytes = 288, 64, 16
+)
 
-	mu        sync.Mutex
-	news      []func()   // for the distributor, in order
-	newsBytes int        // of the changes in them
-	newsMax   int        // watchNewsBytesMax; less in tests
-	lost      raft.Index // first index whose changes found no room; 0: none
+// watches distributes what the applier reports to the watches of all clients. The applier only
+// hands over; a goroutine of its own puts each update, once in memory, into the queue of every
+// watch that it concerns. Consumers empty their queues at their own pace.
+//
+// Queues and initial values share one limit. At the limit the watches with the largest
+// backlog lag: they lose their queue, and their clients start over.
+type watches struct {
+	node    *Node
+	open    atomic.Int64
+	applied atomic.Uint64 // an index whose changes have been handed over
+	turns   chan struct{} // for encoding pages
+
+	newsMu    sync.Mutex
+	news      []func() // for the distributor, in order; it calls them under mu
+	newsBytes int      // of the changes in them
+	lost      bool     // the last of them reports changes that found no room
 	wake      signal
 
-	// The distributor's:
-	by    map[*luafsm.Watch]map[*watch]bool
-	clock int64 // of the node, when clients were told last that it lives
+	mu                    sync.Mutex
+	all                   map[*Watch]bool // from their position until Close
+	by                    map[*luafsm.Watch]map[*Watch]bool
+	queueBytes, loadBytes int
+	wanted                map[*Watch]wanted
+	index, seq            uint64    // distributed so far
+	current               time.Time // when the last confirmed probe was sent
+	probing               bool
+	aliveAt               time.Time
+	clock                 int64 // of the node at that time
+}
+
+// wanted is a Sync that waits.
+type wanted struct {
+	index uint64
+	since time.Time
 }
 
 func newWatches(n *Node) *watches {
-	return &watches{node: n, wake: newSignal(), newsMax: watchNewsBytesMax, by: map[*luafsm.Watch]map[*watch]bool{}}
+	return &watches{
+		node: n, wake: newSignal(), turns: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)),
+		all: map[*Watch]bool{}, by: map[*luafsm.Watch]map[*Watch]bool{}, wanted: map[*Watch]wanted{},
+	}
 }
 
-// subscribe begins a watch; the loop calls it. The picture is a query in the
-// replica's stream of work.
-func (s *watches) subscribe(l *loop, from replica.Replier, req wire.Request) {
-	refuse := func(code command.Code, text string) {
-		from.Reply(req.ID, command.AppendError(nil, 0, code, text, "", nil))
-	}
-	if n := len(req.Payload); n > watchPathBytesMax {
-		refuse(command.CodeBadArgument, fmt.Sprintf("a path or topic of %d bytes, at most %d can be watched", n, watchPathBytesMax))
-		return
-	}
-	// A copy: what is kept for long must not keep the chunk of the stream that it
-	// came in.
-	spec, err := wire.DecodeWatch(bytes.Clone(req.Payload))
-	c, ok := from.(*clientConn)
-	if !ok || err != nil {
-		refuse(command.CodeBadArgument, fmt.Sprintf("unreadable watch: %v", err))
-		return
-	}
-	w := &watch{conn: c, id: req.ID, spec: spec, mode: req.Mode}
-	if w.keys, err = luafsm.DecodePath(spec.Keys); err != nil {
-		refuse(command.CodeBadArgument, fmt.Sprintf("path of the watch: %v", err))
-		return
-	}
-	if s.open.Add(1) > watchesMax {
-		s.open.Add(-1)
-		refuse(command.CodeOverloaded, fmt.Sprintf("%d watches are open at this node", watchesMax))
-		return
-	}
-	c.out.mu.Lock()
-	if w.ended = c.out.closed; !w.ended {
-		if c.watches == nil {
-			c.watches = map[*watch]bool{}
-		}
-		c.watches[w] = true
-	}
-	c.out.mu.Unlock()
-	if w.ended {
-		s.open.Add(-1)
-		return
-	}
-	l.replica.Submit(w, wire.Request{ID: req.ID, Op: wire.OpQuery, Mode: req.Mode, TimeoutMs: req.TimeoutMs})
-}
+func (s *watches) limit() int { return int(s.node.watching.Limit()) }
 
 // add has the distributor do something.
 func (s *watches) add(do func()) {
-	s.mu.Lock()
-	s.news = append(s.news, do)
-	s.mu.Unlock()
+	s.newsMu.Lock()
+	s.news, s.lost = append(s.news, do), false
+	s.newsMu.Unlock()
 	s.wake.set()
 }
 
-// addChanges has it pass on what was changed, if there is room for that.
+// addChanges has it pass on what an entry has changed. If it is too far behind, all watches lag.
 func (s *watches) addChanges(changes []luafsm.Change) {
-	size := 0
+	size, index := 0, changes[0].Index
 	for i := range changes {
 		size += changes[i].Size()
 	}
-	s.mu.Lock()
-	if s.lost == 0 && s.newsBytes+size > s.newsMax {
-		s.lost = changes[0].Index
-	}
-	if s.lost == 0 {
-		s.news = append(s.news, func() { s.distribute(changes) })
+	s.newsMu.Lock()
+	switch {
+	case s.newsBytes == 0 || s.newsBytes+size <= s.limit()/4:
+		s.news, s.lost = append(s.news, func() { s.distribute(changes) }), false
 		s.newsBytes += size
+		s.node.watching.Add(int64(size))
+	case !s.lost:
+		s.news, s.lost = append(s.news, func() { s.endAll(wire.EndLagged, index) }), true
 	}
-	s.mu.Unlock()
+	s.newsMu.Unlock()
 	s.wake.set()
 }
 
-// drop ends a watch without a word to its client.
-func (s *watches) drop(w *watch) {
-	w.conn.out.mu.Lock()
-	defer w.conn.out.mu.Unlock()
-	if w.handle != nil && !w.ended {
-		s.add(func() { s.forget(w) })
-	}
-	s.over(w)
-	s.node.unfetched.Add(-int64(len(w.early)))
-	w.early = nil
-	delete(w.conn.watches, w)
+// replaced ends all watches: the machine that reported to them is gone.
+func (s *watches) replaced(index raft.Index) {
+	s.applied.Store(uint64(index))
+	s.add(func() {
+		s.endAll(wire.EndReplaced, index)
+		s.index, s.seq = uint64(index), 0
+	})
 }
 
-// over gives back what a watch holds; conn.out.mu is held.
-func (s *watches) over(w *watch) {
-	if w.ended {
-		return
-	}
-	w.ended = true
-	s.open.Add(-1)
-	if w.handle != nil {
-		w.handle.Release()
-	}
+// usersChanged ends the watches of users who were removed or whose permissions have changed.
+func (s *watches) usersChanged() {
+	s.add(func() {
+		for w := range s.all {
+			s.checkUser(w)
+		}
+	})
 }
 
-// dropAll ends the watches of a connection that is closed.
-func (s *watches) dropAll(c *clientConn) {
-	c.out.mu.Lock()
-	all := slices.Collect(maps.Keys(c.watches))
-	c.out.mu.Unlock()
-	for _, w := range all {
-		s.drop(w)
+func (s *watches) checkUser(w *Watch) {
+	if w.user.Name != "" && !s.node.LoggedIn(w.user) {
+		s.end(w, wire.EndNoLeader, 0) // the client reconnects, and is told
 	}
 }
 
 // run is the distributor.
 func (s *watches) run() {
-	tick := time.NewTicker(aliveEvery)
+	tick := time.NewTicker(heartbeatMin)
 	defer tick.Stop()
 	for {
 		select {
 		case <-s.wake:
 		case <-tick.C:
-			s.tick()
+			s.add(s.tick)
+			continue
 		case <-s.node.ctx.Done():
 			return
 		}
 		if s.node.cfg.onNews != nil {
 			s.node.cfg.onNews()
 		}
-		s.mu.Lock()
-		all, lost := s.news, s.lost
-		s.news, s.newsBytes, s.lost = nil, 0, 0
-		s.mu.Unlock()
-		for _, do := range all {
+		s.newsMu.Lock()
+		news, bytes := s.news, s.newsBytes
+		s.news, s.newsBytes, s.lost = nil, 0, false
+		s.newsMu.Unlock()
+		for i, do := range news {
+			s.mu.Lock()
 			do()
+			s.mu.Unlock()
+			news[i] = nil
 		}
-		if lost != 0 {
-			s.endAll(wire.EndLagged, lost)
-		}
+		s.node.watching.Add(-int64(bytes))
 	}
+}
+
+// grow accounts for more memory of an update.
+func (s *watches) grow(u *Update, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u.refs > 0 {
+		u.memory += n
+		s.charge(n)
+		s.makeRoom()
+	}
+}
+
+// The callers of the following methods hold mu.
+
+func (s *watches) charge(n int) {
+	s.queueBytes += n
+	s.node.watching.Add(int64(n))
+}
+
+// opened starts to deliver what follows an index to a watch.
+func (s *watches) opened(w *Watch, index uint64) {
+	if w.closed {
+		return
+	}
+	s.all[w], s.index = true, max(s.index, index)
+	for _, h := range w.handles {
+		if s.by[h] == nil {
+			s.by[h] = map[*Watch]bool{}
+		}
+		s.by[h][w] = true
+	}
+	if w.reported = w.began; w.spec.HeartbeatMs > 0 {
+		s.push(w, s.progress(w.began))
+	}
+	s.checkUser(w)
 }
 
 func (s *watches) distribute(changes []luafsm.Change) {
 	for len(changes) > 0 {
 		var next []luafsm.Change
-		if next, changes = replica.NextChange(changes); next[0].Event.Seq != 0 {
-			s.event(&next[0])
-		} else {
-			s.changed(next)
+		next, changes = replica.NextChange(changes)
+		first, u := &next[0], s.update(next)
+		s.index, s.seq = max(s.index, u.Index), max(s.seq, first.Event.Seq)
+		for w := range s.by[first.Watch] {
+			switch e := u.Event; {
+			case e != nil:
+				// A watch that was opened with a stale read may begin before its start.
+				early := w.spec.Start == wire.WatchAfterIndex && e.Index <= w.spec.After || w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After
+				if !early && w.mayRead(e.Object) {
+					s.push(w, u)
+				}
+			case first.Path == nil:
+				s.end(w, wire.EndDropped, first.Index)
+			case u.Changes == nil:
+				s.end(w, wire.EndLagged, first.Index)
+			default:
+				s.push(w, u)
+			}
 		}
+		s.makeRoom()
 	}
 }
 
-// changed sends what one call did to one place.
-func (s *watches) changed(changes []luafsm.Change) {
-	to, index := s.by[changes[0].Watch], changes[0].Index
-	if len(to) == 0 {
+// update makes the Update of an event or of one call's changes. It has no Changes if one was
+// too large to be reported.
+func (s *watches) update(changes []luafsm.Change) *Update {
+	u := &Update{Index: uint64(changes[0].Index), s: s, bytes: slotBytes, memory: updateBytes}
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.TooLarge:
+			return &Update{Index: u.Index}
+		case c.Event.Seq != 0:
+			e := wireEvent(c.Event)
+			u.Event, u.bytes = &e, u.bytes+len(e.Object)+len(e.Topic)+len(e.Values)
+			u.memory += changeBytes + cap(e.Values)
+		default:
+			u.Changes, u.bytes = append(u.Changes, wire.Change{Path: c.Path, Value: c.Value}), u.bytes+len(c.Path)+len(c.Value)
+			u.memory += changeBytes + cap(c.Path) + cap(c.Value)
+		}
+	}
+	return u
+}
+
+func (s *watches) progress(current time.Time) *Update {
+	return &Update{Index: s.index, Seq: s.seq, Current: current, bytes: slotBytes, memory: updateBytes}
+}
+
+// push queues an update for a watch, unless that makes it lag.
+func (s *watches) push(w *Watch, u *Update) {
+	if w.end.Reason != 0 {
 		return
 	}
-	list := make([]wire.Change, 0, len(changes))
-	tooLarge := false
-	for i := range changes {
-		list = append(list, wire.Change{Path: changes[i].Path, Value: changes[i].Value})
-		tooLarge = tooLarge || changes[i].TooLarge
+	if w.queued > 0 && w.queued+u.bytes > w.allowance {
+		s.lag(w)
+		return
 	}
-	var encoded []byte
-	if !tooLarge {
-		encoded = wire.AppendChanges(nil, list)
+	if u.refs++; u.refs == 1 {
+		s.charge(u.memory)
 	}
-	for w := range to {
-		if tooLarge || !w.push(len(encoded), func(b []byte) []byte { return wire.AppendChange(b, w.id, uint64(index), encoded) }) {
-			s.end(w, wire.EndLagged, index)
+	s.charge(slotBytes)
+	w.queue, w.queued = append(w.queue, u), w.queued+u.bytes
+	w.wake.set()
+}
+
+// release empties a list of updates.
+func (s *watches) release(list *[]*Update) {
+	for _, u := range *list {
+		if u.refs--; u.refs == 0 {
+			s.charge(-u.memory)
+		}
+		s.charge(-slotBytes)
+	}
+	*list = nil
+}
+
+// lag ends a watch whose queue is not empty, and drops that.
+func (s *watches) lag(w *Watch) {
+	s.end(w, wire.EndLagged, 0)
+	if w.end.Reason != wire.EndDropped {
+		w.end = wire.WatchEnd{Reason: wire.EndLagged, Index: w.queue[0].Index}
+	}
+	s.release(&w.queue)
+	w.queued = 0
+}
+
+// makeRoom enforces the limit. A watch first loses its queue, and then its connection if it
+// is still writing earlier updates.
+func (s *watches) makeRoom() {
+	backlog := func(w *Watch) int { return w.queued + sizeOf(w.taken) }
+	// A quarter is for the news. Values that are loading may take half, but a single one any amount.
+	for limit := s.limit(); s.queueBytes > limit*3/4-min(s.loadBytes, limit/2); {
+		most := 0
+		for w := range s.all {
+			most = max(most, backlog(w))
+		}
+		if most == 0 {
+			return
+		}
+		s.node.watching.Shed()
+		s.node.log.Warn("watches are out of memory: the slowest start over", "limit", limit)
+		for w := range s.all {
+			switch n := backlog(w); {
+			case n == 0 || n < most/2:
+			case len(w.queue) > 0:
+				s.lag(w)
+			default:
+				s.end(w, wire.EndLagged, raft.Index(w.taken[0].Index))
+				s.release(&w.taken)
+				w.interrupt()
+			}
 		}
 	}
 }
 
-func (s *watches) event(c *luafsm.Change) {
-	encoded := wire.AppendEvent(nil, wireEvent(c.Event))
-	for w := range s.by[c.Watch] {
-		// A watch that was asked for with a stale read may begin before its start.
-		if w.spec.Start == wire.WatchAfterIndex && uint64(c.Index) <= w.spec.After ||
-			w.spec.Start == wire.WatchAfterNumber && c.Event.Seq <= w.spec.After || !w.conn.mayRead(c.Event.Object) {
-			continue
-		}
-		if !w.push(len(encoded), func(b []byte) []byte { return wire.AppendEventFrame(b, w.id, encoded) }) {
-			s.end(w, wire.EndLagged, c.Index)
-		}
+// end ends a watch after the updates that are queued.
+func (s *watches) end(w *Watch, reason uint64, index raft.Index) {
+	if w.end.Reason != 0 {
+		return
 	}
-}
-
-// end ends a watch and says why. What is queued still goes out.
-func (s *watches) end(w *watch, reason uint64, index raft.Index) {
-	out := &w.conn.out
-	out.mu.Lock()
-	if !w.ended {
-		w.append(func(b []byte) []byte {
-			return wire.AppendWatchEnd(b, wire.WatchEnd{Request: w.id, Index: uint64(index), Reason: reason})
-		})
-		s.over(w)
-		if w.live {
-			delete(w.conn.watches, w)
+	w.end = wire.WatchEnd{Reason: reason, Index: uint64(index)}
+	for _, h := range w.handles {
+		if delete(s.by[h], w); len(s.by[h]) == 0 {
+			delete(s.by, h)
 		}
+		h.Release()
 	}
-	out.mu.Unlock()
-	s.forget(w)
+	w.handles = nil
+	delete(s.wanted, w)
+	w.wake.set()
 }
 
 func (s *watches) endAll(reason uint64, index raft.Index) {
-	for _, all := range s.by {
-		for w := range all {
-			s.end(w, reason, index)
+	for w := range s.all {
+		s.end(w, reason, index)
+	}
+}
+
+// tick sends a probe if a heartbeat is due, and lets quiet watches report that the node is alive.
+// A node whose loop waits for its disk is silent, so that its clients move to another one.
+func (s *watches) tick() {
+	now, clock := time.Now(), s.node.clock.Load()
+	alive := now.Sub(s.aliveAt) >= aliveEvery-heartbeatMin/2 && clock != s.clock
+	if alive {
+		s.aliveAt, s.clock = now, clock
+	}
+	due := len(s.wanted) > 0
+	for w := range s.all {
+		if due = due || w.heartbeatDue(now); alive {
+			w.idle = true
+			w.wake.set()
 		}
 	}
-}
-
-// opened has a watch hear of changes; forget ends that.
-func (s *watches) opened(w *watch) {
-	if s.by[w.handle] == nil {
-		s.by[w.handle] = map[*watch]bool{}
-	}
-	s.by[w.handle][w] = true
-}
-
-func (s *watches) forget(w *watch) {
-	delete(s.by[w.handle], w)
-	if len(s.by[w.handle]) == 0 {
-		delete(s.by, w.handle)
+	if due {
+		s.probe()
 	}
 }
 
-// tick tells quiet clients that the node lives. One whose loop waits for its disk has no
-// news: its clients go on at another one.
-func (s *watches) tick() {
-	clock := s.node.clock.Load()
-	if clock == s.clock {
+func (w *Watch) heartbeatDue(now time.Time) bool {
+	return w.spec.HeartbeatMs > 0 && w.end.Reason == 0 && now.Sub(w.reported) >= time.Duration(w.spec.HeartbeatMs)*time.Millisecond-heartbeatMin/2
+}
+
+// passed notes that all changes up to an index have been distributed, and serves the Syncs that
+// wait for it. For the others it sends a probe, which makes the leader announce its commit index.
+func (s *watches) passed(index uint64) {
+	s.index = max(s.index, index)
+	for w, want := range s.wanted {
+		if want.index <= s.index || want.since.Before(s.current) { // or it is no index of this cluster
+			delete(s.wanted, w)
+			s.push(w, s.progress(s.current))
+		}
+	}
+	if s.makeRoom(); len(s.wanted) > 0 {
+		s.probe()
+	}
+}
+
+// probe is a linearizable read, one at a time for all watches of a node. When the applier reaches
+// it, it has handed over everything that was committed before the probe was sent.
+type probe struct {
+	s         *watches
+	sent      time.Time
+	confirmed bool
+}
+
+func (s *watches) probe() {
+	if s.probing {
 		return
 	}
-	s.clock = clock
-	notified := map[*clientConn]bool{}
-	for _, all := range s.by {
-		for w := range all {
-			if !notified[w.conn] {
-				notified[w.conn] = true
-				w.conn.alive()
+	s.probing = true
+	p := &probe{s: s, sent: time.Now()}
+	req := wire.Request{Op: wire.OpQuery, TimeoutMs: uint32((leaderlessTicks * TickInterval).Milliseconds()), Payload: command.AppendCloseCursor(nil, 0)}
+	s.node.inbox.do(func(l *loop) { l.replica.Submit(p, req) })
+}
+
+// Watch implements replica.Watcher.
+func (p *probe) Watch(m *luafsm.Machine) {
+	s, v := p.s, m.Publish()
+	defer v.Release()
+	index, seq := uint64(v.Index()), v.LastEvent()
+	p.confirmed = true
+	s.add(func() {
+		s.probing, s.current, s.index, s.seq = false, p.sent, index, seq
+		heartbeat := s.progress(p.sent)
+		for w := range s.all {
+			if w.heartbeatDue(p.sent) {
+				w.reported = p.sent
+				s.push(w, heartbeat)
 			}
 		}
+		s.passed(index)
+	})
+}
+
+// Reply implements replica.Replier. After a failure, the next tick sends another probe.
+func (p *probe) Reply(uint64, []byte) {
+	if !p.confirmed {
+		p.s.add(func() { p.s.probing = false })
 	}
 }

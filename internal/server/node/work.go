@@ -7,7 +7,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/server/replica"
-	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -57,6 +56,9 @@ func (n *Node) apply(a *replica.Applier) {
 			if err := a.Err(); err != nil {
 				n.inbox.do(func(l *loop) { l.failed = err })
 				return
+			}
+			if works[i].Kind == replica.WorkApply {
+				n.watches.applied.Store(uint64(works[i].Entry.Index))
 			}
 			if works[i].Tickets != nil {
 				n.flushReplies()
@@ -118,14 +120,14 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 // Changed gives what is watched to the distributor.
 func (e effects) Changed(changes []luafsm.Change) { e.n.watches.addChanges(changes) }
 
-// Replaced tells those who watch that what they have seen is no beginning any
-// more.
-func (e effects) Replaced(index raft.Index) {
-	e.n.watches.add(func() { e.n.watches.endAll(wire.EndReplaced, index) })
-}
+// Replaced makes all watches start over.
+func (e effects) Replaced(index raft.Index) { e.n.watches.replaced(index) }
 
 // Users takes the list of users who may log in.
-func (e effects) Users(u access.Users) { e.n.setUsers(u) }
+func (e effects) Users(u access.Users) {
+	e.n.setUsers(u)
+	e.n.watches.usersChanged()
+}
 
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	m, err := e.n.store.Install(meta)

@@ -29,7 +29,12 @@ func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 // nil while the object, or a table on the way, is not there. False: it is an error,
 // as when the object must exist.
 func Picture(q *luafsm.Querier, v *luafsm.Version, object string, keys []byte, mustExist bool, buf []byte) ([]byte, bool) {
-	buf = q.Query(v, command.AppendGet(nil, object, keys), buf)
+	return InitialValue(q, v, command.AppendGet(nil, object, keys), mustExist, buf)
+}
+
+// InitialValue is Picture for a Get or a Page query.
+func InitialValue(q *luafsm.Querier, v *luafsm.Version, query []byte, mustExist bool, buf []byte) ([]byte, bool) {
+	buf = q.Query(v, query, buf)
 	d := codec.NewDecoder(buf)
 	res, err := command.DecodeResult(&d)
 	switch {

@@ -27,7 +27,6 @@ type account struct {
 
 	mu       sync.Mutex // of what follows
 	deployed *deployed
-	feeds    map[string]*feed
 }
 
 func newAccount(s *Server, c *client.Client) *account {

@@ -6,5 +6,6 @@
 // It is handed connections by a node, or listens on loopback for `syncsh web`.
 //
 // Start with server.go, which has the requests; account.go is what is kept of a user,
-// call.go how a call is carried out, watch.go how changes reach many readers.
+// call.go how a call is carried out, watch.go how changes are streamed. Streams alone bypass the
+// client on a node: they read its watches directly, which spares each a connection.
 package web

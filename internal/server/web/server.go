@@ -62,6 +62,8 @@ type Server struct {
 	bodies  bodies
 	answers answers
 	calls   atomic.Int64 // under way
+	pacer   pacer
+	streams sync.Map // of mirrors: a syncer by name
 }
 
 // OfNode returns the Server of a node's port.
@@ -143,6 +145,9 @@ func (s *Server) routes() http.Handler {
 		"GET /v1/watch":                            s.getWatch,
 		"GET /v1/watch/{object}":                   s.getWatch,
 		"GET /v1/watch/{object}/{path...}":         s.getWatch,
+		"GET /v1/mirror/{object}":                  s.getMirror,
+		"GET /v1/mirror/{object}/{path...}":        s.getMirror,
+		"POST /v1/sync/{stream}":                   s.postSync,
 		"POST /v1/calls":                           s.postCalls,
 		"POST /v1/session":                         s.postSession,
 		"PUT /v1/scripts/{name}":                   s.putScript,

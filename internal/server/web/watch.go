@@ -2,14 +2,19 @@ package web
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
@@ -17,6 +22,14 @@ const (
 	pulse = 15 * time.Second
 	// reconnectAfter is what a browser is told to wait after a stream was lost.
 	reconnectAfter = "retry: 1000\n"
+	// progressEvery is the default interval at which a topic's cursor and a mirror advance.
+	progressEvery = time.Second
+	// Each message takes messageCost of a time that all streams share. When they are more than
+	// burst ahead of the clock, a stream pauses after a message, for at most gatherMax, and
+	// updates gather meanwhile. So an idle node sends at once, and a busy one batches.
+	messageCost = 50 * time.Microsecond
+	burst       = 20 * time.Millisecond
+	gatherMax   = 100 * time.Millisecond
 )
 
 // getWatch is GET /v1/watch/kv/data and GET /v1/watch?topic=acquired: server-sent events.
@@ -25,15 +38,24 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 	if err != nil {
 		return err
 	}
-	watched, err := watchedBy(r, o)
+	st := newStream(w, r, a, o)
+	q := r.URL.Query()
+	switch topic, object := q.Get("topic"), r.PathValue("object"); {
+	case topic == "" && object == "":
+		return badArgument("a watch requires a path: /v1/watch/kv/data; or a topic: /v1/watch?topic=acquired, * for all")
+	case topic != "" && object != "":
+		return badArgument("a path or a topic, not both: a topic has no object in its path")
+	case object != "" && q.Get("from") != "":
+		return badArgument("from requires a topic: a watch of a path starts with its current value")
+	case object != "":
+		err = st.setPath(r)
+	default:
+		err = st.setTopic(topic, q.Get("from"), r.Header.Get("Last-Event-ID"))
+	}
 	if err != nil {
 		return err
 	}
-	st := &stream{w: w, a: a, watched: watched, head: r.Method == http.MethodHead, exact: o.exact, heartbeat: o.heartbeat}
-	if err = st.follow(r.Context(), o.timeout); st.begun {
-		return nil // the client sees that the stream has ended, and comes back
-	}
-	return err
+	return st.serve(r.Context())
 }
 
 // comeBack has an EventSource ask again when nothing can be watched now: after another
@@ -41,7 +63,8 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 // id, and the browser would forget the last one.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	later := problemOf(err).Status == http.StatusServiceUnavailable
-	if !later || r.Header.Get("Accept") != "text/event-stream" || !strings.HasPrefix(r.URL.Path, "/v1/watch") {
+	streams := strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/")
+	if !later || r.Header.Get("Accept") != "text/event-stream" || !streams {
 		return false
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -49,234 +72,311 @@ func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	return true
 }
 
-// watchedBy says what a request wants to watch.
-func watchedBy(r *http.Request, request *options) (o client.WatchOptions, err error) {
-	q := r.URL.Query()
-	o.Topic, o.Object = q.Get("topic"), r.PathValue("object")
-	switch {
-	case o.Topic == "" && o.Object == "":
-		return o, badArgument("a watch requires a path: /v1/watch/kv/data; or a topic: /v1/watch?topic=acquired, * for all")
-	case o.Topic != "" && o.Object != "":
-		return o, badArgument("a path or a topic, not both: a topic has no object in its path")
-	case o.Object != "":
-		if q.Get("from") != "" {
-			return o, badArgument("from requires a topic: a watch of a path starts with its current value")
-		}
-		o.Path, err = request.pathValues(r, 4)
-		return o, err
-	}
-	if from := q.Get("from"); from != "" {
-		o.Resume = true
-		if o.From, err = strconv.ParseUint(from, 10, 53); err != nil {
-			return o, badArgument("from=%s: want a log index", from)
-		}
-	}
-	if last := r.Header.Get("Last-Event-ID"); last != "" {
-		o.Resume, o.From = true, 0 // behind number 0 are all
-		if o.AfterEvent, err = strconv.ParseUint(last, 10, 53); err != nil {
-			return o, badArgument("Last-Event-ID %q: want the number that was received", last)
-		}
-	}
-	return o, nil
-}
-
-// stream is one client that watches. What happens now comes from a feed that it shares
-// with all who watch the same; what was before, it asks for itself.
+// stream is the response to a watch or a mirror.
 type stream struct {
 	w       http.ResponseWriter
+	control *http.ResponseController
 	a       *account
-	watched client.WatchOptions
-	head    bool // only that is wanted
-	begun   bool
-	seen    uint64 // index up to which all was told
-	last    uint64 // id that was sent last
+	o       *options
+	head    bool // only the header is wanted
+	arrived time.Time
 
-	exact     bool
-	heartbeat time.Duration
+	spec   wire.Watch // of a topic, it advances with what was sent
+	path   command.Path
+	mirror *mirror // nil: a watch
+
+	begun       bool
+	open        bool // a message is incomplete
+	room        int  // bytes that may be written under the present deadline
+	flushed     time.Time
+	interrupted atomic.Bool
 }
 
-// follow tells what happens until the client leaves. Its error is of no use once the
-// stream has begun.
-func (st *stream) follow(ctx context.Context, timeout time.Duration) error {
-	f, reader := st.a.join(st.watched, st.exact)
-	defer f.leave(reader)
-	select { // what happens behind the picture must be in the queue
-	case <-f.live:
-	case <-time.After(timeout):
-		return &client.Error{Code: client.CodeNoLeader, Message: fmt.Sprintf("no node could be watched for %v", timeout)}
-	case <-f.ended:
-		return f.err
-	case <-ctx.Done():
-		return ctx.Err()
+func newStream(w http.ResponseWriter, r *http.Request, a *account, o *options) *stream {
+	return &stream{w: w, control: http.NewResponseController(w), a: a, o: o, head: r.Method == http.MethodHead, arrived: time.Now()}
+}
+
+func (st *stream) setPath(r *http.Request) error {
+	path, err := st.o.pathValues(r, 4)
+	if err != nil {
+		return err
 	}
-	quiet := time.NewTicker(st.heartbeat)
-	defer quiet.Stop()
-	for lagged := true; ; {
-		if lagged {
-			if err := st.catchUp(ctx, timeout); err != nil || st.head {
-				return err
-			}
+	st.spec.Object, st.spec.MustExist, st.spec.Paged = r.PathValue("object"), true, true
+	st.spec.Keys, err = client.EncodeArgs(path...)
+	keys := codec.NewReader(st.spec.Keys)
+	st.path = codec.List(&keys, (*codec.Reader).Raw)
+	return err
+}
+
+func (st *stream) setTopic(topic, from, last string) (err error) {
+	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
+	if from != "" {
+		st.spec.Start = wire.WatchAfterIndex
+		if st.spec.After, err = strconv.ParseUint(from, 10, 53); err != nil {
+			return badArgument("from=%s: want a log index", from)
 		}
-		select {
-		case <-reader.wake:
-		case <-quiet.C:
-			if err := st.write([]byte(":\n\n")); err != nil {
-				return err
-			}
-			continue
-		case <-f.ended:
-			return f.err
-		case <-ctx.Done():
-			return ctx.Err()
+	}
+	if last != "" {
+		st.spec.Start = wire.WatchAfterNumber
+		if st.spec.After, err = strconv.ParseUint(last, 10, 53); err != nil {
+			return badArgument("Last-Event-ID %q: want the number that was received", last)
 		}
-		var news []*message
-		if news, lagged = reader.take(); lagged {
-			continue
-		}
-		for _, m := range news {
-			if err := st.tell(m); err != nil {
-				return err
-			}
+	}
+	return nil
+}
+
+// serve streams until the client leaves or this node can't continue. It returns an error only
+// if nothing was sent; otherwise the client sees the stream end, and reconnects.
+func (st *stream) serve(ctx context.Context) (err error) {
+	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
+		return badArgument("a name has at most %d bytes", wire.NameBytesMax)
+	}
+	if st.a.server.node == nil {
+		err = st.relay(ctx)
+	} else {
+		err = st.follow(ctx)
+	}
+	if !st.begun {
+		return err
+	}
+	if st.mirror != nil && client.CodeOf(err) == client.CodeNotFound && !st.open {
+		_ = st.message("", []byte(`{"kind":"error","problem":`), problemOf(err).json(), []byte("}")) // the client may be gone
+	}
+	return nil
+}
+
+// errMoreEvents ends a watch that has replayed only a part of the kept events.
+var errMoreEvents = errors.New("more events are kept")
+
+// follow runs one watch of the node after the other.
+func (st *stream) follow(ctx context.Context) error {
+	for {
+		var end wire.WatchEnd
+		switch err := st.watch(ctx); {
+		case err == errMoreEvents:
+		case !errors.As(err, &end) || st.open:
+			return err
+		case end.Reason == wire.EndDropped:
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the object %q was dropped at index %d", st.spec.Object, end.Index)}
+		case end.Reason == wire.EndNoLeader:
+			return err
 		}
 	}
 }
 
-// catchUp tells what was before the feed's news: the value at a place, or the events
-// behind the last one that the client has.
-func (st *stream) catchUp(ctx context.Context, timeout time.Duration) error {
-	o := st.watched
-	if st.begun && o.Topic != "" { // it was too slow
-		o.Resume, o.From, o.AfterEvent = true, 0, st.last
-	}
-	ctx, cancel := context.WithCancel(ctx)
+// start opens a watch. It retries while there is no leader, or no room to load.
+func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error) {
+	ctx, cancel := st.o.within(ctx)
 	defer cancel()
-	o.Timeout = timeout
-	caughtUp := false
-	o.OnStart = func(index, number uint64) {
-		if o.Topic != "" {
-			st.seen, st.last, caughtUp = index, number, true
-			cancel()
+	by, _ := ctx.Deadline()
+	for backoff := (client.Backoff{}); ; {
+		w, err := st.a.server.node.Watch(st.a.user, st.spec, time.Until(by), st.interrupt)
+		if err != nil {
+			return nil, client.Result{}, err
+		}
+		res, err := w.Start(ctx)
+		if err == nil {
+			return w, res, nil
+		}
+		w.Close()
+		if client.CodeOf(err) == client.CodeTimeout { // nothing happened
+			err = &client.Error{Code: client.CodeNoLeader, Message: res.Message}
+		}
+		if pause := backoff.Next(); !client.CodeOf(err).Repeatable() || time.Until(by) <= pause || !sleep(ctx, pause) {
+			return nil, res, err
 		}
 	}
-	for e, err := range st.a.client.Watch(ctx, o) {
-		if caughtUp { // it had come before cancel took effect: the feed has it too
+}
+
+// watch sends the initial value or the kept events, and then updates until the watch ends.
+func (st *stream) watch(ctx context.Context) error {
+	w, res, err := st.start(ctx)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	if st.spec.Topic != "" {
+		err = st.replay(res)
+	} else {
+		defer st.syncWith(w.Sync)()
+		err = st.load(res.Index, func(encode func(node.Page) ([]byte, error)) error { return w.Load(ctx, res.Values, encode, st.write) })
+	}
+	for err == nil {
+		var updates []*node.Update
+		if updates, err = w.Next(ctx); err != nil {
 			break
 		}
-		if err != nil {
-			return err
+		var n int
+		if n, err = st.send(updates); n > 0 && n < sendBytes/2 { // else more is waiting
+			sleep(ctx, st.a.server.pacer.pause())
 		}
-		if e.Kind == client.WatchLagged { // what is left out follows
+	}
+	return err
+}
+
+// replay sends the kept events that a watch of a topic starts with.
+func (st *stream) replay(res client.Result) error {
+	r, err := wire.DecodeReplay(res.Values)
+	if err != nil {
+		return err
+	}
+	updates := make([]*node.Update, len(r.Events))
+	for i := range r.Events {
+		updates[i] = &node.Update{Index: r.Events[i].Index, Event: &r.Events[i]}
+	}
+	if _, err = st.send(updates); err == nil {
+		err = st.advance(r.Last) // a client that is lost before the first event resumes here
+	}
+	if err == nil && !r.Live {
+		return errMoreEvents
+	}
+	return err
+}
+
+// advance moves the cursor of a topic.
+func (st *stream) advance(seq uint64) error {
+	st.spec.Start, st.spec.After = wire.WatchAfterNumber, seq
+	return st.flush(fmt.Appendf(nil, "id: %d\n\n", seq))
+}
+
+// load sends an initial value, whose pages come from a function.
+func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
+	if st.mirror != nil {
+		return st.loadMirror(index, pages)
+	}
+	st.spec.MustExist = false
+	if err := pages(st.picture(index)); err != nil {
+		return err
+	}
+	return st.flush([]byte("}]\n\n"))
+}
+
+// send sends updates as one message, and returns its size. Without any it keeps the stream alive.
+func (st *stream) send(updates []*node.Update) (bytes int, err error) {
+	pieces, id, seq := make([][]byte, 0, 2*len(updates)), uint64(0), uint64(0)
+	for _, u := range updates {
+		var text []byte
+		switch {
+		case u.Event != nil || u.Changes != nil:
+			text, err = st.text(u)
+		case st.mirror != nil:
+			text = st.progress(u)
+		default:
+			seq = u.Seq
 			continue
 		}
-		entries, err := entriesOf(o, e, st.exact)
 		if err != nil {
-			return err
+			return 0, err
 		}
-		if err := st.tell(newMessage(entries)); err != nil {
-			return err
+		if id = u.Index; u.Event != nil {
+			id, st.spec.Start, st.spec.After = u.Event.Seq, wire.WatchAfterNumber, u.Event.Seq
 		}
-		if o.Topic == "" {
-			st.seen = e.Index
-			return nil
-		}
+		pieces, bytes = append(pieces, comma, text), bytes+len(text)
 	}
-	if !caughtUp {
-		return ctx.Err()
+	if len(pieces) > 0 {
+		err = st.message(st.id(id), pieces[1:]...)
 	}
-	// So that a client that is lost before the first event comes back to the right place.
-	return st.write(appendID(nil, st.last))
+	switch {
+	case err != nil:
+	case st.spec.Topic != "" && seq > st.spec.After:
+		err = st.advance(seq)
+	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // this is called once a second
+		err = st.flush([]byte(":\n\n"))
+	}
+	return bytes, err
 }
 
-// tell writes what the client has not got yet.
-func (st *stream) tell(m *message) error {
-	text := m.text
-	if m.entries[0].index <= st.seen {
-		var rest []entry
-		for _, e := range m.entries {
-			if e.index > st.seen {
-				rest = append(rest, e)
-			}
-		}
-		if len(rest) == 0 {
-			return nil
-		}
-		text = newMessage(rest).text
+var comma = []byte(",")
+
+// message sends a list of records; an empty id is left out.
+func (st *stream) message(id string, pieces ...[]byte) error {
+	head := "data: ["
+	if id != "" {
+		head = "id: " + id + "\n" + head
 	}
-	st.last = m.entries[len(m.entries)-1].id
-	return st.write(text)
+	err := st.write([]byte(head))
+	for i := 0; err == nil && i < len(pieces); i++ {
+		err = st.write(pieces[i])
+	}
+	if err != nil {
+		return err
+	}
+	return st.flush([]byte("]\n\n"))
 }
 
+var errStreamOver = errors.New("the stream is over")
+
+// write writes a part of a message. The client has writeTimeout to take each sendBytes.
 func (st *stream) write(text []byte) error {
-	if !st.a.server.answers.room(len(text)) {
-		return errNotTaken
-	}
 	if !st.begun {
 		h := st.w.Header()
 		h.Set("Content-Type", "text/event-stream")
 		h.Set("X-Accel-Buffering", "no") // nginx would gather the answer
-		h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", st.heartbeat.Seconds()))
-		text = append([]byte(reconnectAfter), text...)
-		http.NewResponseController(st.w).SetReadDeadline(time.Time{}) //nolint:errcheck // of a body, which nobody needs
-		st.begun = true
-	}
-	return st.a.server.answers.sendNow(st.w, text)
-}
-
-// entry is one thing that happened, as JSON.
-type entry struct {
-	index, id uint64 // the id of an event is its number
-	text      []byte
-}
-
-// message is what a feed tells at a time. Nobody changes it.
-type message struct {
-	entries []entry
-	text    []byte // as it goes over the wire
-}
-
-// entriesOf are the entries of an event.
-func entriesOf(o client.WatchOptions, e client.WatchEvent, exact bool) ([]entry, error) {
-	watchLines := api.WatchLines
-	if exact {
-		watchLines = api.ExactWatchLines
-	}
-	lines, err := watchLines(o, e)
-	if err != nil {
-		return nil, err
-	}
-	entries := make([]entry, len(lines))
-	for i, l := range lines {
-		var b strings.Builder
-		if err := api.WriteJSON(&b, l); err != nil {
-			return nil, err
+		h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", st.o.heartbeat.Seconds()))
+		_ = st.control.SetReadDeadline(time.Time{}) // of a body, which nobody needs
+		if st.begun = true; st.head {
+			return errStreamOver
 		}
-		id := e.Index
-		if e.Kind == client.WatchEmitted {
-			id = e.Event.Seq
+		if err := st.write([]byte(reconnectAfter)); err != nil {
+			return err
 		}
-		entries[i] = entry{e.Index, id, []byte(strings.TrimSuffix(b.String(), "\n"))}
 	}
-	return entries, nil
-}
-
-func appendID(b []byte, id uint64) []byte {
-	return append(strconv.AppendUint(append(b, "id: "...), id, 10), "\n\n"...)
-}
-
-func newMessage(entries []entry) *message {
-	b := strconv.AppendUint([]byte("id: "), entries[len(entries)-1].id, 10)
-	b = append(b, "\ndata: ["...)
-	for i, e := range entries {
-		if i > 0 {
-			b = append(b, ',')
+	for st.open = true; len(text) > 0; {
+		if st.room == 0 {
+			st.room = sendBytes
+			_ = st.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // writing reports it
 		}
-		b = append(b, e.text...)
+		if st.interrupted.Load() {
+			return errStreamOver
+		}
+		n, err := st.w.Write(text[:min(len(text), st.room)])
+		if text, st.room = text[n:], st.room-n; err != nil {
+			return err
+		}
 	}
-	return &message{entries, append(b, "]\n\n"...)}
+	return nil
 }
 
-// watchKey tells feeds apart.
-func watchKey(o client.WatchOptions, exact bool) string {
-	b, _ := client.EncodeArgs(o.Topic, o.Object, o.Path, exact) // the watch itself rejects a bad path
-	return string(b)
+// flush writes the end of a message, and sends what is buffered.
+func (st *stream) flush(text []byte) error {
+	err := st.write(text)
+	if err == nil {
+		err = st.control.Flush()
+	}
+	_ = st.control.SetWriteDeadline(time.Time{}) // HTTP/2 would end the stream then, with nothing to write
+	st.open, st.room, st.flushed = err != nil, 0, time.Now()
+	return err
+}
+
+// interrupt fails the write in progress, and all later ones.
+func (st *stream) interrupt() {
+	st.interrupted.Store(true)
+	_ = st.control.SetWriteDeadline(time.Unix(1, 0)) // the next write sees the flag
+}
+
+// pacer is the time that all streams share: see messageCost.
+type pacer struct{ used atomic.Int64 }
+
+var pacerEpoch = time.Now()
+
+// pause accounts for a message, and returns how long its stream is to wait.
+func (p *pacer) pause() time.Duration {
+	for {
+		now, used := time.Since(pacerEpoch), p.used.Load()
+		ahead := min(max(time.Duration(used)-now, 0)+messageCost, burst+gatherMax)
+		if p.used.CompareAndSwap(used, int64(now+ahead)) {
+			return ahead - burst
+		}
+	}
+}
+
+// sleep reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
 }

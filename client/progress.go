@@ -1,0 +1,90 @@
+package client
+
+import (
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// Progress reports how far a watch has come.
+type Progress struct {
+	Index uint64 // everything up to this log index has been yielded
+	Seq   uint64 // of a topic: and every event up to this number
+	// Current is a time at which a quorum has confirmed that nothing later was committed.
+	Current time.Time
+}
+
+// clockDrift is how much faster than the node's clock this host's may run.
+const clockDrift = 1.01
+
+// progress handles a Progress frame. The time of its arrival proves nothing, since it may have
+// waited in a buffer. So the time at which the watch was current starts at the request, and
+// advances by the node's clock.
+func (w *watch) progress(frame []byte) error {
+	p, err := wire.DecodeProgress(frame)
+	if err != nil {
+		return err
+	}
+	if elapsed := time.Duration(p.ElapsedMs) * time.Millisecond; elapsed > w.elapsed {
+		w.current = w.current.Add(min(time.Duration(float64(elapsed-w.elapsed)*clockDrift), time.Since(w.current)))
+		w.elapsed = elapsed
+	}
+	if w.seen = max(w.seen, p.Index); w.o.Topic != "" {
+		w.spec.After = max(w.spec.After, p.Seq)
+	}
+	if w.o.OnProgress != nil {
+		w.o.OnProgress(Progress{w.seen, w.spec.After, w.current})
+	}
+	return nil
+}
+
+// WatchSync requests progress from one watch: see [WatchOptions]. The zero value is ready for use.
+type WatchSync struct {
+	mu    sync.Mutex
+	index uint64
+	wake  chan struct{} // nil while the watch has no node
+}
+
+// Request has OnProgress called as soon as the watch has passed a log index. It does not block.
+func (s *WatchSync) Request(index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if index > s.index {
+		s.index = index
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// serveSync sends the watch's sync requests to its node, until stop is called.
+func (w *watch) serveSync(k *conn, id uint64) (stop func()) {
+	s, spec, sent := w.o.Sync, w.spec, w.seen
+	if s == nil || k.node.Version < wire.WatchOptionsSince {
+		return func() {}
+	}
+	wake := make(chan struct{}, 1)
+	wake <- struct{}{}
+	s.mu.Lock()
+	s.wake = wake
+	s.mu.Unlock()
+	go func() {
+		for range wake {
+			s.mu.Lock()
+			spec.Sync = s.index
+			s.mu.Unlock()
+			if spec.Sync > sent {
+				id, sent = id+1, spec.Sync
+				_ = k.sendWatch(wire.Request{ID: id}, spec) // the reader sees a broken connection too
+			}
+		}
+	}()
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.wake = nil
+		close(wake)
+	}
+}

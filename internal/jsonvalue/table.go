@@ -1,0 +1,99 @@
+package jsonvalue
+
+import (
+	"iter"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// Table writes a table entry by entry, as Append or AppendExact would write all of it. The
+// caller writes each value after its key.
+type Table struct {
+	notation notation
+	style    style
+	begun    bool // an entry has been written
+}
+
+type notation uint8
+
+const (
+	asArray notation = iota
+	asObject
+	asPairs
+)
+
+// NewTable returns the writer for a table of size entries, length of them in its sequence.
+// array says that msgpack encodes it as an array. keys are its encoded keys in canonical order.
+func NewTable(size, length int, array bool, keys iter.Seq[[]byte], exact bool) *Table {
+	t := &Table{notation: asPairs}
+	if exact {
+		t.style = exactStyle
+	}
+	if array || !exact && size > 0 && size == length {
+		t.notation = asArray
+	} else if areNames(keys, size, t.style) {
+		t.notation = asObject
+	}
+	return t
+}
+
+// areNames is isObject for a table that is too large to keep its keys in memory.
+func areNames(keys iter.Seq[[]byte], size int, s style) bool {
+	mixed, suspects := false, map[string]bool{} // strings that a number or a boolean may turn into
+	for key := range keys {
+		r := codec.NewReader(key)
+		if r.Peek() != codec.KindString { // these come first
+			if mixed = true; s == exactStyle {
+				return false
+			}
+			continue
+		}
+		text := r.Bytes()
+		if !utf8.Valid(text) || size == 1 && (string(text) == numberKey || string(text) == bytesKey || string(text) == mapKey) {
+			return false
+		}
+		if mixed {
+			if _, err := strconv.ParseFloat(string(text), 64); err == nil || string(text) == "true" || string(text) == "false" {
+				suspects[string(text)] = true
+			}
+		}
+	}
+	if len(suspects) > 0 {
+		for key := range keys {
+			if r := codec.NewReader(key); r.Peek() != codec.KindString && suspects[keyText(&r)] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// AppendBegin appends what precedes the entries.
+func (t *Table) AppendBegin(b []byte) []byte {
+	return append(b, [...]string{"[", "{", `{"$map":[`}[t.notation]...)
+}
+
+// AppendKey appends what precedes the value of an encoded key.
+func (t *Table) AppendKey(b, key []byte) []byte {
+	if t.begun {
+		b = append(b, [...]string{",", ",", "],"}[t.notation]...)
+	}
+	t.begun = true
+	switch r := codec.NewReader(key); {
+	case t.notation == asArray:
+		return b
+	case t.notation == asPairs:
+		return append(appendValue(append(b, '['), &r, 0, t.style, nil), ',')
+	case r.Peek() == codec.KindString:
+		return append(AppendText(b, r.Bytes()), ':')
+	default:
+		return append(AppendText(b, keyText(&r)), ':')
+	}
+}
+
+// AppendEnd appends what follows the entries.
+func (t *Table) AppendEnd(b []byte) []byte {
+	return append(b, [...]string{"]", "}", "]]}"}[t.notation]...) // pairs are never empty
+}

@@ -1,0 +1,178 @@
+package web
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/server/node"
+)
+
+// record builds the JSON of a stream's records from msgpack. Their fields are those of
+// api.WatchLine. It keeps the first error.
+type record struct {
+	b     []byte
+	exact bool
+	err   error
+}
+
+func (r *record) raw(text string) *record {
+	r.b = append(r.b, text...)
+	return r
+}
+
+func (r *record) number(n uint64) *record {
+	r.b = strconv.AppendUint(r.b, n, 10)
+	return r
+}
+
+func (r *record) name(s string) *record {
+	r.b = jsonvalue.AppendText(r.b, strings.ToValidUTF8(s, "\uFFFD"))
+	return r
+}
+
+func (r *record) value(encoded []byte) *record {
+	if r.err == nil {
+		r.b, r.err = appendValue(r.b, encoded, nil, r.exact)
+	}
+	return r
+}
+
+func (r *record) list(values [][]byte) *record {
+	r.raw("[")
+	for i, v := range values {
+		if i > 0 {
+			r.raw(",")
+		}
+		r.value(v)
+	}
+	return r.raw("]")
+}
+
+// elements splits a msgpack array.
+func elements(array []byte) [][]byte {
+	r := codec.NewReader(array)
+	return codec.List(&r, (*codec.Reader).Raw)
+}
+
+// text returns the records of an event or of a call's changes, separated by commas. All streams
+// that get an update have the same path.
+func (st *stream) text(u *node.Update) ([]byte, error) {
+	encoding := 0
+	if st.o.exact {
+		encoding = 1
+	}
+	return u.Text(encoding, func(u *node.Update) ([]byte, error) {
+		r := &record{b: make([]byte, 0, 128), exact: st.o.exact}
+		if e := u.Event; e != nil {
+			r.raw(`{"kind":"event","index":`).number(e.Index).raw(`,"number":`).number(e.Seq).raw(`,"object":`).name(e.Object)
+			r.raw(`,"topic":`).name(e.Topic).raw(`,"values":`).list(elements(e.Values)).raw("}")
+		}
+		for i, c := range u.Changes {
+			kind := "change"
+			if c.Value == nil {
+				kind = "removed"
+			}
+			r.raw(`{"kind":"`).raw(kind).raw(`","index":`).number(u.Index).raw(`,"object":`).name(st.spec.Object)
+			if r.raw(`,"path":`).list(slices.Concat(st.path, elements(c.Path))); c.Value != nil {
+				r.raw(`,"value":`).value(c.Value)
+			}
+			if i < len(u.Changes)-1 {
+				r.raw(`,"more":true},`)
+			} else {
+				r.raw("}")
+			}
+		}
+		return r.b, r.err
+	})
+}
+
+// picture returns an encoder that turns the pages of an initial value into one message, up to
+// the end of its value.
+func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
+	var tables []*jsonvalue.Table // that are open, the outermost first
+	r := &record{exact: st.o.exact}
+	return func(p node.Page) ([]byte, error) {
+		if r.b = r.b[:0]; p.First && len(tables) == 0 {
+			r.b = fmt.Appendf(r.b, "id: %d\ndata: [{\"kind\":\"picture\",\"index\":%[1]d,\"object\":", index)
+			r.name(st.spec.Object).raw(`,"path":`).list(st.path).raw(`,"value":`)
+		}
+		if value := whole(p); value != nil {
+			r.value(value)
+			return r.b, r.err
+		}
+		if p.First {
+			tables = append(tables, jsonvalue.NewTable(p.Size, p.Length, p.Array, p.Keys, r.exact))
+			r.b = tables[len(tables)-1].AppendBegin(r.b)
+		}
+		t := tables[len(tables)-1]
+		for _, e := range p.Entries {
+			if r.b = t.AppendKey(r.b, e.Key); e.Value != nil {
+				r.value(e.Value)
+			}
+		}
+		if !p.More {
+			r.b, tables = t.AppendEnd(r.b), tables[:len(tables)-1]
+		}
+		return r.b, r.err
+	}
+}
+
+// whole returns the encoded value if a page has all of it, and otherwise nil.
+func whole(p node.Page) []byte {
+	if p.Scalar != nil || !p.First || p.More {
+		return p.Scalar
+	}
+	b := codec.AppendMapLen(nil, len(p.Entries))
+	if p.Array {
+		b = codec.AppendArrayLen(nil, len(p.Entries))
+	}
+	for _, e := range p.Entries {
+		if !p.Array {
+			b = append(b, e.Key...)
+		}
+		b = append(b, e.Value...)
+	}
+	return b
+}
+
+// pages returns an encoder that turns each page of a mirror's initial value into a message.
+func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, error) {
+	r, inList := &record{exact: st.o.exact}, false // of the previous page
+	return func(p node.Page) ([]byte, error) {
+		r.b = append(r.b[:0], "data: ["...)
+		empty := "{}"
+		if p.Array {
+			empty = "[]"
+		}
+		if p.First && len(p.Path) == 0 {
+			r.raw(`{"kind":"load","index":`).number(index).raw(`,"stream":`).name(stream).raw(`,"value":`)
+			if value := whole(p); value != nil {
+				r.value(value).raw("}]\n\n")
+				return r.b, r.err
+			}
+			r.raw(empty).raw("},")
+		} else if p.First { // the last entry of its parent's page was left for now, when its form is known
+			path := slices.Concat(st.path, p.Path)
+			if r.raw(`{"kind":"page","path":`).list(path[:len(path)-1]); !inList {
+				r.raw(`,"keys":`).list(path[len(path)-1:])
+			}
+			r.raw(`,"values":[`).raw(empty).raw("]},")
+		}
+		inList = p.Array
+		keys, values := make([][]byte, 0, len(p.Entries)), make([][]byte, 0, len(p.Entries))
+		for _, e := range p.Entries {
+			if e.Value != nil {
+				keys, values = append(keys, e.Key), append(values, e.Value)
+			}
+		}
+		if r.raw(`{"kind":"page","path":`).list(slices.Concat(st.path, p.Path)); !p.Array {
+			r.raw(`,"keys":`).list(keys)
+		}
+		r.raw(`,"values":`).list(values).raw("}]\n\n")
+		return r.b, r.err
+	}
+}

@@ -1,0 +1,105 @@
+package web
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// relay is follow for a server without a node. It watches through its client, which moves
+// between nodes by itself.
+func (st *stream) relay(ctx context.Context) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	var mu sync.Mutex // of st
+	do := func(send func() error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if ctx.Err() != nil {
+			return
+		}
+		if err := send(); err != nil {
+			fail(err)
+		}
+	}
+	send := func(updates ...*node.Update) {
+		do(func() error { _, err := st.send(updates); return err })
+	}
+	var keepalive sync.WaitGroup
+	defer keepalive.Wait()
+	defer fail(nil)
+	keepalive.Go(func() {
+		for sleep(ctx, time.Second) {
+			send()
+		}
+	})
+
+	spec, syncs := st.spec, new(client.WatchSync)
+	defer st.syncWith(syncs.Request)()
+	o := client.WatchOptions{
+		Object: spec.Object, Topic: spec.Topic, Timeout: st.o.timeout, UntilDropped: spec.UntilDropped, Sync: syncs,
+		Resume: spec.Start != wire.WatchNow, Heartbeat: time.Duration(spec.HeartbeatMs) * time.Millisecond,
+	}
+	o.Path, _ = client.DecodeValues(spec.Keys) // setPath has encoded them
+	if o.From = spec.After; spec.Start == wire.WatchAfterNumber {
+		o.From, o.AfterEvent = 0, spec.After
+	}
+	if spec.HeartbeatMs > 0 {
+		o.OnProgress = func(p client.Progress) { send(&node.Update{Index: p.Index, Seq: p.Seq, Current: p.Current}) }
+	}
+	if spec.Topic != "" {
+		o.OnStart = func(_, seq uint64) { do(func() error { return st.advance(seq) }) }
+	}
+	for e, err := range st.a.client.Watch(ctx, o) {
+		switch {
+		case err != nil:
+			return err
+		case e.Kind == client.WatchValue:
+			do(func() error { return st.relayValue(e) })
+		case e.Kind != client.WatchLagged: // what was left out follows
+			send(updateOf(e))
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (st *stream) relayValue(e client.WatchEvent) error {
+	return st.load(e.Index, func(encode func(node.Page) ([]byte, error)) error {
+		text, err := encode(node.Page{TablePage: command.TablePage{Scalar: encoded(e.Value)[1:]}, First: true})
+		answers := &st.a.server.answers
+		if err != nil {
+			return err
+		} else if !answers.room(len(text)) {
+			return errNotTaken
+		}
+		answers.held.Add(int64(len(text)))
+		defer answers.held.Add(-int64(len(text)))
+		return st.write(text)
+	})
+}
+
+func updateOf(e client.WatchEvent) *node.Update {
+	u := &node.Update{Index: e.Index}
+	if e.Kind == client.WatchEmitted {
+		u.Event = &wire.Event{Index: e.Index, Seq: e.Event.Seq, Object: e.Event.Object, Topic: e.Event.Topic, Values: encoded(e.Event.Values...)}
+	}
+	for _, c := range e.Changes {
+		change := wire.Change{Path: encoded(c.Path...)}
+		if !c.Removed {
+			change.Value = encoded(c.Value)[1:]
+		}
+		u.Changes = append(u.Changes, change)
+	}
+	return u
+}
+
+// encoded returns the msgpack array of values that the client has decoded, and so can encode.
+// That of one value has a header of one byte.
+func encoded(values ...any) []byte {
+	b, _ := client.EncodeArgs(values...)
+	return b
+}

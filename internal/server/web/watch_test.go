@@ -1,0 +1,280 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/server/node"
+)
+
+// shapes has tables of every JSON form that span several pages.
+const shapes = `local S = object "shapes"
+local function filled(key, n)
+  local t = {}
+  for i = 1, n or 900 do t[key(i)] = ("v"):rep(100) .. i end
+  return t
+end
+function S:init()
+  local function name(i) return "k" .. i end
+  local function number(i) return i end
+  self.names, self.list, self.small = filled(name), filled(number), {a = 1, b = 1}
+  self.sparse = filled(function(i) return i * 2 end)
+  self.mixed, self.collides, self.binary = filled(name), filled(name), filled(name)
+  self.mixed[7], self.mixed[true], self.mixed["2"] = 1, 2, 3
+  self.collides[1.5], self.collides["1.5"] = 1, 2
+  self.binary["z\255"] = filled(number)
+  self.special = {["$map"] = filled(name)}
+  self.nested = {filled(name), 1, {filled(number)}}
+end
+function S.replicated:move() self.small.a, self.small.b = self.small.a + 1, self.small.b - 1 end
+function S.replicated:say(topic, n) for i = 1, n do emit(topic, i) end end
+`
+
+// bothServers runs a test against a node's server, and against one that relays through a client.
+func bothServers(t *testing.T, test func(*testing.T, *site, context.Context)) {
+	for _, name := range []string{"node", "client"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, node.Config{})
+			s.expect(200, `/report`, "PUT /v1/scripts/shapes.lua", shapes)
+			if name == "client" {
+				server := httptest.NewServer(OfClient(s.member, nil).http.Handler)
+				t.Cleanup(server.Close)
+				s.url = server.URL
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			test(t, s, ctx)
+		})
+	}
+}
+
+type streamRecord struct {
+	Kind, Stream   string
+	Index, Elapsed uint64
+	Path, Keys     []any
+	Values         []any
+	Value          json.RawMessage
+	More           bool
+	Problem        problem
+}
+
+// records reads a stream record by record, each with the id of its message.
+func (s *site) records(ctx context.Context, path string, heads ...string) (next func() (streamRecord, string)) {
+	messages := s.events(ctx, path, heads...)
+	var rest []streamRecord
+	var id string
+	return func() (r streamRecord, _ string) {
+		s.t.Helper()
+		if len(rest) == 0 {
+			var data string
+			if id, data = messages(); json.Unmarshal([]byte(data), &rest) != nil {
+				s.t.Fatalf("%s: malformed message %.300q", path, data)
+			}
+		}
+		r, rest = rest[0], rest[1:]
+		return r, id
+	}
+}
+
+func (s *site) state(path string) (value json.RawMessage, index uint64) {
+	var res struct {
+		Values []json.RawMessage
+		Index  uint64
+	}
+	if _, text := s.ask("GET /v1/state/"+path, ""); json.Unmarshal([]byte(text), &res) != nil || len(res.Values) != 1 {
+		s.t.Fatalf("%s: %.300s", path, text)
+	}
+	return res.Values[0], res.Index
+}
+
+// An initial value that is streamed in pages has the form of one that is encoded at once.
+func TestPagedPicture(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		for _, path := range []string{"shapes?values=plain", "shapes?values=exact", "shapes/list", "shapes/small/a", "shapes/none"} {
+			got, _ := s.records(ctx, "/v1/watch/"+path)()
+			want, _ := s.state(path)
+			var a, b any
+			if err := errors.Join(json.Unmarshal(got.Value, &a), json.Unmarshal(want, &b)); err != nil || got.Kind != "picture" || !reflect.DeepEqual(a, b) {
+				t.Errorf("%s: a %s of %d bytes differs from the state of %d", path, got.Kind, len(got.Value), len(want))
+			}
+		}
+	})
+}
+
+// addPage returns a table with the entries of a page at a path.
+func addPage(table any, path []any, page streamRecord) any {
+	list, isList := table.([]any)
+	switch {
+	case len(path) > 0 && isList:
+		i := int(path[0].(float64)) - 1
+		list[i] = addPage(list[i], path[1:], page)
+	case len(path) > 0:
+		m := table.(map[string]any)
+		m[path[0].(string)] = addPage(m[path[0].(string)], path[1:], page)
+	case isList:
+		return append(list, page.Values...)
+	default:
+		for i, key := range page.Keys {
+			table.(map[string]any)[key.(string)] = page.Values[i]
+		}
+	}
+	return table
+}
+
+func TestMirrorLoads(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		for _, field := range []string{"names", "list", "nested", "small", "none"} {
+			next := s.records(ctx, "/v1/mirror/shapes/"+field)
+			var got, want any
+			load, _ := next()
+			if err := json.Unmarshal(load.Value, &got); err != nil || load.Kind != "load" {
+				t.Fatalf("%s starts with %s: %v", field, load.Kind, err)
+			}
+			r, _ := next()
+			for ; r.Kind == "page"; r, _ = next() {
+				got = addPage(got, r.Path[1:], r)
+			}
+			state, _ := s.state("shapes/" + field)
+			if err := json.Unmarshal(state, &want); err != nil || !reflect.DeepEqual(got, want) || r.Kind != "progress" || r.Index != load.Index {
+				t.Errorf("%s differs from the state, or ends with %s at %d", field, r.Kind, r.Index)
+			}
+		}
+	})
+}
+
+func TestMirrorFollows(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		s.events(ctx, "/v1/watch/shapes") // overlaps, which must not split the call
+		next := s.records(ctx, "/v1/mirror/shapes/small?heartbeat=15s")
+		load, _ := next()
+		next()
+		s.expect(200, `/values`, "POST /v1/call/shapes/move", "")
+		a, _ := next()
+		if b, _ := next(); a.Kind != "change" || !a.More || b.More || a.Index != b.Index {
+			t.Errorf("one call: %+v, %+v", a, b)
+		}
+
+		s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
+		_, index := s.state("counter")
+		s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", load.Stream, index), "")
+		synced, id := next()
+		if synced.Kind != "progress" || synced.Index < index || synced.Elapsed >= 14_000 {
+			t.Errorf("after a sync to %d: %+v", index, synced)
+		}
+		s.expect(404, `/no such stream`, "POST /v1/sync/other?index=1", "")
+		s.expect(400, `/log index`, "POST /v1/sync/"+load.Stream, "")
+		s.expect(400, `/from 100ms to 15s`, "GET /v1/mirror/shapes?heartbeat=1ms", "")
+		s.expect(404, `/no object`, "GET /v1/mirror/nope", "")
+		s.expect(404, `/restored`, "GET /v1/mirror/shapes", "", "Last-Event-ID: "+id+"000")
+
+		// A quiet mirror stays current, and hears of a drop although its path is empty.
+		quiet := s.records(ctx, "/v1/mirror/shapes/none?heartbeat=100ms", "Last-Event-ID: "+id)
+		for r, _ := quiet(); r.Elapsed < 150; {
+			r, _ = quiet()
+		}
+		s.expect(204, ``, "DELETE /v1/objects/shapes", "")
+		for _, next := range []func() (streamRecord, string){next, quiet} {
+			r, _ := next()
+			for r.Kind == "progress" {
+				r, _ = next()
+			}
+			if r.Kind != "error" || r.Problem.Code != "not_found" || !strings.Contains(r.Problem.Detail, "dropped") {
+				t.Errorf("after a drop: %+v", r)
+			}
+		}
+	})
+}
+
+// A restored cluster has another id, and higher indexes.
+func TestMirrorOfAnotherCluster(t *testing.T) {
+	newSite(t, node.Config{}).expect(404, `/restored`, "GET /v1/mirror/kv", "", "Last-Event-ID: 00ff.1")
+}
+
+// The cursor of a quiet topic moves with the other topics, and an expired one names its successor.
+func TestQuietTopic(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		if err := s.member.SetSetting(ctx, "events", 100); err != nil {
+			t.Fatal(err)
+		}
+		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
+		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",150]`)
+		for lines.Text() != "id: 150" {
+			if !lines.Scan() {
+				t.Fatal("the cursor did not advance")
+			}
+		}
+		s.expect(404, `/all after event 50 are.*"value":\{"index":\d+,"number":50\}`, "GET /v1/watch?topic=noise", "", "Last-Event-ID: 49")
+		if r, _ := s.records(ctx, "/v1/watch?topic=noise", "Last-Event-ID: 50")(); r.Values[0] != 51.0 {
+			t.Errorf("after event 50: %+v", r)
+		}
+
+		// A read and a subscription from its index leave no gap, also over several replays.
+		if err := s.member.SetSetting(ctx, "events", 10_000); err != nil {
+			t.Fatal(err)
+		}
+		_, index := s.state("shapes/small")
+		for range 3 {
+			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",700]`)
+		}
+		next := s.records(ctx, fmt.Sprint("/v1/watch?topic=noise&from=", index))
+		for i := range 2100 {
+			if r, _ := next(); r.Values[0] != float64(i%700+1) {
+				t.Fatalf("event %d: %+v", i, r)
+			}
+		}
+	})
+}
+
+// Clients that read nothing of a large table stay within the budget, and others are served.
+func TestStalledWatchers(t *testing.T) {
+	s := newSite(t, node.Config{Memory: 64 << 20})
+	for i := range 500 {
+		if _, err := s.member.Call(t.Context(), "kv", "set", fmt.Sprint(i), strings.Repeat("x", 20_000)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	addr, _ := url.Parse(s.url)
+	served, held := 0, s.node.WatchBuffers()
+	for ; ; served++ {
+		conn, err := net.Dial("tcp", addr.Host)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprint(conn, "GET /v1/watch/kv/data?timeout=200ms HTTP/1.1\r\nHost: x\r\n\r\n")
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil || served > 50 || held.Load() > held.Limit() {
+			t.Fatalf("%d watchers hold %d bytes of %d: %v", served, held.Load(), held.Limit(), err)
+		}
+		if res.StatusCode == http.StatusServiceUnavailable && served > 1 {
+			break
+		}
+	}
+	if r, _ := s.records(t.Context(), "/v1/watch/kv/count")(); string(r.Value) != "500" {
+		t.Errorf("a small value: %+v", r)
+	}
+}
+
+// A stream pauses only when many messages are sent.
+func TestPacer(t *testing.T) {
+	var p pacer
+	if pause := p.pause(); pause > 0 {
+		t.Errorf("an idle node pauses for %v", pause)
+	}
+	for p.pause() < gatherMax {
+	}
+	if pause := p.pause(); pause > gatherMax {
+		t.Errorf("a busy node pauses for %v", pause)
+	}
+}
