@@ -16,9 +16,9 @@ type item struct {
 const (
 	nodeMax = 31 // its items, and a node with its heads, each fill an allocation class
 	nodeMin = nodeMax/2 - 1
-	// headlessMax is the most items of a tree that has no heads, which would take more
-	// memory than the rest of a small table.
-	headlessMax = 8
+	// headlessMax is the most items of a leaf that has no heads, which would take a large
+	// part of the memory of a small or thinned table.
+	headlessMax = 24
 )
 
 // node of the tree that holds the keys of a wide content other than indexes: a
@@ -33,7 +33,7 @@ type node struct {
 	// strings, and heads has the eight bytes behind them, padded with zeros; skip
 	// -1 says that heads has key.n. Keys of one order have heads of that order.
 	skip  int
-	heads *[nodeMax]uint64 // nil: the node is a whole tree of few items
+	heads *[nodeMax]uint64 // nil: the node is a leaf of few items
 }
 
 // newNode returns an empty node with its heads next to it in memory.
@@ -44,6 +44,14 @@ func (s *Store) newNode() *node {
 	}{node: node{epoch: s.epoch, skip: -1}}
 	both.heads = &both.room
 	return &both.node
+}
+
+// thinned returns n, which is owned, or a copy without heads if it is a leaf with few items.
+func (n *node) thinned() *node {
+	if n.heads == nil || n.kids != nil || len(n.items) > headlessMax-4 {
+		return n
+	}
+	return &node{epoch: n.epoch, skip: -1, items: n.items}
 }
 
 // search finds the position of k in a sorted slice, or where it would be.
@@ -245,6 +253,8 @@ func (s *Store) treeSet(l *layout, k key, v lua.LValue) lua.LValue {
 			l.tree = nil
 		} else if len(l.tree.items) == 0 {
 			l.tree = l.tree.kids[0]
+		} else {
+			l.tree = l.tree.thinned()
 		}
 		return old
 	}
@@ -265,6 +275,7 @@ func (s *Store) own(n *node) *node {
 	if n.epoch > s.live {
 		return n
 	}
+	s.retain(n.epoch, nodeBytes+cap(n.items)*itemBytes)
 	if n.heads == nil {
 		return &node{epoch: s.epoch, skip: -1, items: slices.Clone(n.items)}
 	}
@@ -340,8 +351,8 @@ func (s *Store) remove(n *node, k key) item {
 			s.fill(n, i)
 			continue
 		}
-		kid := s.ownKid(n, i)
-		if ok {
+		kid := s.ownKid(n, i).thinned()
+		if n.kids[i] = kid; ok {
 			return n.replace(i, s.removeLast(kid))
 		}
 		n = kid

@@ -59,7 +59,7 @@ func TestSearchBehindCommonPrefix(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		s := NewStore()
-		c := &layout{wide: true}
+		c := wideLayout(trees{})
 		var keys []key
 		for step := range 3000 {
 			k := drawKey(r)

@@ -11,7 +11,7 @@ import (
 // it, only prev is changed.
 //
 // It has one of two forms, which nothing outside can tell apart. A compact content,
-// that of records and short lists, is one slice: the values of the keys of a shared
+// that of records, short lists and tiny maps, is one slice: the values of the keys of a
 // shape, then those of 1..n. A wide one has two trees in a layout of its own.
 type content struct {
 	epoch uint64
@@ -22,9 +22,22 @@ type content struct {
 
 // layout says where the values of a content are.
 type layout struct {
-	shape // of a compact content, whose layout is shared and never changes
-	wide  bool
+	shape  // of a compact content, whose layout may be shared and never changes
+	*trees // of a wide one
+}
 
+// wideLayout returns a layout that owns a copy of t.
+func wideLayout(t trees) *layout {
+	both := &struct {
+		layout
+		own trees
+	}{own: t}
+	both.wide, both.trees = true, &both.own
+	return &both.layout
+}
+
+// trees hold the entries of a wide content.
+type trees struct {
 	ints   *intNode // the keys that are indexes, in the sequence or not; nil: none
 	tree   *node    // all other keys; nil: none
 	named  int      // items in tree
@@ -64,9 +77,9 @@ func (t *Table) mut() *content {
 	}
 	n := &content{epoch: s.epoch, layout: c.layout, vals: withRoom(c.vals, 0)}
 	if c.wide {
-		own := *c.layout
-		n.layout = &own
+		n.layout = wideLayout(*c.trees)
 	}
+	s.retain(c.epoch, contentBytes+cap(c.vals)*valueBytes)
 	n.prev.Store(c)
 	s.prune(n)
 	t.cur.Store(n)
@@ -116,7 +129,40 @@ func (c *content) index(i int) lua.LValue {
 	if i <= len(c.vals)-len(c.keys) {
 		return c.vals[len(c.keys)+i-1]
 	}
+	if c.sparse {
+		return c.get(indexKey(i), 0)
+	}
 	return nil
+}
+
+// ceiling is the smallest index from i on, which is beyond the sequence; 0 if there is none.
+func (c *content) ceiling(i int) int {
+	if c.wide {
+		if leaf, j := c.ints.ceiling(i); leaf != nil {
+			return leaf.key(j)
+		}
+	}
+	for _, k := range c.keys {
+		if k.index() >= i {
+			return k.index()
+		}
+	}
+	return 0
+}
+
+// floor is the greatest index up to i that is beyond the sequence; 0 if there is none.
+func (c *content) floor(i int) int {
+	if c.wide {
+		if leaf, j := c.ints.floor(i); leaf != nil && leaf.key(j) > c.length {
+			return leaf.key(j)
+		}
+	}
+	for _, k := range slices.Backward(c.keys) {
+		if at := k.index(); 0 < at && at <= i {
+			return at
+		}
+	}
+	return 0
 }
 
 // set sets k, which is index i if that isn't 0; v nil removes it. It returns the
@@ -126,7 +172,7 @@ func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	if !c.wide {
 		var old lua.LValue
 		var ok bool
-		if i > 0 {
+		if i > 0 && i <= c.len()+1 {
 			old, ok = c.setItem(i, v)
 		} else {
 			old, ok = c.setField(k, v, t.inState)
@@ -143,19 +189,20 @@ func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	} else {
 		old = s.treeSet(c.layout, k, v)
 	}
-	if c.ints == nil && c.tree == nil {
-		c.layout = &noKeys
+	if t.inState || c.count() == 0 {
+		c.narrow()
 	}
 	return old
 }
 
-// setItem is set of an index in a compact content; false if it can't stay compact.
+// setItem is set of an index of the sequence, or the next one, in a compact content; false if
+// it can't stay compact.
 func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	n := c.len()
 	switch {
 	case i > n && v == nil:
 		return nil, true
-	case i == n+1 && n < intsMax:
+	case i > n && n < intsMax && c.index(i+1) == nil:
 		c.vals = append(c.vals, v)
 		return nil, true
 	case i > n || i < n && v == nil:
@@ -163,7 +210,7 @@ func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	}
 	j := len(c.keys) + i - 1
 	if old = c.vals[j]; v == nil {
-		c.vals = without(c.vals, j)
+		c.vals = withoutValue(c.vals, j)
 	} else {
 		c.vals[j] = v
 	}
@@ -186,7 +233,7 @@ func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok 
 	}
 	if c.layout = to; v == nil {
 		old = c.vals[j]
-		c.vals = without(c.vals, j)
+		c.vals = withoutValue(c.vals, j)
 		return old, true
 	}
 	if exact && len(c.vals) == cap(c.vals) {
@@ -198,18 +245,47 @@ func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok 
 
 // widen turns a compact content into a wide one.
 func (s *Store) widen(c *content) {
-	l := &layout{wide: true, named: len(c.keys), length: c.len()}
-	if l.named > 0 {
-		l.tree = &node{epoch: s.epoch, items: make([]item, l.named, l.named+1)}
-		for j, k := range c.keys {
-			l.tree.items[j] = item{k, c.vals[j]}
+	l := wideLayout(trees{length: c.len()})
+	if l.length > 0 {
+		l.ints = &intNode{epoch: s.epoch, first: 1, count: l.length, vals: withRoom(c.vals[len(c.keys):], 0)}
+	}
+	var items []item
+	for j, k := range c.keys {
+		if i := k.index(); i > 0 {
+			s.intsSet(l, i, c.vals[j])
+			continue
 		}
+		if items == nil {
+			items = make([]item, 0, len(c.keys)-j+1)
+		}
+		items = append(items, item{k, c.vals[j]})
+	}
+	if l.named = len(items); l.named > 0 {
+		l.tree = &node{epoch: s.epoch, items: items}
 		l.tree.index()
 	}
-	if l.length > 0 {
-		l.ints = &intNode{epoch: s.epoch, first: 1, count: l.length, vals: withRoom(c.vals[l.named:], 0)}
-	}
 	c.layout, c.vals = l, nil
+}
+
+// narrow turns a wide content with few entries into a compact one. It leaves room for more
+// keys, so that a table at the limit does not change its form with every write.
+func (c *content) narrow() {
+	n := c.count()
+	if !c.wide || n > smallKeysMax-2 {
+		return
+	}
+	l, vals := &noKeys, withRoom([]lua.LValue(nil), n)
+	if n > c.length {
+		l = newLayout(shape{private: true, sparse: true}, n-c.length)
+	}
+	c.mapEach(func(k key, v lua.LValue) bool {
+		l.keys[len(vals)], vals = k, append(vals, v)
+		return true
+	})
+	for i := range c.length {
+		vals = append(vals, c.index(i+1))
+	}
+	c.layout, c.vals = l, vals
 }
 
 // setIndex is set of an index in a wide content. No entry moves when the length of
@@ -240,8 +316,14 @@ func (c *content) moves(i int, clear bool, most int) int {
 		return max(n-i, 0)
 	case i <= n || c.index(i+1) == nil:
 		return 0
+	case c.wide:
+		return max(min(c.ints.leading(1)-n, most), 0)
 	}
-	return max(min(c.ints.leading(1)-n, most), 0)
+	run := 0
+	for run < most && c.index(i+run+1) != nil {
+		run++
+	}
+	return run
 }
 
 // run returns, for writing, the values at from and at the indexes after it that are
@@ -281,10 +363,12 @@ func (s *Store) shiftDown(c *content, from, to int) {
 	}
 }
 
-// trim gives back the spare room of a record, which is not expected to grow.
+// trim gives back the spare room of a table that enters the state: most don't grow there.
 func (t *Table) trim() {
-	if c := t.cur.Load(); len(c.vals) < cap(c.vals) && c.epoch > t.store.live {
-		c.vals = withRoom(c.vals, 0)
+	if c := t.cur.Load(); c.epoch > t.store.live {
+		if c.narrow(); len(c.vals) < cap(c.vals) {
+			c.vals = withRoom(c.vals, 0)
+		}
 	}
 }
 
@@ -309,15 +393,17 @@ func with[T any](l []T, j int, v T) []T {
 	return l
 }
 
-// without removes element j, and gives back the room of a slice that is mostly empty.
+// without removes element j of a node's slice, and gives back the room once a fifth is spare.
 func without[T any](l []T, j int) []T {
-	const keepMax = 8
-	last := len(l) - 1
-	if j < last {
-		copy(l[j:], l[j+1:])
+	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > len(l)+len(l)/4+1 {
+		return withRoom(l, min(len(l), 1)) // so that a push after a pop does not grow it again
 	}
-	l[last] = *new(T)
-	if l = l[:last]; len(l) == 0 || cap(l) > keepMax && len(l) < cap(l)/3 {
+	return l
+}
+
+// withoutValue is without for the values of a compact content, which grow by doubling.
+func withoutValue(l []lua.LValue, j int) []lua.LValue {
+	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > 2*len(l)+len(l)/2+2 {
 		return withRoom(l, 0)
 	}
 	return l

@@ -67,6 +67,9 @@ func (u *cursor) peekCompact(c *content) (named, indexed item) {
 	} else if lo < len(c.keys) && c.keys[lo] == u.at {
 		lo++
 	}
+	for c.sparse && u.skip > 0 && lo < len(c.keys) && c.keys[lo].index() > 0 && c.keys[lo].index() <= u.skip {
+		lo++
+	}
 	if 0 <= lo && lo < len(c.keys) {
 		named = item{c.keys[lo], c.vals[lo]}
 	}

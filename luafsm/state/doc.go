@@ -24,8 +24,8 @@
 //
 // The sequence of a table is the keys 1..n without a hole, with the largest such
 // n. Setting or removing any key takes logarithmic time, however much n changes.
-// A record or a short list is one slice of values, and records with the same
-// fields share their keys. Any other table has two trees: one for the indexes,
+// A record, a short list or a tiny map is one slice of values, and records with
+// the same fields share their keys. Any other table has two trees: one for the indexes,
 // holes or not, and one for the remaining keys.
 // Order: 1..n, false, true, numbers ascending, strings bytewise, and in tables
 // outside the state tables and functions in the order of their insertion.
@@ -43,5 +43,5 @@
 //
 // table.go has the operations; content.go, shape.go, ints.go and btree.go what is
 // under them; store.go a call and its undo; header.go and tree.go the check at the
-// end of a call; version.go, digest.go, size.go, encode.go and dump.go the rest.
+// end of a call; version.go, retained.go, digest.go, size.go, encode.go and dump.go the rest.
 package state

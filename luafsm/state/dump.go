@@ -348,7 +348,7 @@ func (rs *restorer) value(t *Table, k key, depth int) (v lua.LValue, err error) 
 			return nil, err
 		}
 		sub.inState, sub.h.parent, sub.h.place = true, t, placeOf(k)
-		t.ownExtra().kids.count(sub.height(), 1)
+		t.countKids(sub.height(), 1)
 		t.h.sum = t.h.sum.add(sub.contribution())
 		return &sub.ud, nil
 	}

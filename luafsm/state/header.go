@@ -41,6 +41,9 @@ type extra struct {
 	kids heights
 	meta *Table
 	refs *refs
+	// shifted is the last epoch in which entries moved within the sequence, if a version was
+	// held then.
+	shifted uint64
 }
 
 // refs orders keys that have no order of their own. A removed key keeps its
@@ -62,9 +65,9 @@ func (t *Table) rare() *extra {
 
 // ownExtra is the extra of t, for writing.
 func (t *Table) ownExtra() *extra {
-	e := t.extra.Load()
-	if e == nil {
-		e = new(extra)
+	e := t.rare()
+	if e == &noExtra || e == e.kids.shared() {
+		e = &extra{kids: e.kids}
 		t.extra.Store(e)
 	}
 	return e
@@ -113,8 +116,8 @@ func (s *Store) touch(t *Table) *touched {
 func (r *touched) restore() {
 	t := r.t
 	t.h, t.slot, t.inState = r.h, r.slot, r.inState
-	if e := t.extra.Load(); e != nil {
-		e.kids = r.kids
+	if t.rare().kids != r.kids {
+		t.setKids(r.kids)
 	}
 }
 

@@ -7,12 +7,15 @@ import "slices"
 // whatever is moved about, and a limit on it holds equally on every replica.
 type heights struct {
 	low  [3]uint32 // of height 1, 2, 3
-	deep *[]uint32 // see tall; nil: none. Behind a pointer because few tables have any
+	deep *[]tally  // see tall; nil: none. Behind a pointer because few tables have any
 }
 
-// tall are the counts of height 4 and more, none at its end zero; replaced,
+// tally is the number of tables of one height.
+type tally struct{ height, count uint32 }
+
+// tall are the counts of height 4 and more, ascending and none zero; replaced,
 // never changed in place, as headers are saved by value.
-func (h *heights) tall() []uint32 {
+func (h *heights) tall() []tally {
 	if h.deep == nil {
 		return nil
 	}
@@ -22,7 +25,7 @@ func (h *heights) tall() []uint32 {
 // top is the greatest height counted, 0 if none.
 func (h *heights) top() int {
 	if n := len(h.tall()); n > 0 {
-		return n + len(h.low)
+		return int(h.tall()[n-1].height)
 	}
 	for i := len(h.low); i > 0; i-- {
 		if h.low[i-1] > 0 {
@@ -38,17 +41,58 @@ func (h *heights) count(height, by int) {
 		h.low[height-1] += uint32(by)
 		return
 	}
-	i := height - len(h.low) - 1
-	d := slices.Clone(h.tall())
-	for len(d) <= i {
-		d = append(d, 0)
+	d := withRoom(h.tall(), 1)
+	i, ok := slices.BinarySearchFunc(d, height, func(t tally, height int) int { return int(t.height) - height })
+	if !ok {
+		d = slices.Insert(d, i, tally{height: uint32(height)})
 	}
-	d[i] += uint32(by)
-	for len(d) > 0 && d[len(d)-1] == 0 {
-		d = d[:len(d)-1]
+	if d[i].count += uint32(by); d[i].count == 0 {
+		d = slices.Delete(d, i, i+1)
 	}
 	if h.deep = nil; len(d) > 0 {
 		h.deep = &d
+	}
+}
+
+// Most tables with tables in them have a few shallow ones or a single deep one. Those that
+// need nothing else of an extra share one of these, which never change.
+var (
+	fewKids [8][4][4]extra
+	onlyKid [DepthMax + 1]extra
+)
+
+func init() {
+	for i := range uint32(8 * 4 * 4) {
+		low := [3]uint32{i / 16, i / 4 % 4, i % 4}
+		fewKids[low[0]][low[1]][low[2]].kids.low = low
+	}
+	for height := 1; height <= DepthMax; height++ {
+		onlyKid[height].kids.count(height, 1)
+	}
+}
+
+// shared is the shared extra with these counts, nil if there is none.
+func (h *heights) shared() *extra {
+	switch tall := h.tall(); {
+	case tall == nil && h.low[0] < 8 && h.low[1] < 4 && h.low[2] < 4:
+		return &fewKids[h.low[0]][h.low[1]][h.low[2]]
+	case len(tall) == 1 && tall[0].count == 1 && tall[0].height <= DepthMax && h.low == [3]uint32{}:
+		return &onlyKid[tall[0].height]
+	}
+	return nil
+}
+
+func (t *Table) countKids(height, by int) {
+	h := t.rare().kids
+	h.count(height, by)
+	t.setKids(h)
+}
+
+func (t *Table) setKids(h heights) {
+	if e, shared := t.rare(), h.shared(); shared != nil && *e == (extra{kids: e.kids}) {
+		t.extra.Store(shared)
+	} else {
+		t.ownExtra().kids = h
 	}
 }
 
@@ -60,14 +104,14 @@ func (t *Table) height() int { return t.rare().kids.top() + 1 }
 func (s *Store) countKid(t *Table, height, by int) {
 	s.touchKids(t)
 	before := t.height()
-	t.ownExtra().kids.count(height, by)
+	t.countKids(height, by)
 	after := t.height()
 	for before != after && t.h.parent != nil {
 		t = t.h.parent
 		s.touchKids(t)
 		was := t.height()
-		t.ownExtra().kids.count(before, -1)
-		t.ownExtra().kids.count(after, 1)
+		t.countKids(before, -1)
+		t.countKids(after, 1)
 		before, after = was, t.height()
 	}
 }

@@ -140,6 +140,7 @@ func (s *Store) ownInts(n *intNode) *intNode {
 	if n.epoch > s.live {
 		return n
 	}
+	s.retain(n.epoch, intNodeBytes+cap(n.vals)*valueBytes+(cap(n.keys)+cap(n.kids))*wordBytes)
 	c := *n
 	c.epoch, c.keys, c.vals, c.kids = s.epoch, slices.Clone(n.keys), slices.Clone(n.vals), slices.Clone(n.kids)
 	return &c

@@ -44,7 +44,7 @@ func sameInts(t *testing.T, v *Version, x *Table, model map[int]int) {
 	if x.Len(v) != sequenceLength(model) || x.Count(v) != len(keys) {
 		t.Fatalf("length %d of %d entries, want %d of %d", x.Len(v), x.Count(v), sequenceLength(model), len(keys))
 	}
-	if n := x.at(v).ints; n != nil && !slices.Equal(checkInts(t, n, nil), keys) {
+	if c := x.at(v); c.wide && c.ints != nil && !slices.Equal(checkInts(t, c.ints, nil), keys) {
 		t.Fatal("the tree has other indexes than the model")
 	}
 	for _, reverse := range []bool{false, true} {
@@ -147,8 +147,8 @@ func TestRecordsShareTheirKeys(t *testing.T) {
 		must(churn.SetString(fmt.Sprint("churn", i+1), lua.LTrue))
 		must(churn.SetString(fmt.Sprint("churn", i), lua.LNil))
 	}
-	if !churn.at(nil).wide {
-		t.Error("a map whose keys come and go still makes a shape for each write")
+	if c := churn.at(nil); !c.wide && !c.private {
+		t.Error("a map whose keys come and go still fills the cache of shapes")
 	}
 	if size := unsafe.Sizeof(Table{}) + unsafe.Sizeof(content{}); size > 128+48 {
 		t.Errorf("a table takes %d bytes without its values", size)

@@ -63,8 +63,8 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 		if v := c.index(it.i); v != nil {
 			return it.t.entry(item{indexKey(it.i), v})
 		}
-		if leaf, j := c.ints.ceiling(it.i); leaf != nil { // over all that was removed
-			it.i = min(leaf.key(j)-1, n)
+		if next := c.ceiling(it.i); next > 0 { // over all that was removed
+			it.i = min(next-1, n)
 		} else {
 			it.i = n
 		}
@@ -73,8 +73,8 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 	if found.val == nil && n > c.len() {
 		// The traversal has passed the indexes that it skipped after a hole, too: a
 		// key that is added before them is not visited if Next is called again.
-		if leaf, j := c.ints.floor(n); leaf != nil && leaf.key(j) > c.len() && it.rest.at.less(indexKey(leaf.key(j))) {
-			it.rest.at = indexKey(leaf.key(j))
+		if i := c.floor(n); i > 0 && it.rest.at.less(indexKey(i)) {
+			it.rest.at = indexKey(i)
 		}
 	}
 	return it.t.entry(found)

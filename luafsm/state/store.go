@@ -43,6 +43,7 @@ type Store struct {
 	epoch, live uint64
 	changed     bool // since the last Publish
 	versions    []*Version
+	retained    int64       // sum of their shares
 	released    atomic.Bool // some version was
 	shadow      []*Table    // tables with a content that only versions see
 	sweep       []*Table    // others of them, which Sweep has yet to look at
@@ -141,6 +142,9 @@ func (s *Store) Commit() error {
 	}
 	if s.observer != nil && len(s.frames) == 1 {
 		s.observe()
+	}
+	if len(s.versions) > 0 && len(s.frames) == 1 {
+		s.retainOverwritten()
 	}
 	s.end()
 	return nil

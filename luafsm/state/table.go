@@ -280,6 +280,9 @@ func (t *Table) assign(k key, i int, v lua.LValue) error {
 	s.Moves += s.Moves - moved
 	s.Bytes += longBytes(old)
 	if old == v {
+		if longBytes(v) > 0 { // an equal string, but a version may hold the other copy
+			t.set(k, i, old)
+		}
 		return nil
 	}
 	s.touch(t)

@@ -11,6 +11,7 @@ type Version struct {
 	sections []root
 	fork     *fork // nil: no view of a fork
 	refs     atomic.Int64
+	shares   []share // see retained.go; the writer's
 }
 
 // Publish returns the present state as a version, retained for the caller. It
@@ -93,6 +94,8 @@ func (s *Store) reap() {
 	for _, v := range s.versions {
 		if v.refs.Load() > 0 {
 			keep = append(keep, v)
+		} else {
+			s.bequeath(v, keep)
 		}
 	}
 	clear(s.versions[len(keep):])

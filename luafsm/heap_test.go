@@ -1,0 +1,72 @@
+package luafsm
+
+import (
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// Data takes at most 1.3 times its counted size, as written and as restored.
+func TestCountedSizeIsHonest(t *testing.T) {
+	const worstShape = "chains of ids" // a table, its one value and its unshared key take 256 bytes and count 192
+	const chain = `local t = {} for d = 1, 60 do t = `
+	for _, c := range []struct {
+		name         string
+		n            int
+		fill, change string
+	}{
+		{"empty tables", 5000, `all[i] = {}`, ``},
+		{"records", 2000, `all[id(i)] = {name = id(i), age = i, tags = {}}`, ``},
+		{"short strings", 10000, `all[id(scatter(i))] = id(i)`, ``},
+		{"sparse strings", 10000, `all[scatter(i)] = id(i)`, ``},
+		{"thinned strings", 20000, `all[id(scatter(i))] = id(i)`, `if i % 3 > 0 then all[id(scatter(i))] = nil end`},
+		{"thinned list", 20000, `all[i] = id(i)`, `if i % 3 > 0 then all[i] = nil end`},
+		{"one sparse key", 4000, `all[i] = {[i + 1] = true}`, ``},
+		{"nested sparse keys", 2000, `all[i] = {[i + 1] = {[7] = {[3] = true}}}`, ``},
+		{"nested ids", 2000, `all[i] = {[i + 100] = {[i + 200] = true}}`, ``},
+		{"nested names", 8000, `all[i] = {[id(i)] = {[id(-i)] = true}}`, ``},
+		{"long keys", 2000, `all[i] = {[id(i):rep(9)] = {}}`, ``},
+		{"lists with holes", 4000, `all[i] = {1, 2}`, `all[i][1] = nil`},
+		{"emptied tables", 3000, `all[i] = {{}, {}, 3, 4}`, `for j = 1, 4 do table.remove(all[i], 1) end`},
+		{"nine sparse keys", 1000, `local t = {} for j = 1, 9 do t[i + 100 * j] = id(j) end all[i] = t`, ``},
+		{"small maps", 800, `all[i] = {} for j = 1, i % 40 do all[i][id(40 * i + j)] = id(j) end`, ``},
+		{"shrunk maps", 600, `all[i] = {} for j = 1, 40 do all[i][id(40 * i + j)] = j end`, `for j = i % 24 + 1, 40 do all[i][id(40 * i + j)] = nil end`},
+		{"chains", 100, chain + `{next = t} end all[i] = t`, ``},
+		{worstShape, 100, chain + `{[100 * i + d] = t} end all[i] = t`, ``},
+		{"chains with leaves", 50, chain + `{{}, t} end all[i] = t`, ``},
+		{"strings just over 32 KiB", 50, `all[i] = ("x"):rep(32762) .. id(i)`, ``},
+		{"timers", 2000, `after(1000, "fill", i)`, ``},
+	} {
+		r := newRig(t)
+		r.mustDeploy("t.lua", `local T = object 't'
+local function id(i) return ("k%07d"):format(i) end
+local function scatter(i) return i * 7919 % 1000003 + 1 end
+function T:init() self.all = {} end
+function T.replicated:fill(from, to) local all = self.all for i = from, to do `+c.fill+` end end
+function T.replicated:change(from, to) local all = self.all for i = from, to do `+c.change+` end end`)
+		empty := restored(t, r.m)
+		overhead, step := weigh(&empty), max(c.n/100, 1)
+		for _, method := range []string{"fill", "change"} {
+			for from := 1; from <= c.n; from += step {
+				if res := r.call("t", method, from, from+step-1); res.Code != command.CodeOK {
+					t.Fatalf("%s: %s", c.name, show(res))
+				}
+			}
+		}
+		again, counted := restored(t, r.m), r.m.Usage().Bytes
+		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
+			ratio := float64(weigh(m)-overhead) / float64(counted)
+			t.Logf("%s, %s: %.2f", c.name, form, ratio)
+			if ratio > 1.3 && c.name != worstShape || ratio > 1.35 || ratio < 0.2 {
+				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
+			}
+		}
+	}
+}
+
+// weigh drops a machine and returns the heap that this frees.
+func weigh(m **Machine) int {
+	with := live()
+	*m = nil
+	return with - live()
+}

@@ -1,0 +1,77 @@
+package state
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// Whether a small table is compact depends on its history, which differs between replicas. It
+// must behave, and be charged, exactly like one that is kept wide.
+func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
+	story := func(seed uint64, wide bool) (told []string, compact int) {
+		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()
+		x := s.NewTable(0, 0)
+		s.Begin()
+		must(s.Root().SetString("x", x.UserData()))
+		must(s.Commit())
+		keys := []lua.LValue{lua.LTrue, lua.LNumber(0), lua.LNumber(2.5), lua.LNumber(100), lua.LString("a")}
+		for i := range 4 + int(seed%8) {
+			keys = append(keys, lua.LNumber(i+1))
+		}
+		it, rg := x.Iter(nil), x.Range(nil, lua.LNil, false)
+		s.Begin()
+		for step := range 400 {
+			if c := x.mut(); wide && !c.wide {
+				s.widen(c)
+			} else if c.sparse {
+				compact++
+			}
+			k, v := keys[r.IntN(len(keys))], lua.LValue(lua.LNumber(step))
+			if r.IntN(2) == 0 {
+				v = lua.LNil
+			}
+			var saw string
+			switch r.IntN(14) {
+			case 0:
+				it, rg = x.Iter(nil), x.Range(nil, k, v == lua.LNil)
+			case 1, 2, 3:
+				saw = fmt.Sprint(it.Next())
+			case 4:
+				saw = fmt.Sprint(rg.Next())
+			case 5:
+				saw = fmt.Sprint(x.Next(nil, k))
+			case 6:
+				saw = fmt.Sprint(x.Insert(1+r.IntN(3), v))
+			case 7:
+				saw = fmt.Sprint(x.Remove(1 + r.IntN(3)))
+			case 8:
+				if v == lua.LNil {
+					s.Rollback()
+				} else {
+					must(s.Commit())
+				}
+				s.Begin()
+			default:
+				saw = fmt.Sprint(x.Moves(k, v, r.IntN(4)), x.Set(k, v))
+			}
+			encoded, err := AppendValue(nil, nil, x.UserData(), Limits{})
+			told = append(told, fmt.Sprint(saw, x.Get(nil, k), x.Len(nil), x.Count(nil), s.Moves, s.Slots, s.Work, s.Digest(), encoded, err))
+		}
+		return told, compact
+	}
+	for seed := range uint64(60) {
+		got, compact := story(seed, false)
+		want, _ := story(seed, true)
+		for i := range want {
+			if got[i] != want[i] {
+				t.Fatalf("seed %d, step %d:\n%s\nwide:\n%s", seed, i, got[i], want[i])
+			}
+		}
+		if compact == 0 {
+			t.Errorf("seed %d: the table was never compact and sparse", seed)
+		}
+	}
+}
