@@ -60,6 +60,9 @@ func readRing(machine *state.Table, v *state.Version) eventRing {
 	return eventRing{first: number("event_first") + 1, last: number("event"), bytes: int(number("event_bytes")), lost: raft.Index(number("event_lost"))}
 }
 
+// size is the counted size of the events that are kept.
+func (r eventRing) size() int { return r.bytes + int(r.last+1-r.first)*state.EntryBytes }
+
 func (r eventRing) write(machine *state.Table) error {
 	return cmp.Or(machine.SetString("event_first", lua.LNumber(r.first-1)), machine.SetString("event", lua.LNumber(r.last)),
 		machine.SetString("event_bytes", lua.LNumber(r.bytes)), machine.SetString("event_lost", lua.LNumber(r.lost)))
@@ -71,7 +74,7 @@ func (m *Machine) keepEvents(x *exec) {
 		return
 	}
 	machine, events := m.store.Section(sectionMachine), m.store.Section(sectionEvents)
-	r := readRing(machine, nil)
+	r, scaled := readRing(machine, nil), !m.limits.has(quirkFixedBounds)
 	var err error
 	for _, e := range x.events {
 		r.last++
@@ -82,8 +85,9 @@ func (m *Machine) keepEvents(x *exec) {
 			e.Seq = r.last
 			m.watches.emitted(e)
 		}
-		for range eventsDropMax { // a lowered setting takes effect little by little
-			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax {
+		// A lowered bound takes effect little by little, but the events never grow beyond it.
+		for dropped, before := 0, r.size()-len(b)-state.EntryBytes; dropped < eventsDropMax || scaled && r.size() > before; dropped++ {
+			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax && (!scaled || r.size() <= m.limits.eventsBytes()) {
 				break
 			}
 			text, _ := events.Get(nil, lua.LNumber(r.first)).(lua.LString)

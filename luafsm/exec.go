@@ -33,10 +33,12 @@ type exec struct {
 	limits *limits
 	mode   mode
 
-	reserve  int          // steps of a query that yield must grant before they are in steps
-	yield    func() error // see Querier.Yield
-	remedy   string       // for running out of steps
-	stepping bool         // a step of a migration runs: see stepwise.go
+	reserve  int               // steps of a query that yield must grant before they are in steps
+	yield    func() error      // see Querier.Yield
+	credit   int               // bytes of a query that lend must grant before they are in bytes
+	lend     func(n int) error // see Querier.Lend
+	remedy   string            // for running out of steps
+	stepping bool              // a step of a migration runs: see stepwise.go
 
 	steps       int                        // left; below 0 the call is over
 	bytes       int                        // left
@@ -108,7 +110,7 @@ func (x *exec) start(m mode, steps int) {
 	x.mode, x.steps, x.bytes = m, steps, x.limits.callBytes
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
-	x.events, x.reserve, x.remedy = x.events[:0], 0, remedyCall
+	x.events, x.reserve, x.credit, x.remedy = x.events[:0], 0, 0, remedyCall
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes = 0, 0, 0, 0
 	luacode.Forget(x.L)
 }
@@ -140,15 +142,37 @@ func (x *exec) refill(n int) bool {
 		return false
 	}
 	if err := x.yield(); err != nil {
-		f := &failure{command.CodeTimeout, err.Error()}
-		if e := (*command.Error)(nil); errors.As(err, &e) {
-			f = &failure{e.Code, e.Message}
-		}
-		x.kill(f)
+		x.interrupt(err)
 		return false
 	}
 	granted := min(max(n-x.steps, sliceSteps), x.reserve)
 	x.reserve, x.steps, x.given.steps = x.reserve-granted, x.steps+granted, x.given.steps+granted
+	return true
+}
+
+// interrupt ends a query with an error of its host.
+func (x *exec) interrupt(err error) {
+	f := &failure{command.CodeTimeout, err.Error()}
+	if e := (*command.Error)(nil); errors.As(err, &e) {
+		f = &failure{e.Code, e.Message}
+	}
+	x.kill(f)
+}
+
+// sliceBytes is how much a query may allocate before it borrows, and borrows at least.
+const sliceBytes = 256 << 10
+
+// borrow moves bytes from the credit, and reports whether there are n now.
+func (x *exec) borrow(n int) bool {
+	if x.credit < n-x.bytes {
+		return false
+	}
+	granted := min(max(n-x.bytes, sliceBytes), x.credit)
+	if err := x.lend(granted); err != nil {
+		x.interrupt(err)
+		return false
+	}
+	x.credit, x.bytes, x.given.bytes = x.credit-granted, x.bytes+granted, x.given.bytes+granted
 	return true
 }
 
@@ -192,7 +216,7 @@ func (x *exec) Bytes(n int) error {
 	if n > x.limits.stringBytes {
 		return x.kill(errStringBytes)
 	}
-	if n > x.bytes {
+	if n > x.bytes && !x.borrow(n) {
 		return x.kill(errCallBytes)
 	}
 	x.bytes -= n
@@ -201,7 +225,7 @@ func (x *exec) Bytes(n int) error {
 
 // memory charges for what isn't a string.
 func (x *exec) memory(n int) error {
-	if n > x.bytes {
+	if n > x.bytes && !x.borrow(n) {
 		return x.kill(errCallBytes)
 	}
 	x.bytes -= n

@@ -128,19 +128,34 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message string, miss
 	if missing {
 		section = m.store.Section(sectionParked)
 	}
+	// What a version without the bound has kept is not evicted at once.
+	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
 	if !missing && section.Count(nil) >= failedTimersMax {
-		eachTimer(section, nil, func(oldest int64, _ *state.Table) bool {
-			removeTimer(m.store, m.limits, oldest)
-			return false
-		})
-		machine := m.store.Section(sectionMachine)
-		sure(machine.SetString("timers_evicted", lua.LNumber(numberOf(machine, nil, "timers_evicted")+1)))
+		m.evictFailed()
 	}
 	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))),
 		section.Set(lua.LNumber(id), t.UserData()))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 	m.commit()
+	for range failedTimersMax {
+		if m.limits.has(quirkFixedBounds) || m.sizeOf(sectionFailed) <= most {
+			break
+		}
+		m.begin()
+		m.evictFailed()
+		m.commit()
+	}
+}
+
+// evictFailed removes the oldest failed timer, within a transaction.
+func (m *Machine) evictFailed() {
+	eachTimer(m.store.Section(sectionFailed), nil, func(oldest int64, _ *state.Table) bool {
+		removeTimer(m.store, m.limits, oldest)
+		return false
+	})
+	machine := m.store.Section(sectionMachine)
+	sure(machine.SetString("timers_evicted", lua.LNumber(numberOf(machine, nil, "timers_evicted")+1)))
 }
 
 // rearm makes a failed or parked timer pending again. It keeps its due time, so timers fire

@@ -44,7 +44,8 @@ type setting struct {
 
 // settings are the names that Setting commands know, sorted. syncsh settings
 // shows them; another name, or a value that is no whole number in the range, is
-// a bad_argument. state_bytes is in quota.go.
+// a bad_argument. state_bytes is in quota.go. With little memory, defaultOf lowers the
+// defaults of call_bytes and message_bytes.
 //
 //	name                 default      least   most           what
 //	autopilot            1            0       1              whether the leader repairs the membership
@@ -66,7 +67,7 @@ var settings = []setting{
 	{"call_bytes", 64 << 20, 1 << 16, 1 << 30, func(l *limits) *int { return &l.callBytes }, 0},
 	{"dead_after", 300, 1, 30 * 24 * 3600, func(l *limits) *int { return &l.deadAfter }, quirkFewerSettings},
 	{"deploy_instructions", 10_000_000, 10_000, 1_000_000_000, func(l *limits) *int { return &l.deploySteps }, 0},
-	{"events", 100_000, 0, 1_000_000, func(l *limits) *int { return &l.events }, 0},
+	{"events", 100_000, 0, settingEventsMax, func(l *limits) *int { return &l.events }, 0},
 	{"instructions", 1_000_000, 1_000, 1_000_000_000, func(l *limits) *int { return &l.instructions }, 0},
 	{"message_bytes", 64 << 20, 1 << 12, 64 << 20, func(l *limits) *int { return &l.messageBytes }, 0},
 	{"nesting", 100, 4, 100, func(l *limits) *int { return &l.nesting }, 0},
@@ -77,6 +78,8 @@ var settings = []setting{
 	{"string_bytes", 16 << 20, 1 << 10, 256 << 20, func(l *limits) *int { return &l.stringBytes }, 0},
 	{"voters", 0, 0, 128, func(l *limits) *int { return &l.voters }, quirkFewerSettings},
 }
+
+const settingEventsMax = 1_000_000
 
 // Limits that are constants of the machine version.
 const (
@@ -137,6 +140,7 @@ func readLimits(store *state.Store) limits {
 	l.version = int(version)
 	l.readQuotas(t)
 	for _, s := range settings {
+		*s.field(&l) = l.defaultOf(s)
 		if v, ok := t.GetString(nil, s.name).(lua.LNumber); ok && l.checkSetting(s.name, float64(v)) == nil {
 			*s.field(&l) = int(v)
 		}
@@ -166,7 +170,7 @@ func (l *limits) infos() []command.SettingInfo {
 			continue
 		}
 		out = append(out, command.SettingInfo{
-			Name: s.name, Value: float64(*s.field(l)), Default: float64(s.def), Least: float64(s.min), Most: float64(s.max),
+			Name: s.name, Value: float64(*s.field(l)), Default: float64(l.defaultOf(s)), Least: float64(s.min), Most: float64(s.max),
 		})
 	}
 	if !l.has(quirkFewerSettings) {

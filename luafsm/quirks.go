@@ -48,6 +48,9 @@ const (
 
 // Quirks of version 2.
 const (
+	// Sessions, events, failed timers and the memory of a call have bounds that don't follow
+	// the quota, and some only in items.
+	quirkFixedBounds quirk = 3
 	// object() has no option strict.
 	quirkNoStrict quirk = 3
 	// object(self) is an error.

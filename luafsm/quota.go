@@ -12,8 +12,8 @@ import (
 )
 
 // The quota bounds what scripts store: objects and timers. Events, sessions and
-// scripts have bounds of their own and don't count, as deleting data would not
-// free them.
+// scripts have bounds of their own (holders.go) and don't count, as deleting data
+// would not free them.
 //
 // The quota is the setting state_bytes, or while that is 0 a default that the leader
 // derives from the voters' memory and proposes as command.DerivedQuota.
@@ -49,12 +49,7 @@ func (m *Machine) Usage() Usage {
 	return Usage{Bytes: used, Quota: l.quota(), Derived: l.derivedQuota, Oversized: l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota}
 }
 
-func (m *Machine) used() (n int64) {
-	for _, name := range countedSections {
-		n += m.store.Section(name).Size() - state.TableBytes
-	}
-	return n
-}
+func (m *Machine) used() int64 { return m.sizeOf(countedSections...) }
 
 // quota is the one in force, 0 if there is none.
 func (l *limits) quota() int64 { return cmp.Or(l.stateBytes, l.defaultQuota) }

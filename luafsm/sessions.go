@@ -146,6 +146,7 @@ func (m *Machine) sessionBytes(t *state.Table, n int) {
 // expireSessions removes sessions that were not used for long. What is left
 // waits for the next entry; enter refuses it until then.
 func (m *Machine) expireSessions() {
+	defer m.trimSessions(0)
 	for range sessionsDropMax {
 		key, used, id := m.oldestSession()
 		if key == "" || !m.expired(used) {
@@ -153,6 +154,38 @@ func (m *Machine) expireSessions() {
 		}
 		m.begin()
 		m.dropSession(key, id)
+		m.commit()
+	}
+}
+
+// sessionsEvicted, in the machine's section, counts the sessions that trimSessions has ended.
+const sessionsEvicted = "sessions_evicted"
+
+// trimSessions ends the least recently used sessions while all exceed their bound in bytes,
+// except the one in use (0: none). The idle ones of its user go first. A call of an ended
+// session is refused, so none runs twice.
+func (m *Machine) trimSessions(inUse uint64) {
+	for !m.limits.has(quirkFixedBounds) && m.sizeOf(sectionSessions, sectionOwned) > int64(m.limits.sessionsBytes()) {
+		key, _, id := m.oldestSession()
+		login := ""
+		if inUse != 0 {
+			if own, ownID := m.oldestOf(string(m.current.login)); own != "" && own < timeKey(m.seconds(), 0) && ownID != inUse {
+				key, id, login = own, ownID, string(m.current.login)
+			} else if id == inUse {
+				next, _, _, _ := m.store.Section(sectionSessions).Next(nil, lua.LString(key))
+				text, _ := next.(lua.LString)
+				_, nextID, _ := readTimeKey(string(text))
+				key, id = string(text), uint64(nextID)
+			}
+		}
+		if key == "" {
+			return
+		}
+		machine := m.store.Section(sectionMachine)
+		m.begin()
+		m.dropSession(key, id)
+		m.own(login, key, lua.LNil) // even if a malformed dump has no such session
+		sure(machine.SetString(sessionsEvicted, lua.LNumber(numberOf(machine, nil, sessionsEvicted)+1)))
 		m.commit()
 	}
 }
@@ -204,6 +237,7 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	sure(t.SetIndex(atFloor, lua.LNumber(0)), t.SetIndex(atUsed, lua.LNumber(used)), t.SetIndex(atBytes, lua.LNumber(0)),
 		sessions.Set(lua.LNumber(id), t.UserData()), sessions.SetString(timeKey(int64(used), int64(id)), lua.LTrue))
 	m.commit()
+	m.trimSessions(id)
 	return command.AppendOpened(b, m.current.index, id, ordered)
 }
 
@@ -323,10 +357,11 @@ func (m *Machine) remember(result []byte) {
 	if s.ordered && in.keep && command.Succeeded(result) {
 		s.done = lua.LNumber(in.serial)
 	}
+	small := len(result) <= resultSmallBytes-keptHeadBytes && in.serial-in.floor <= in.ring
 	switch {
 	case !in.keep || postponed(result):
 		m.endStreak()
-	case len(result) <= resultSmallBytes-keptHeadBytes && in.serial-in.floor <= in.ring && m.rehearsal == nil:
+	case small && m.rehearsal == nil:
 		m.scratch = m.appendKept(m.scratch[:0], in, result)
 		s.kept = append(s.kept, lua.LString(m.scratch))
 	default: // a rehearsal reports the digest after each command
@@ -334,6 +369,9 @@ func (m *Machine) remember(result []byte) {
 		m.writeStreak()
 		m.keep(in, result)
 		m.commit()
+		if !small {
+			m.trimSessions(in.id)
+		}
 	}
 	in.t = nil
 }
@@ -396,7 +434,7 @@ func (m *Machine) keep(in *inSession, result []byte) {
 // fits says whether a large result may be kept.
 func (m *Machine) fits(t *state.Table, size int) bool {
 	all, _ := m.store.Section(sectionMachine).GetString(nil, "session_bytes").(lua.LNumber)
-	return size <= resultBytesMax && int(sessionNumber(t, atBytes))+size <= sessionBytesMax && int(all)+size <= sessionsBytesMax
+	return size <= resultBytesMax && int(sessionNumber(t, atBytes))+size <= sessionBytesMax && int(all)+size <= m.limits.largeResultsBytes()
 }
 
 // widen makes the ring longer and returns its length.

@@ -125,6 +125,9 @@ type Querier struct {
 	// query_instructions. From then on it is called every few milliseconds, and may block. An
 	// error ends the query.
 	Yield func() error
+	// Lend, if set, is asked before a query method allocates n more bytes, beyond a small
+	// amount. An error ends the query. The bytes are free again when Query returns.
+	Lend func(n int) error
 	// User sends the queries. They are checked against the user's permissions, descriptions
 	// show only what those include, and caller() returns the name. Without a name, all is allowed.
 	User access.User
@@ -267,6 +270,9 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	x.start(modeQuery, q.limits.instructions)
 	if x.yield = q.Yield; q.Yield != nil {
 		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
+	}
+	if x.lend = q.Lend; q.Lend != nil && x.bytes > sliceBytes {
+		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
 	}
 	// A query draws the same numbers from the same version on every node.
 	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), v.clock, uint64(v.clock), o.name, 0, q.User.Name

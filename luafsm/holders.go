@@ -1,0 +1,84 @@
+package luafsm
+
+import "github.com/syncsh/syncsh/luafsm/state"
+
+// The parts of the state that the quota does not count, and the default memory of one call,
+// are bounded by fractions of the quota. So they scale with the voters' memory and are still
+// equal on all replicas.
+
+// shareBaseMin is the smallest quota of which fractions are taken.
+const shareBaseMin = 32 << 20
+
+// share is a fraction of the quota, at most ceiling. A quota that was set below the default
+// does not shrink it. Without a default the memory is unknown, and the ceiling applies.
+func (l *limits) share(divisor int64, ceiling int) int {
+	if l.has(quirkFixedBounds) || l.derivedQuota == 0 {
+		return ceiling
+	}
+	return int(min(max(l.derivedQuota, l.quota(), shareBaseMin)/divisor, int64(ceiling)))
+}
+
+func (l *limits) sessionsBytes() int { return l.share(8, 1<<30) }
+func (l *limits) eventsBytes() int {
+	return l.share(16, eventsBytesMax+settingEventsMax*state.EntryBytes)
+}
+func (l *limits) failedBytes() int { return l.share(32, 1<<30) }
+
+// largeResultsBytes leaves half of the sessions' memory to the sessions themselves.
+func (l *limits) largeResultsBytes() int { return min(l.sessionsBytes()/2, sessionsBytesMax) }
+
+// defaultOf is the value of a setting that has not been set.
+func (l *limits) defaultOf(s setting) int {
+	switch s.name {
+	case "call_bytes":
+		return l.share(4, s.def)
+	case "message_bytes":
+		return l.share(8, s.def)
+	}
+	return s.def
+}
+
+// sizeOf is the counted size of the entries of sections.
+func (m *Machine) sizeOf(sections ...string) (n int64) {
+	for _, name := range sections {
+		n += m.store.Section(name).Size() - state.TableBytes
+	}
+	return n
+}
+
+// Holder is a part of the state with a bound of its own.
+type Holder struct {
+	Name  string
+	Bytes int64
+	Limit int64  // 0: none
+	Shed  uint64 // items that were evicted to keep the limit
+}
+
+// Memory is how the machine uses memory, and what it lets one call use.
+type Memory struct {
+	Holders                 []Holder
+	CallBytes, MessageBytes int64 // the settings
+}
+
+// Memory describes the present state.
+func (m *Machine) Memory() Memory {
+	l, machine := m.limits, m.store.Section(sectionMachine)
+	count := func(field string) uint64 { return uint64(numberOf(machine, nil, field)) }
+	return Memory{CallBytes: int64(l.callBytes), MessageBytes: int64(l.messageBytes), Holders: []Holder{
+		{"state", m.used(), l.quota(), 0},
+		{"sessions", m.sizeOf(sectionSessions, sectionOwned), int64(l.sessionsBytes()), count(sessionsEvicted)},
+		{"events", m.sizeOf(sectionEvents), int64(l.eventsBytes()), count("event_first")},
+		{"failed_timers", m.sizeOf(sectionFailed), int64(l.failedBytes()), count("timers_evicted")},
+		{"scripts", m.sizeOf(sectionScripts, sectionDeploys), scriptsBytesMax + previousBytesMax, 0},
+	}}
+}
+
+// Size is the counted size of the whole state.
+func (m *Machine) Size() int64 { return m.store.Size() }
+
+// Retained estimates the memory that only published versions need. It first frees what
+// released versions have left in up to sweep tables.
+func (m *Machine) Retained(sweep int) int64 {
+	m.store.Sweep(sweep)
+	return m.store.Retained()
+}

@@ -1,0 +1,123 @@
+package luafsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+const flood = `local F = object "flood"
+function F:init() self.n = 0 end
+function F.replicated:count() self.n = self.n + 1 return self.n end
+function F.replicated:text(n) return ("x"):rep(n) end
+function F.replicated:tell(times, n) for i = 1, times do emit("t", ("x"):rep(n)) end end
+function F.replicated:later(n) after(0, "fail", ("x"):rep(n)) end
+function F.replicated:fail() error("no") end
+function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) end return #t end`
+
+// smallRig has the bounds of the smallest nodes.
+func smallRig(t *testing.T) *rig {
+	r := newRig(t)
+	r.mustDeploy("flood.lua", flood)
+	r.set(command.DerivedQuota, shareBaseMin)
+	return r
+}
+
+// atBound fails unless a holder is nearly full, and has evicted something to stay within its limit.
+func (r *rig) atBound(name string) {
+	r.t.Helper()
+	all := r.m.Memory().Holders
+	h := all[slices.IndexFunc(all, func(h Holder) bool { return h.Name == name })]
+	if h.Bytes > h.Limit || h.Bytes < h.Limit/2 || h.Shed == 0 {
+		r.t.Fatalf("%+v", h)
+	}
+}
+
+func TestSmallResultsAreBounded(t *testing.T) {
+	r := smallRig(t)
+	const clients, window = 70, 1024
+	var first, last uint64
+	for c := range clients {
+		r.clock += 1000
+		if last = r.open(); c == 0 {
+			first = last
+		}
+		r.apply(in(last, window, 0, "flood", "count")) // widens the ring
+	}
+	r.atBound("sessions")
+	if res := r.apply(in(first, window, 0, "flood", "count"))[0]; res.Code != command.CodeSession {
+		t.Errorf("a retry in an evicted session: %s", show(res))
+	}
+	if got := show(r.apply(in(last, window, 0, "flood", "count"))[0]); got != fmt.Sprint(clients) {
+		t.Errorf("a retry in the newest session: %s", got)
+	}
+}
+
+// Large results give way before sessions do: a retry learns that its call happened.
+func TestLargeResultsAreBounded(t *testing.T) {
+	r := smallRig(t)
+	var ids []uint64
+	for range 100 {
+		ids = append(ids, r.open())
+		r.apply(in(ids[len(ids)-1], 1, 0, "flood", "text", 60_000))
+	}
+	retries := r.apply(in(ids[0], 1, 0, "flood", "text", 60_000), in(ids[99], 1, 0, "flood", "text", 60_000))
+	if retries[0].Code != command.CodeOK || retries[1].Code != command.CodeHappened {
+		t.Errorf("retries of the first and the last call: %v, %v", retries[0].Code, retries[1].Code)
+	}
+}
+
+func TestEventsAreBoundedInBytes(t *testing.T) {
+	r := smallRig(t)
+	for range 30 {
+		r.call("flood", "tell", 1000, 1)
+	}
+	r.atBound("events")
+	r.call("flood", "tell", 10, 60_000) // each displaces hundreds
+	r.atBound("events")
+}
+
+func TestFailedTimersAreBoundedInBytes(t *testing.T) {
+	r := smallRig(t)
+	for range 20 {
+		r.call("flood", "later", 100_000)
+		r.apply(command.AppendTick(nil))
+	}
+	r.atBound("failed_timers")
+}
+
+func TestCallLimitsFollowTheQuota(t *testing.T) {
+	r := smallRig(t)
+	r.set("state_bytes", 100_000)
+	if res := r.call("flood", "text", 5<<20); !strings.Contains(res.Message, "message_bytes") {
+		t.Errorf("a result above an eighth of the quota: %.100s", show(res))
+	}
+	r.set("message_bytes", 64<<20)
+	r.m = restored(t, r.m)
+	if m := r.m.Memory(); m.MessageBytes != 64<<20 || m.CallBytes != shareBaseMin/4 {
+		t.Errorf("message_bytes %d, call_bytes %d", m.MessageBytes, m.CallBytes)
+	}
+}
+
+func TestQueriesBorrowTheirMemory(t *testing.T) {
+	r := smallRig(t)
+	v := r.m.Publish()
+	defer v.Release()
+	for _, c := range []struct {
+		strings, room int
+		want          command.Code
+	}{{1, 0, command.CodeOK}, {20, 6 << 20, command.CodeOK}, {20, 1 << 20, command.CodeOverloaded}, {100, 1 << 30, command.CodeBudget}} {
+		q := Querier{Lend: func(n int) error {
+			if c.room -= n; c.room < 0 {
+				return &command.Error{Code: command.CodeOverloaded}
+			}
+			return nil
+		}}
+		if res := decodeResult(t, q.Query(v, command.AppendQuery(nil, "flood", "build", args(c.strings)), nil)); res.Code != c.want {
+			t.Errorf("%d strings: %s, want %v", c.strings, show(res), c.want)
+		}
+	}
+}
