@@ -3,6 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
 	"time"
 )
 
@@ -20,11 +23,27 @@ func (j Job) Scan(dst any) error { return Scan([]any{j.Value}, dst) }
 // ConsumeOptions configure Consume.
 type ConsumeOptions struct {
 	TTL   time.Duration // after which the job of a dead consumer is delivered again; default: 30 s
-	Delay time.Duration // before a failed job is delivered again; default: 1 s
+	Delay time.Duration // before a failed job is delivered again, unless the queue's backoff is longer; default: 1 s
 }
 
-// idlePoll is how often an idle consumer checks the queue in case its watch has failed.
-const idlePoll = 5 * time.Second
+// RetryAfter wraps the error of a failed job, so that Consume waits for delay instead of
+// ConsumeOptions.Delay before the job is delivered again. The job fails even if err is nil.
+func RetryAfter(delay time.Duration, err error) error { return &retryAfter{delay, err} }
+
+type retryAfter struct {
+	delay time.Duration
+	err   error
+}
+
+func (r *retryAfter) Error() string { return fmt.Sprintf("retry after %v: %v", r.delay, r.err) }
+func (r *retryAfter) Unwrap() error { return r.err }
+
+const (
+	// idlePoll is how often an idle consumer checks the queue in case its watch has failed.
+	idlePoll = 5 * time.Second
+	// delayMax is the longest delay that a queue accepts.
+	delayMax = 24 * time.Hour
+)
 
 // Consume passes the jobs of a queue to work, one at a time, and waits while there are none.
 // object is the bundled object "queue" or "pqueue", or an instance of one.
@@ -32,44 +51,131 @@ const idlePoll = 5 * time.Second
 // A job is acknowledged when work returns nil, and delivered again after an error. Its
 // reservation is renewed meanwhile; if that fails, the context of work is cancelled with the cause
 // ErrLost and the job is delivered again. Consume outlasts outages once it has reached the
-// cluster. It returns the cause of ctx, or an error that a retry can't fix.
+// cluster. It returns the cause of ctx, or an error that a retry can't fix. A job that it has
+// reserved but not started by then is given back without using a try.
 func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, work func(ctx context.Context, job Job) error) error {
-	o.TTL, o.Delay = cmp.Or(o.TTL, 30*time.Second), cmp.Or(o.Delay, time.Second)
+	q := &consumer{lease: lease{c: c, ttl: cmp.Or(o.TTL, 30*time.Second)}, object: object, delay: cmp.Or(o.Delay, time.Second)}
 	ready := waiter{
 		c: c, interval: idlePoll, watch: WatchOptions{Object: object, Path: []any{"ready_count"}},
 		promising: func(count any) bool { return count != int64(0) },
 	}
 	for ctx.Err() == nil {
-		var job *Job
-		var sent time.Time
-		err := ready.until(ctx, func() (bool, error) {
-			if !sent.IsZero() { // an idle consumer writes nothing
-				if empty, err := c.Query(ctx, object, "empty"); err != nil || len(empty) > 0 && empty[0] == true {
-					return false, err
-				}
-			}
-			sent = time.Now()
-			err := c.callInto(ctx, object, "reserve", []any{o.TTL.Seconds()}, &job)
-			return job != nil, err
-		})
-		if err != nil {
+		if err := q.next(ctx, &ready); err != nil {
 			return err
 		}
 		ready.connected = true
-		c.process(ctx, object, o, *job, sent, work)
+		q.process(ctx, work)
 	}
 	return context.Cause(ctx)
 }
 
-func (c *Client) process(ctx context.Context, object string, o ConsumeOptions, job Job, sent time.Time, work func(context.Context, Job) error) {
-	renew := func(ctx context.Context) (valid bool, err error) {
-		err = c.callInto(ctx, object, "extend", []any{job.Receipt, o.TTL.Seconds()}, &valid)
-		return valid, err
+// consumer is the state of one call of Consume.
+type consumer struct {
+	lease  // of job
+	object string
+	delay  time.Duration
+	job    *Job   // reserved, and not started yet
+	key    string // for reserve_once; not empty while a job may be reserved under it
+	plain  bool   // the queue predates reserve_once, or the user may not call it
+}
+
+// next waits until it has reserved q.job.
+func (q *consumer) next(ctx context.Context, ready *waiter) error {
+	// A reservation in flight is not abandoned: only its response tells which job to give back.
+	late, cancel := q.linger(ctx)
+	defer cancel()
+	idle := false
+	q.job, q.key = nil, ""
+	err := ready.until(ctx, func() (bool, error) {
+		if idle && q.key == "" && q.job == nil { // an idle consumer writes nothing
+			if empty, err := q.c.Query(ctx, q.object, "empty"); err != nil || len(empty) > 0 && empty[0] == true {
+				return false, err
+			}
+		}
+		idle = true
+		return q.obtain(func() (bool, error) {
+			err := q.reserve(late)
+			return q.job != nil && ctx.Err() == nil, err
+		})
+	})
+	if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+		q.giveBack(late)
 	}
-	_, err := keepAlive(ctx, sent, o.TTL, renew, func(ctx context.Context) error { return work(ctx, job) })
-	method, args := "ack", []any{job.Receipt}
-	if err != nil {
-		method, args = "fail", append(args, o.Delay.Seconds())
+	return err
+}
+
+// reserve sets q.job to a new reservation, or renews the one that q.job or q.key stands for.
+func (q *consumer) reserve(ctx context.Context) error {
+	seconds := q.ttl.Seconds()
+	for {
+		var err error
+		var valid bool
+		switch {
+		case !q.plain:
+			key := cmp.Or(q.key, rand.Text())
+			err = q.c.callInto(ctx, q.object, "reserve_once", []any{key, seconds}, &q.job)
+			if err == nil && q.job == nil {
+				q.key = ""
+			} else if mayHaveHappened(err) {
+				q.key = key
+			}
+			if q.plain = unavailable(err); q.plain {
+				q.key = ""
+				continue
+			}
+		case q.job == nil:
+			err = q.c.callInto(ctx, q.object, "reserve", []any{seconds}, &q.job)
+		default:
+			if err = q.c.callInto(ctx, q.object, "extend", []any{q.job.Receipt, seconds}, &valid); err == nil && !valid {
+				q.job = nil
+				continue
+			}
+		}
+		if CodeOf(err) != CodeHappened { // else a response was lost that is too large to repeat
+			return err
+		}
 	}
-	c.callInto(context.WithoutCancel(ctx), object, method, args) //nolint:errcheck // the reservation expires by itself
+}
+
+// unavailable reports whether err says that a method is missing or forbidden.
+func unavailable(err error) bool { return CodeOf(err) == CodeNotFound || CodeOf(err) == CodeDenied }
+
+// giveBack returns a job that work has not seen. If that fails, its reservation expires.
+func (q *consumer) giveBack(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, min(q.ttl, q.c.cfg.Timeout))
+	defer cancel()
+	if q.job == nil && q.key != "" {
+		q.reserve(ctx)
+	}
+	if q.job == nil {
+		return
+	}
+	if _, err := q.c.Call(ctx, q.object, "release", q.job.Receipt); unavailable(err) {
+		q.c.Call(ctx, q.object, "fail", q.job.Receipt)
+		q.c.Call(ctx, q.object, "revive", q.job.ID) // in case that was its last try
+	}
+}
+
+// process runs work and reports the outcome, retrying for as long as the reservation lasts.
+func (q *consumer) process(ctx context.Context, work func(context.Context, Job) error) {
+	job := *q.job
+	extend, _ := EncodeCall(q.object, "extend", job.Receipt, q.ttl.Seconds()) // the cluster has issued the receipt
+	q.keep(ctx, extend, true, func(held, valid context.Context) {
+		method, args := "ack", []any{job.Receipt}
+		if err := work(held, job); err != nil {
+			delay := q.delay
+			if r, ok := errors.AsType[*retryAfter](err); ok {
+				delay = r.delay
+			}
+			method, args = "fail", append(args, min(max(delay, 0), delayMax).Seconds())
+		}
+		late, cancel := q.linger(ctx)
+		defer cancel()
+		for {
+			_, err := q.c.Call(late, q.object, method, args...)
+			if !q.c.outage(err) || valid.Err() != nil || !q.c.pause(late, min(q.ttl/20, retryMax)) {
+				return
+			}
+		}
+	})
 }

@@ -18,7 +18,7 @@ const NoWait time.Duration = -1
 
 // HoldOptions configure Hold. The zero value waits in line until the context ends.
 type HoldOptions struct {
-	Owner string        // default: a name that is unique to this call
+	Owner string        // must be unique among holders; default: a generated name
 	TTL   time.Duration // after which the lock of a dead holder is free; default: 10 s
 	Wait  time.Duration // how long to wait in line; 0: no limit
 }
@@ -39,11 +39,9 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 		host, _ := os.Hostname() // only for people who look
 		o.Owner = fmt.Sprintf("%s:%d:%.8s", host, os.Getpid(), rand.Text())
 	}
-	token, sent, err := c.acquire(ctx, object, name, o)
+	l := &lease{c: c, ttl: o.TTL}
+	token, err := c.acquire(ctx, l, object, name, o)
 	if err != nil {
-		if o.Wait >= 0 && (ctx.Err() != nil || errors.Is(err, ErrLocked)) {
-			c.release(ctx, object, name, o, nil) // the place in line
-		}
 		return err
 	}
 	lost := false
@@ -56,17 +54,16 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 			err = errors.Join(fmt.Errorf("lock %s: %w", name, ErrLost), err)
 		}
 	}()
-	renew := func(ctx context.Context) (bool, error) {
-		var now int64
-		err := c.callInto(ctx, object, "prolong", []any{name, o.Owner, o.TTL.Seconds()}, &now)
-		return now == token, err
+	prolong, err := EncodeCall(object, "prolong", name, o.Owner, o.TTL.Seconds())
+	if err == nil {
+		lost = l.keep(ctx, prolong, token, func(held, _ context.Context) { err = work(held, token) })
 	}
-	lost, err = keepAlive(ctx, sent, o.TTL, renew, func(ctx context.Context) error { return work(ctx, token) })
 	return err
 }
 
-// acquire returns the token, and when the request that obtained it was sent.
-func (c *Client) acquire(ctx context.Context, object, name string, o HoldOptions) (token int64, sent time.Time, err error) {
+// acquire obtains the lease and returns its token. If it fails, it leaves neither the lock nor
+// a place in line behind.
+func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o HoldOptions) (token int64, err error) {
 	patience := max(o.TTL, 5*time.Second) // for how long a place in line is kept
 	method, args := "acquire", []any{name, o.Owner, o.TTL.Seconds(), patience.Seconds()}
 	if o.Wait < 0 {
@@ -83,15 +80,26 @@ func (c *Client) acquire(ctx context.Context, object, name string, o HoldOptions
 		c: c, interval: patience / 3, watch: WatchOptions{Object: object, Path: []any{"held", name, "owner"}},
 		promising: func(holder any) bool { return holder == nil || holder == o.Owner },
 	}
+	undo := false
 	err = line.until(waiting, func() (bool, error) {
-		sent = time.Now()
-		err := c.callInto(ctx, object, method, args, &token, &holder)
-		return token != 0, err
+		return l.obtain(func() (bool, error) {
+			err := c.callInto(ctx, object, method, args, &token, &holder)
+			if mayHaveHappened(err) {
+				undo = err != nil || token != 0 || o.Wait >= 0
+			}
+			return token != 0, err
+		})
 	})
-	if errors.Is(err, ErrLocked) {
+	if err != nil && undo {
+		c.release(ctx, object, name, o, nil)
+	}
+	switch {
+	case errors.Is(err, ErrLocked) && token != 0:
+		err = fmt.Errorf("lock %s: responses take longer than half the TTL: %w", name, ErrLost)
+	case errors.Is(err, ErrLocked):
 		err = fmt.Errorf("%w: %s is held by %s", ErrLocked, name, holder)
 	}
-	return token, sent, err
+	return token, err
 }
 
 // release reports whether the lock turned out not to be ours. If no node responds, it expires.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 )
@@ -30,4 +31,60 @@ func TestLostLockIsReportedOnce(t *testing.T) {
 	if !errors.Is(err, client.ErrLost) || strings.Count(err.Error(), client.ErrLost.Error()) != 1 {
 		t.Errorf("got %q", err)
 	}
+}
+
+func TestHoldNeverStartsWithExpiredLock(t *testing.T) {
+	c, stop := connect("lock")
+	defer stop()
+	slow := trapped(t, c, "try_acquire", func() error { // the response waits until another owner has the lock
+		for {
+			if values, err := c.Call(t.Context(), "lock", "try_acquire", "a", "bob", 3600); err != nil || values[0] != nil {
+				return err
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+	err := slow.Hold(t.Context(), "lock", "a", client.HoldOptions{TTL: 100 * time.Millisecond, Wait: client.NoWait}, func(context.Context, int64) error {
+		t.Error("work was started")
+		return nil
+	})
+	if !errors.Is(err, client.ErrLocked) {
+		t.Errorf("got %v, want ErrLocked", err)
+	}
+}
+
+func TestCancelledHoldLeavesLockFree(t *testing.T) {
+	c, stop := connect("lock")
+	defer stop()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	other := trapped(t, c, "try_acquire", func() error { cancel(); return errors.New("connection reset") })
+	other.Hold(ctx, "lock", "a", client.HoldOptions{TTL: time.Hour, Wait: client.NoWait}, func(context.Context, int64) error { return nil })
+	if holder, err := c.Get(t.Context(), "lock", "held", "a"); err != nil || holder != nil {
+		t.Errorf("the lock is held by %v (%v)", holder, err)
+	}
+}
+
+// More calls than a session's window complete while one waits for a migration.
+func TestCallToMigratingObjectDelaysNoOther(t *testing.T) {
+	c, stop := connect("counter")
+	defer stop()
+	for _, source := range []string{`local R = object "rows"`, `local R = object("rows", {version = 2, stepwise = true})
+		function R:migrate(from, cursor) assert(not cursor) return 1 end`} {
+		_, _, err := c.Deploy(t.Context(), []client.Script{{Name: "rows.lua", Source: source + "\nfunction R.replicated:add() end"}})
+		check(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() {
+		_, err := c.Call(ctx, "rows", "add")
+		ended <- err
+	}()
+	for range 1500 {
+		call(t, c, "counter", "inc")
+	}
+	if len(ended) > 0 {
+		t.Errorf("the other calls have waited for the end of this one: %v", <-ended)
+	}
+	cancel()
 }

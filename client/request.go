@@ -38,6 +38,10 @@ type request struct {
 	done    func(command.Result, error)
 	left    <-chan struct{} // closed when the caller no longer waits; may be nil
 
+	// renews marks the renewal of a lease. It is idempotent, so it needs no session, where it
+	// would wait for earlier calls.
+	renews bool
+
 	opens bool          // a session
 	limit int64         // the time of the call, without the grace
 	spent time.Duration // of the call's time, by Exec's earlier requests
@@ -59,7 +63,7 @@ var abandoned = new(request)
 // repeatable tells whether a request may be sent again after it may have been
 // carried out.
 func (r *request) repeatable() bool {
-	return r.opens || r.op == wire.OpQuery || r.op == wire.OpStatus || r.op == wire.OpCheck
+	return r.opens || r.renews || r.op == wire.OpQuery || r.op == wire.OpStatus || r.op == wire.OpCheck
 }
 
 // A finished request and how it ended.
@@ -108,7 +112,7 @@ func (c *Client) do(r request, timeout time.Duration) {
 		refused = errorf(CodeClosed, "the client is closed")
 	case len(payload) > payloadBytesMax:
 		refused = badArgument("a request of %d bytes, the limit is %d", len(payload), payloadBytesMax)
-	case c.open >= inFlightMax || c.openBytes+len(payload) > openBytesMax:
+	case !r.renews && (c.open >= inFlightMax || c.openBytes+len(payload) > openBytesMax):
 		refused = errorf(CodeOverloaded, "%d calls are already in flight on this client", c.open)
 	}
 	if refused != nil {

@@ -55,7 +55,7 @@ func (s *session) over(serial uint64) {
 // forSession tells whether a request is to be one of a session. If so it drops the head of
 // its command: each try is sent with a head of its own.
 func (r *request) forSession() bool {
-	if r.op != wire.OpPropose && r.op != wire.OpDeploy {
+	if r.renews || r.op != wire.OpPropose && r.op != wire.OpDeploy {
 		return false
 	}
 	h, fields, err := command.Split(r.payload)

@@ -1,0 +1,149 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// A trap runs a function instead of passing on the first bytes that a client receives after it
+// has sent a request that contains a marker. They are passed on if it returns nil.
+type trap struct {
+	marker string
+	spring func() error
+	sent   atomic.Bool
+	once   sync.Once
+}
+
+type trappedConn struct {
+	net.Conn
+	*trap
+}
+
+func (c trappedConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(c.marker)) {
+		c.sent.Store(true)
+	}
+	return c.Conn.Write(b)
+}
+
+func (c trappedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err == nil && c.sent.Load() {
+		c.once.Do(func() { err = c.spring() })
+	}
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
+// trapped returns a second client of c's node.
+func trapped(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
+	status, err := c.NodeStatus(t.Context())
+	check(err)
+	tr := &trap{marker: marker, spring: spring}
+	other, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return trappedConn{nc, tr}, err
+	}})
+	check(err)
+	t.Cleanup(func() { other.Close() })
+	return other
+}
+
+func call(t *testing.T, c *client.Client, object, method string, args ...any) []any {
+	t.Helper()
+	values, err := c.Call(t.Context(), object, method, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+// eachQueue runs a test with the bundled queue, and with one that lacks the methods which
+// earlier releases lack.
+func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
+	for _, old := range []bool{false, true} {
+		t.Run(fmt.Sprint("old=", old), func(t *testing.T) {
+			c, stop := connect()
+			defer stop()
+			script, _ := scripts.Get("queue.lua")
+			if old {
+				script.Source = strings.NewReplacer("replicated:reserve_once(", "replicated:x(", "replicated:release(", "replicated:y(").Replace(script.Source)
+			}
+			_, _, err := c.Deploy(t.Context(), []client.Script{script})
+			check(err)
+			test(t, c, old)
+		})
+	}
+}
+
+func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
+	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
+		marker, ttl, tries := "reserve_once", time.Hour, 1
+		if old { // the job returns when its reservation expires
+			marker, ttl, tries = "\xa7reserve", time.Second, 2
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		consumer := trapped(t, c, marker, func() error { return errors.New("connection reset") })
+		got := 0
+		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: ttl}, func(_ context.Context, job client.Job) error {
+			got = job.Tries
+			cancel()
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) || got < tries || !old && got != 1 {
+			t.Errorf("got %v and try %d, want try %d", err, got, tries)
+		}
+	})
+}
+
+func TestCancelledConsumerGivesJobBack(t *testing.T) {
+	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+		call(t, c, "queue", "configure", map[string]int{"tries": 1})
+		call(t, c, "queue", "put", "invoice")
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		consumer := trapped(t, c, "reserve", func() error { cancel(); return nil })
+		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: time.Hour}, func(context.Context, client.Job) error {
+			t.Error("a job was started after the cancellation")
+			return nil
+		})
+		var job *client.Job
+		check(client.Scan(call(t, c, "queue", "reserve"), &job))
+		if !errors.Is(err, context.Canceled) || job == nil || job.Tries != 1 || !old && job.Receipt != 3 {
+			t.Errorf("got %v, then the job %+v", err, job)
+		}
+	})
+}
+
+func TestRetryAfterOverridesDelay(t *testing.T) {
+	c, stop := connect("queue")
+	defer stop()
+	call(t, c, "queue", "put", "webhook")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := c.Consume(ctx, "queue", client.ConsumeOptions{Delay: time.Hour}, func(_ context.Context, job client.Job) error {
+		if job.Tries == 1 {
+			return fmt.Errorf("posting: %w", client.RetryAfter(time.Millisecond, errors.New("429")))
+		}
+		cancel()
+		return nil
+	})
+	if left, _ := c.Get(t.Context(), "queue", "count"); !errors.Is(err, context.Canceled) || left != int64(0) {
+		t.Errorf("got %v with %v jobs left", err, left)
+	}
+}
