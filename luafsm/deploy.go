@@ -35,7 +35,7 @@ func (m *Machine) writeMeta(o *object) error {
 // deploy makes scripts active: those of the same name are replaced, the others
 // stay.
 func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
-	if err := checkScripts(scripts, len(m.code.scripts)); err != nil {
+	if err := m.checkScripts(scripts); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
 	}
 	report, err := m.activate(scripts, m.current.user)
@@ -151,11 +151,17 @@ func (m *Machine) refuseFailure(b []byte, err error) []byte {
 }
 
 // checkScripts checks what a deploy is made of, before any of it is read.
-func checkScripts(scripts []command.Script, have int) error {
+func (m *Machine) checkScripts(scripts []command.Script) error {
 	if len(scripts) == 0 {
 		return fmt.Errorf("deploy without scripts")
 	}
-	if len(scripts)+have > scriptsMax {
+	total := len(m.code.scripts)
+	for _, s := range scripts {
+		if _, replaces := m.code.source(s.Name); !replaces || m.limits.has(quirkReplacedScriptsCount) {
+			total++
+		}
+	}
+	if total > scriptsMax {
 		return fmt.Errorf("more than %d scripts", scriptsMax)
 	}
 	seen := map[string]bool{}

@@ -48,6 +48,8 @@ const (
 
 // Quirks of version 2.
 const (
+	// A script that replaces a deployed one counts twice against the limit of scripts.
+	quirkReplacedScriptsCount quirk = 3
 	// Sessions, events, failed timers and the memory of a call have bounds that don't follow
 	// the quota, and some only in items.
 	quirkFixedBounds quirk = 3

@@ -100,7 +100,7 @@ func (l lineage) stale(node, offered, deployed string) string {
 
 // startup deploys those of a node's startup files that are new or edited.
 func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byte {
-	if err := checkScripts(scripts, len(m.code.scripts)); err != nil {
+	if err := m.checkScripts(scripts); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
 	}
 	var lines []string
