@@ -42,9 +42,10 @@ type Machine struct {
 	roots  *roots
 	shared bool // versions have roots: see ownRoots
 	// described is the index behind which a Describe has the same answer.
-	described uint64
-	users     *access.Users
-	voters    int // see SetMembers
+	described  uint64
+	users      *access.Users
+	voters     int   // see SetMembers
+	queryClock int64 // see SetQueryClock
 
 	watches   *watches   // nil: nobody has ever watched
 	rehearsal *rehearsal // nil: none

@@ -26,16 +26,25 @@ type Version struct {
 	code   *code
 	limits limits
 
-	described uint64 // see Machine
-	voters    int    // see Machine.SetMembers
+	described  uint64 // see Machine
+	voters     int    // see Machine.SetMembers
+	queryClock int64  // see Machine.SetQueryClock
 }
 
 // Publish returns the present state, retained once. It takes the same short time
 // whatever the size of the state.
 func (m *Machine) Publish() *Version {
 	m.shared = true
-	return &Version{state: m.store.Publish(), index: m.index, clock: m.clock, roots: m.roots, users: m.users, code: m.code, limits: *m.limits, described: m.described, voters: m.voters}
+	return &Version{
+		state: m.store.Publish(), index: m.index, clock: m.clock, roots: m.roots, users: m.users, code: m.code, limits: *m.limits,
+		described: m.described, voters: m.voters, queryClock: m.queryClock,
+	}
 }
+
+// SetQueryClock advances now() for queries on the versions published from here on, to a time in
+// ms before which no later entry will be stamped. It is not part of the state: commands,
+// digests and dumps don't see it.
+func (m *Machine) SetQueryClock(ms int64) { m.queryClock = ms }
 
 // Index is the last index that the version has.
 func (v *Version) Index() raft.Index { return v.index }
@@ -275,7 +284,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
 	}
 	// A query draws the same numbers from the same version on every node.
-	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), v.clock, uint64(v.clock), o.name, 0, q.User.Name
+	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), o.name, 0, q.User.Name
 	out, ok := dst, false
 	failed := x.protect(func() {
 		x.L.Push(mt.fn)

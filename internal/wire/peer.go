@@ -62,6 +62,9 @@ func (m PeerMessage) Since() int {
 	if m.Report != nil {
 		return reportSince
 	}
+	if m.Clock != nil {
+		return clockSince
+	}
 	return greeting
 }
 
@@ -105,6 +108,8 @@ func AppendPeer(b []byte, m PeerMessage) []byte {
 		return codec.AppendUint(appendFrameHead(b, 2, FramePing), m.Ping.Sent)
 	case m.Report != nil:
 		return appendReport(b, m.Report)
+	case m.Clock != nil:
+		return codec.AppendUints(appendFrameHead(b, 3, FrameClock), uint64(m.Clock.Index), uint64(m.Clock.Ms))
 	case m.Again:
 		return appendFrameHead(b, 1, FrameAgain)
 	}
@@ -159,6 +164,11 @@ func DecodePeer(frame []byte) (m PeerMessage, err error) {
 	case FrameReport:
 		m.Report, err = decodeReport(frame)
 		return m, err
+	case FrameClock:
+		r := codec.NewReader(frame)
+		openFrame(&r, 3, FrameClock)
+		m.Clock = &Clock{Index: raft.Index(r.Uint()), Ms: int64(r.UintIn("clock", 0, clockMsMax))}
+		return m, r.End()
 	case FrameAgain:
 		r := codec.NewReader(frame)
 		openFrame(&r, 1, FrameAgain)

@@ -18,8 +18,17 @@ type Report struct {
 	Slow     bool       // its disk is much slower than those of the others
 }
 
-// reportSince is the first protocol version with reports.
-const reportSince = 5
+// Clock is the leader's log clock at a moment when its log ended at Index.
+type Clock struct {
+	Index raft.Index
+	Ms    int64
+}
+
+// The first protocol versions with reports and with clocks.
+const (
+	reportSince = 5
+	clockSince  = 6
+)
 
 // Limits of a Report.
 const (

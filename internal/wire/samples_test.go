@@ -183,6 +183,9 @@ func forms() []form {
 			return PeerMessage{Report: &Report{ClockMs: r.Int64N(1 << 50), Applied: raft.Index(r.Uint64()), Priority: r.IntN(21) - 10, Expect: r.IntN(10), Memory: r.Int64N(1 << 40),
 				Faulty: r.IntN(2) == 0, Slow: r.IntN(2) == 0}}
 		}),
+		peerForm("clock", func(r *rand.Rand) PeerMessage {
+			return PeerMessage{Clock: &Clock{raft.Index(r.Uint64()), r.Int64N(1 << 50)}}
+		}),
 		peerForm("runs", func(r *rand.Rand) PeerMessage { return PeerMessage{Runs: &Runs{1 + int(r.Int32N(1000))}} }),
 		peerForm("join-refused", func(r *rand.Rand) PeerMessage {
 			return PeerMessage{JoinRefused: &JoinRefused{raft.ID(randomUint(r)), randomName(r)}}

@@ -285,6 +285,7 @@ const (
 	FrameJoinRefused  = 24 // [24, id, addr]: not let in, that member has the name and answers
 	FrameAgain        = 25 // [25]: the last one: the sender connects anew, with other keys
 	FrameReport       = 30 // [30, clock, applied, priority, expect, memory, flags]: the sender's condition, to the leader; since version 5
+	FrameClock        = 31 // [31, index, clock]: the leader's response to a report; since version 6
 	FrameBulkHello    = 26 // as FramePeerHello, for the second connection
 	FramePing         = 27 // [27, sent]: echoed on the same connection
 )
@@ -311,6 +312,7 @@ type PeerMessage struct {
 	Digest       *Digest
 	Runs         *Runs
 	Report       *Report
+	Clock        *Clock
 	Ping         *Ping
 	Again        bool // FrameAgain
 }

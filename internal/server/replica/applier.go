@@ -101,6 +101,8 @@ func (a *Applier) Do(w *Work, done *Done) {
 		a.effects.Dump(a.machine.Publish(), w.Meta)
 	case WorkInstall:
 		done.Installed = &Installed{w.Meta, a.install(w, done)}
+	case WorkClock:
+		a.machine.SetQueryClock(w.Clock)
 	case WorkDigest:
 		done.Digests = append(done.Digests, a.digests.find(w.Meta.Index))
 	}

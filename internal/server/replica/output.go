@@ -19,6 +19,7 @@ const (
 	WorkDump                        // publish a version, write it to a snapshot as Meta says
 	WorkInstall                     // check and restore the received snapshot Meta, replace the machine
 	WorkDigest                      // report the digest at Meta.Index
+	WorkClock                       // let queries see the time Clock
 )
 
 // Work is one thing for the applier. The order of works is part of their
@@ -30,7 +31,7 @@ type Work struct {
 	Runs    []Run    // of Entry, to be timed; nil unless this member proposed it
 	Queries []Query
 	DryRun  DryRun
-	Clock   int64 // DryRun: the log clock, ms
+	Clock   int64 // WorkDryRun, WorkClock: the log clock, ms
 	Meta    raft.SnapshotMeta
 	Replace bool // WorkInstall: also if the machine is further
 }
@@ -197,6 +198,7 @@ func (r *Replica) output() Output {
 	}
 	r.lookUpDigests()
 	r.readsAnswered(o.Reads, o.LostReads)
+	r.advanceQueryClock()
 	r.releaseReads()
 	out := r.out
 	r.out = Output{}

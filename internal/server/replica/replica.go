@@ -218,6 +218,7 @@ type Replica struct {
 	upgrades    upgrades
 	reports     reports
 	clocks      clocks
+	queryClock  queryClock
 	placement   placement
 	pilot       pilot
 }
@@ -295,6 +296,7 @@ func (r *Replica) tick() {
 	r.tickDigests()
 	r.tickUpgrades()
 	r.tickPolicies()
+	r.advanceQueryClock()
 	r.considerDump()
 	if r.ran/r.cfg.TickMs%expireTicks == 0 {
 		r.expire()
@@ -353,6 +355,8 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 		r.stepRuns(m.From, m.Runs)
 	case m.Report != nil:
 		r.stepReport(m.From, m.Report)
+	case m.Clock != nil:
+		r.stepClock(m)
 	}
 	return nil
 }

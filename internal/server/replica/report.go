@@ -66,7 +66,7 @@ func (r *Replica) report() {
 	}})
 }
 
-// stepReport takes a member's report.
+// stepReport takes a member's report, and responds with the time: see queryclock.go.
 func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	r.leadChanged()
 	if _, member := r.Configuration().Member(from); !member || !r.IsLeader() {
@@ -76,6 +76,9 @@ func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	o.Report, o.reported, o.reportedAt = *report, true, r.ran
 	if o.clock = report.ClockMs - int64(r.mono); r.clocks.mayJump {
 		r.compareClocks()
+	}
+	if c, ok := r.announcement(); ok {
+		r.tell(from, wire.PeerMessage{Clock: &c})
 	}
 }
 
