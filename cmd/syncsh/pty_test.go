@@ -259,7 +259,7 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("{  -- 500 values\n  \"tea\", \"tea\", ")
 	p.sees(",\n}\n" + prompt)
 	p.types("(function() local t = {} for i = 1, 5000 do t[i] = i end return t end)()\r")
-	p.sees("cut here; .all shows all of it, .page in a pager)\n")
+	p.sees("truncated; .all shows everything, .page opens a pager)\n")
 	p.types(".all\r")
 	p.sees("5000,\n}\n")
 	p.types(".page\r")

@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/textfile"
 )
 
 // Node is a Cluster that also tells about itself: a client.Client.
@@ -46,6 +44,10 @@ type Console struct {
 	source  string   // the last input, for messages that show a place in it
 	left    int      // lines behind it that came in one piece with it
 
+	ahead    *script // the lines after the current one; nil if they are passed one by one
+	ranUntil int     // the last line of the last Lua input
+	returned bool    // the current line has ended its script
+
 	script  bool              // pending is a script that defines objects: .deploy ends it
 	refused map[string]string // what .edit left that could not be deployed, by script
 	files   map[string]string // where scripts came from, by their names
@@ -56,9 +58,6 @@ var errQuit = errors.New("quit")
 
 // helpBehind is a question with its mark behind the name.
 var helpBehind = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.:]*\?\??$`)
-
-// inputBytesMax bounds one line of input that is not a terminal.
-const inputBytesMax = 16 << 20
 
 // NewConsole makes a console; extra dot-commands come before the common ones.
 func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *Console {
@@ -71,7 +70,7 @@ func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *C
 
 // Line takes one line. more says that the input goes on in the next line.
 func (c *Console) Line(ctx context.Context, line string) (more bool, err error) {
-	if len(c.pending) == 0 {
+	if c.returned = false; len(c.pending) == 0 {
 		trimmed := strings.TrimSpace(line)
 		switch {
 		case isDot(trimmed):
@@ -112,11 +111,15 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		at = c.line + 1
 	}
 	c.source = strings.Join(c.pending, "\n")
-	err = c.Session.Input(ctx, c.name, at, c.source)
+	if c.continued(ctx) {
+		return true, nil
+	}
+	c.returned, err = c.Session.Statement(ctx, c.name, at, c.source)
 	if errors.Is(err, shell.ErrIncomplete) {
 		return c.goesOn(line)
 	}
 	c.reset()
+	c.ranUntil = c.line
 	return false, err
 }
 
@@ -137,24 +140,6 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 	return true, nil
 }
 
-// Lines takes what was typed or pasted in one piece: a script that defines objects as a
-// whole, anything else line by line until one fails.
-func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
-	lines := strings.Split(text, "\n")
-	c.left = 0
-	if script := strings.TrimSuffix(text, "\n"+deployLine); len(lines) > 1 && len(c.pending) == 0 && deploy.DefinesObjects(script) {
-		return false, c.deployTyped(ctx, script)
-	}
-	for i, line := range lines {
-		c.left = len(lines) - i - 1
-		more, err = c.Line(ctx, line)
-		if err != nil || c.Session.Err() != nil {
-			return more, err
-		}
-	}
-	return more, nil
-}
-
 // Source is the last Lua input.
 func (c *Console) Source() string { return c.source }
 
@@ -162,39 +147,4 @@ func (c *Console) Source() string { return c.source }
 func (c *Console) reset() {
 	c.line += len(c.pending)
 	c.pending, c.script = nil, false
-}
-
-// RunInput reads input that is not a terminal: each line as the REPL would, but the
-// first error ends it. It then waits for asynchronous calls that are open.
-func RunInput(ctx context.Context, c *Console, in io.Reader) error {
-	c.numbers = true
-	in, err := textfile.NewReader(in)
-	if err != nil {
-		return fmt.Errorf("%s: %w", c.name, err)
-	}
-	lines := bufio.NewScanner(in)
-	lines.Buffer(make([]byte, 0, 64<<10), inputBytesMax)
-	for lines.Scan() {
-		if _, err := c.Line(ctx, strings.TrimPrefix(lines.Text(), "\xef\xbb\xbf")); err != nil {
-			var usage *shell.UsageError
-			var badFile *deploy.ArgumentError
-			switch {
-			case errors.Is(err, errQuit):
-				return nil
-			case errors.As(err, &usage), errors.As(err, &badFile): // of a dot-command: the script is wrong, not the command line
-				return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, err)}
-			}
-			return err
-		}
-		if err := c.Session.Err(); err != nil {
-			return err
-		}
-	}
-	if err := lines.Err(); err != nil {
-		return fmt.Errorf("%s: %w", c.name, err)
-	}
-	if len(c.pending) > 0 {
-		return &shell.LuaError{Text: fmt.Sprintf("%s:%d: the input ends before this statement does%s", c.name, c.line+1, shell.UnfinishedHint(strings.Repeat("\n", c.line)+c.source))}
-	}
-	return c.Session.Drain(ctx, false)
 }

@@ -152,3 +152,42 @@ func TestLuaIsTaken(t *testing.T) {
 		t.Errorf("else: %v, %q", err, c.advice(err))
 	}
 }
+
+// Each script prints the same from a pipe, a paste and, where it is valid Lua, a file.
+func TestScriptsAreLua(t *testing.T) {
+	for _, tc := range []struct {
+		script, want string
+		notLua       bool
+	}{
+		{script: "if true then\n  return\nend\nprint('after the guard')", want: ""},
+		{script: "print(1)\ndo return end\nprint(2)", want: "1"},
+		{script: "local n = 10\n  - 3\nprint(n)", want: "7"},
+		{script: "local n = 10\n\n-- why\n--[==[ a\n]] ]==]\n- 3\n* 2\n;\nprint(n)", want: "4"},
+		{script: "local s = ('a')\n:upper()\n.. 'b'\nlocal t = {}\nt\n  .x\n  = s\nprint\n  (t.x)", want: "Ab"},
+		{script: "local a\n, b = nil\nor 1, 2\nprint(a, b)", want: "1\t2"},
+		{script: "local function f(t) print(#t) end\nf\n{\n1, 2\n}", want: "2"},
+		{script: "local x = 5\nlocal function f() return x end\nlocal x = 7\nprint(f(), x)", want: "5\t7"},
+		{script: "local n = 0\nlocal function inc() n = n + 1 end\ninc()\nn = n * 10\ninc()\nprint(n)", want: "11"},
+		{script: "y = 1\nfunction f() return y end\nlocal y = y + 1\nprint(f(), y, _G.y)", want: "1\t2\t1"},
+		{script: "local function f(n) return n < 2 and 1 or n * f(n - 1) end\nprint(f(4), select('#', ...))", want: "24\t0"},
+		{script: "local i = 0\n::top::\ni = i + 1\nif i < 3 then goto top end\nprint(i)", want: "3"},
+		{script: "if true then goto done end\nprint('skipped')\n::done::\nprint('done')", want: "done"},
+		{script: "counter:get()\n-3\n(1 + 2)\ncounter:get()\n{4}\n.stale\nx = 1\n.stale", want: "0\n-3\n3\n0\n{4}\n.stale is off\n.stale is off", notLua: true},
+		{script: "return 1\nreturn 2\nlocal z = 3 return z\nz", want: "1\n2\n3\n3", notLua: true},
+	} {
+		for way, run := range map[string]func(*Console) error{
+			"pipe":  func(c *Console) error { return RunInput(t.Context(), c, strings.NewReader(tc.script)) },
+			"paste": func(c *Console) error { _, err := c.Lines(t.Context(), tc.script); return err },
+			"file":  func(c *Console) error { return c.Session.Run(t.Context(), "f.lua", tc.script, nil) },
+		} {
+			if tc.notLua && way == "file" {
+				continue
+			}
+			c, _, out := newTestConsole(t)
+			err := run(c)
+			if got := strings.TrimSuffix(out.Take(), "\n"); err != nil || got != tc.want {
+				t.Errorf("%s of %q: got %q, %v; want %q", way, tc.script, got, err, tc.want)
+			}
+		}
+	}
+}

@@ -3,6 +3,8 @@ package shell
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -29,15 +31,15 @@ func BlockHint(line string) string { return luacode.BlockHint(line, 1) }
 
 // compileInput compiles an input of the REPL: an expression, whose values it
 // returns, or statements. line is that of its first line within the whole input.
-func compileInput(src, name string, line int) (*lua.FunctionProto, error) {
+func (s *Session) compileInput(src, name string, line int) (*lua.FunctionProto, error) {
 	lead := strings.Repeat("\n", max(line-1, 0))
 	const ret = "return "
 	tokens := luacode.Tokens(lead + src) // without what is not typed: columns are those of the input
-	proto, asExpr := compileTyped(lead+ret+src, name, tokens)
+	proto, asExpr := s.compileTyped(lead+ret+src, name, tokens, true)
 	if asExpr == nil {
 		return proto, nil
 	}
-	proto, asStmt := compileTyped(lead+src, name, tokens)
+	proto, asStmt := s.compileTyped(lead+src, name, tokens, false)
 	switch {
 	case asStmt == nil:
 		return proto, nil
@@ -47,29 +49,27 @@ func compileInput(src, name string, line int) (*lua.FunctionProto, error) {
 		return nil, asStmt
 	}
 	// Of the two readings the one that got further is what was meant.
-	var e, s *syntaxError
+	var e, st *syntaxError
 	if !errors.As(asExpr, &e) { // it is an expression, with an error of another kind
 		return nil, asExpr
 	}
-	if errors.As(asStmt, &s) {
+	if errors.As(asStmt, &st) {
 		if e.line == max(line, 1) {
 			e.column -= len(ret)
 		}
-		if e.line > s.line || e.line == s.line && e.column > s.column {
+		if e.line > st.line || e.line == st.line && e.column > st.column {
 			return nil, &LuaError{Text: e.Error()}
 		}
 	}
 	return nil, asStmt
 }
 
-// compileTyped compiles what was typed: its top-level locals are globals, so that
-// they stay.
-func compileTyped(src, name string, tokens []ast.Token) (*lua.FunctionProto, error) {
+func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression bool) (*lua.FunctionProto, error) {
 	stmts, err := parseChunk(src, name)
 	if err != nil {
 		return nil, err
 	}
-	return compile(topLocals(stmts), tokens, name)
+	return s.compileInScope(stmts, tokens, name, expression)
 }
 
 // CompileScript compiles a script for use as client code.
@@ -151,27 +151,62 @@ func textAt(src string, line, column int) string {
 	return src[column-1:]
 }
 
-// topLocals turns the locals that a chunk declares at its top into globals.
-func topLocals(stmts []ast.Stmt) []ast.Stmt {
-	for i, st := range stmts {
-		local, ok := st.(*ast.LocalAssignStmt)
-		if !ok {
-			continue
+var (
+	longComment = regexp.MustCompile(`^--\[(=*)\[`)
+	// continuation matches code that cannot begin a statement, except for a parenthesis.
+	continuation = regexp.MustCompile(`^(?:[-+*/%^<>=~.,;\[{("']|:[^:]|and\b|or\b)`)
+)
+
+// skipComments returns text from its first token on.
+func skipComments(text string) string {
+	for {
+		text = strings.TrimLeft(text, " \t\r\n")
+		if !strings.HasPrefix(text, "--") {
+			return text
 		}
-		assign := &ast.AssignStmt{Rhs: local.Exprs}
-		for _, name := range local.Names {
-			ident := &ast.IdentExpr{Value: name}
-			ident.SetLine(local.Line())
-			assign.Lhs = append(assign.Lhs, ident)
+		end := "\n"
+		if m := longComment.FindStringSubmatch(text); m != nil {
+			end = "]" + m[1] + "]"
 		}
-		if len(assign.Rhs) == 0 {
-			null := &ast.NilExpr{}
-			null.SetLine(local.Line())
-			assign.Rhs = []ast.Expr{null}
-		}
-		assign.SetLine(local.Line())
-		assign.SetLastLine(local.LastLine())
-		stmts[i] = assign
+		_, text, _ = strings.Cut(text, end)
 	}
-	return stmts
+}
+
+// HasCode reports whether text has anything but spaces and comments.
+func HasCode(text string) bool { return skipComments(text) != "" }
+
+// IsExpression reports whether text is a complete list of expressions.
+func IsExpression(text string) bool {
+	_, err := parseChunk("return "+text, "")
+	return err == nil
+}
+
+// Continues reports whether next, which begins with a line break, continues the last
+// statement of input as it would in a file. One case is read otherwise, for programs that
+// send an expression per line: an unindented expression after an expression, such as "a"
+// after f(), stands alone.
+func Continues(input, next string) bool {
+	code := skipComments(next)
+	if code == "" || !continuation.MatchString(code) && !strings.HasSuffix(strings.TrimSpace(input), "return") {
+		return false
+	}
+	_, err := parseChunk(input+next, "")
+	if err != nil && !errors.Is(err, ErrIncomplete) {
+		return false
+	}
+	indented := next[len(next)-len(code)-1] != '\n'
+	return indented || !IsExpression(input) || !IsExpression(code) && (err == nil || code[0] != '.')
+}
+
+// Jumps reports whether input has a top-level label or a goto to a label that it lacks.
+func Jumps(input string) bool {
+	if !strings.Contains(input, "::") && !strings.Contains(input, "goto") {
+		return false
+	}
+	stmts, err := parseChunk(input, "")
+	if err != nil {
+		return false
+	}
+	_, err = compile(stmts, nil, "")
+	return slices.ContainsFunc(stmts, isLabel) || err != nil && strings.Contains(err.Error(), "no visible label")
 }

@@ -37,9 +37,14 @@ func hostOf(l *lua.LState) luastd.Host { return host{l} }
 
 var basics = luastd.Basics(hostOf)
 
+// Steps also lets an interrupt end a library function, such as a slow pattern match.
 func (h host) Steps(n int) error {
-	if m, ok := h.Context().(metered); ok && m.spend(n) {
+	ctx := h.Context()
+	if m, ok := ctx.(metered); ok && m.spend(n) {
 		return ErrInstructions
+	}
+	if ctx != nil && ctx.Err() != nil {
+		return ErrInterrupted
 	}
 	return nil
 }
@@ -94,12 +99,6 @@ func openBasics(l *lua.LState) {
 		text.RawSetString("__"+op, l.NewFunction(basics[op]))
 	}
 	openYield(l)
-	io := l.GetGlobal("io").(*lua.LTable)
-	io.RawSetString("write", withTexts(l, io.RawGetString("write")))
-	files := l.GetMetatable(io.RawGetString("stdout")).(*lua.LTable)
-	if methods, ok := files.RawGetString("__index").(*lua.LTable); ok {
-		methods.RawSetString("write", withTexts(l, methods.RawGetString("write")))
-	}
 }
 
 // openYield makes coroutine.yield a Lua function that calls gopher-lua's, which can't
@@ -129,19 +128,6 @@ func checkYield(l *lua.LState) int {
 		}
 	}
 	return 0
-}
-
-// withTexts is f with the texts of numbers instead of them.
-func withTexts(l *lua.LState, f lua.LValue) lua.LValue {
-	return l.NewFunction(func(l *lua.LState) int {
-		args := Args(l, 1)
-		for i, v := range args {
-			if s, ok := luastd.Text(v); ok {
-				args[i] = lua.LString(s)
-			}
-		}
-		return returnCall(l, f, args...)
-	})
 }
 
 // makeTable is a table constructor: the layout of its fields, then their values.

@@ -27,7 +27,7 @@ const explainTextMax = 200
 
 // Explain prints what a call, written as object:method(args), would do.
 func (s *Session) Explain(ctx context.Context, name, src string) error {
-	proto, err := compileExplain(src, name)
+	proto, err := s.compileExplain(src, name)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (s *Session) Explain(ctx context.Context, name, src string) error {
 }
 
 // compileExplain compiles object:method(args) to explain(object, "method", args).
-func compileExplain(src, name string) (*lua.FunctionProto, error) {
+func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 	ret := parseExpression(src)
 	if ret == nil {
 		return nil, errNoCall
@@ -55,7 +55,7 @@ func compileExplain(src, name string) (*lua.FunctionProto, error) {
 		n.SetLastLine(call.LastLine())
 	}
 	tokens := append([]ast.Token{{Type: parse.TIdent, Str: nameExplain}}, luacode.Tokens(src)...) // as the call is now
-	return compile([]ast.Stmt{ret}, tokens, name)
+	return s.compileInScope([]ast.Stmt{ret}, tokens, name, true)
 }
 
 // luaExplain is explain(object, method, ...): it asks what the call would do and

@@ -93,7 +93,7 @@ func TestInputs(t *testing.T) {
 		{"nil called", "x = {} x.y()", "! stdin:1:10: attempt to call a nil value (field 'x.y')"},
 		{"nil method", "x = {}\nx:y()", "! stdin:2:3: attempt to call a nil value (method 'y')"},
 		{"nil added", "x = {}\n1 + x.y", "! stdin:2:7: attempt to perform arithmetic on a nil value (field 'x.y')"},
-		{"nil negated", "x = {}\n-x.y", "! stdin:2:4: attempt to perform arithmetic on a nil value (field 'x.y')"},
+		{"nil negated", "x = {};\n-x.y", "! stdin:2:4: attempt to perform arithmetic on a nil value (field 'x.y')"},
 		{"nil's length", "x = {}\n#x.y", "! stdin:2:4: attempt to get length of a nil value (field 'x.y')"},
 		{"nil joined", "x = {}\n'a' .. x.y", "! stdin:2:10: attempt to concatenate a nil value (field 'x.y')"},
 		{"nil compared", "x = {}\nx.y > 1", "! stdin:2:3: attempt to compare number with nil (field 'x.y')"},

@@ -79,6 +79,7 @@ func TestBlockingCallsAreInterrupted(t *testing.T) {
 		`after(0, print) os.execute("exec sleep 1000")`,
 		`after(0, print) io.popen("exec sleep 1000"):read()`,
 		`after(0, print) io.popen("exec sleep 1000"):close()`,
+		`print() while true do pcall(string.find, ("a"):rep(40), ("a*"):rep(20) .. "b") end`,
 	} {
 		s, out := newTestSession(t, shelltest.New())
 		ctx, cancel := context.WithCancel(t.Context())

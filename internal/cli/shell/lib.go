@@ -99,6 +99,9 @@ func (s *Session) globalIndex(l *lua.LState) int {
 		return Return(l, lua.LNil)
 	}
 	if _, ok := s.Object(string(name)); !ok { // an object is back once a variable of its name is nil
+		if name == "_" && s.last != nil {
+			return Return(l, s.lastResult(l))
+		}
 		if s.declared[string(name)] {
 			return Return(l, lua.LNil)
 		}
@@ -111,6 +114,16 @@ func (s *Session) globalIndex(l *lua.LState) int {
 		}
 	}
 	return Return(l, s.proxyOf(string(name)))
+}
+
+// lastResult is the value of _. A large table that was only printed is read again.
+func (s *Session) lastResult(l *lua.LState) lua.LValue {
+	if f := fieldIn(s.last); f != nil {
+		v, err := s.read(l, f.object, f.keys...)
+		s.must(l, err)
+		s.last = v
+	}
+	return s.last
 }
 
 // methodsOnly is the hint for a function that replicated code has, and client code has not.
@@ -169,7 +182,7 @@ func (s *Session) luaPrint(l *lua.LState) int {
 			b.WriteString(s.Text(v))
 		}
 	}
-	s.writeLine(b.String())
+	s.must(l, s.printLine(b.String()))
 	return 0
 }
 
@@ -243,14 +256,14 @@ func (s *Session) newTimer(name string, d time.Duration, repeat bool, run func(*
 // PrintEvery prints the value of an expression now and after each period, until
 // StopTimers.
 func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr string) error {
-	proto, err := compileInput(expr, "watch", 1)
+	proto, err := s.compileInput(expr, "watch", 1)
 	if err != nil {
 		return err
 	}
 	show := func(t *task) error {
 		values, err := s.callProto(t, proto)
 		if err == nil {
-			s.writeLine(expr + " = " + formatList(values))
+			err = s.printLine(expr + " = " + formatList(values))
 		}
 		return err
 	}
@@ -311,6 +324,8 @@ type handle struct {
 	values  []lua.LValue
 	err     error
 	waiters []func()
+	awaited bool
+	ignored bool // the call has failed, and nobody has awaited it yet
 }
 
 func (h *handle) String() string {
@@ -384,10 +399,11 @@ func (s *Session) luaAwait(l *lua.LState) int {
 	if h.timer != nil || h.watch != nil {
 		l.ArgError(1, "an asynchronous call expected, not a timer or a watch")
 	}
-	if !h.done {
+	if h.awaited = true; !h.done {
 		err := s.sched.current.wait(func(wake func()) { h.waiters = append(h.waiters, wake) })
 		s.must(l, err)
 	}
+	s.unawaited.remove(h)
 	s.must(l, h.err)
 	return Return(l, h.values...)
 }
@@ -417,6 +433,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	s.must(l, err)
 	s.open++
 	if op == wire.OpPropose {
+		s.writes.Add(1)
 		h.proc.changes++
 		h.proc.changing[h] = h.proc.changes
 	}
@@ -445,7 +462,13 @@ func (s *Session) startLocal(h *handle, object, name string, args []lua.LValue, 
 // answered completes an asynchronous call; it is an event.
 func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.LFunction) {
 	s.open--
+	if _, write := h.proc.changing[h]; write {
+		s.writes.Add(-1)
+	}
 	delete(h.proc.changing, h)
+	if err != nil && callback == nil && !h.awaited {
+		s.noteUnawaited(h, err)
+	}
 	h.done, h.values, h.err = true, v, err
 	for _, wake := range h.waiters {
 		wake()
@@ -481,7 +504,12 @@ func (s *Session) callbackArgs(h *handle) []lua.LValue {
 
 // luaExit is exit(code).
 func (s *Session) luaExit(l *lua.LState) int {
-	s.exit.CompareAndSwap(nil, &ExitError{l.OptInt(1, 0)})
+	code := l.OptInt(1, 0)
+	if err := s.unawaited.err(); code == 0 && err != nil {
+		s.failed.CompareAndSwap(nil, &err)
+	} else {
+		s.exit.CompareAndSwap(nil, &ExitError{code})
+	}
 	s.cancel()
 	<-s.sched.current.ctx.Done() // so that a pcall around it can't go on
 	l.RaiseError("exit")

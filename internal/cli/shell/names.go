@@ -45,9 +45,11 @@ func (s *Session) Names(ctx context.Context, path ...string) []string {
 	got := make(chan []string, 1)
 	go s.do(ctx, func(*task) error { //nolint:errcheck // it has no error of its own
 		if len(path) == 0 {
-			got <- s.globalNames()
+			names := s.globalNames()
+			s.locals.Range(func(name, _ any) bool { names = append(names, name.(string)); return true })
+			got <- names
 		} else {
-			got <- namesIn(s.lua.G.Global, path)
+			got <- namesIn(s.variable(path[0]), path[1:])
 		}
 		return nil
 	})
@@ -59,12 +61,13 @@ func (s *Session) Names(ctx context.Context, path ...string) []string {
 	}
 }
 
-func namesIn(t *lua.LTable, path []string) (names []string) {
-	for _, key := range path {
-		var ok bool
-		if t, ok = t.RawGetString(key).(*lua.LTable); !ok {
-			return nil
-		}
+func namesIn(v lua.LValue, path []string) (names []string) {
+	t, ok := v.(*lua.LTable)
+	if !ok {
+		return nil
+	}
+	if len(path) > 0 {
+		return namesIn(t.RawGetString(path[0]), path[1:])
 	}
 	t.ForEach(func(k, _ lua.LValue) {
 		if s, ok := k.(lua.LString); ok && isName(string(s)) && !strings.HasPrefix(string(s), "__") {
@@ -81,7 +84,7 @@ func (s *Session) Taken(ctx context.Context, word string) bool {
 	}
 	taken := false
 	s.do(ctx, func(*task) error { //nolint:errcheck // it has no error of its own
-		v := s.lua.G.Global.RawGetString(word)
+		v := s.variable(word)
 		f, ok := v.(*lua.LFunction)
 		taken = v != lua.LNil && (!ok || !f.IsG)
 		return nil

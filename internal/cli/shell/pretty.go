@@ -35,7 +35,7 @@ const (
 )
 
 // cutText is the last line of a value that was cut.
-const cutText = "... (cut here; .all shows all of it, .page in a pager)"
+const cutText = "... (truncated; .all shows everything, .page opens a pager)"
 
 // printer writes values for a person. Invariant: it writes at most max lines, 0
 // standing for no bound, and does no work for those beyond.
@@ -47,20 +47,26 @@ type printer struct {
 	lines   []string
 	cut     bool                // something was left out
 	sizes   map[*lua.LTable]int // of tables of which only the first entries were read
+	// columned has the tables that the truncated output showed in columns. The full output
+	// keeps that layout even if later entries are too wide for it.
+	columned map[*lua.LTable]bool
 }
 
 func (p *Pretty) printer(linesMax int) printer {
-	return printer{width: p.Width(), max: linesMax, textMax: prettyTextMax, colours: p.Colours}
+	return printer{width: p.Width(), max: linesMax, textMax: prettyTextMax, colours: p.Colours, columned: map[*lua.LTable]bool{}}
 }
 
 // Lines shows the results of an input; all shows them uncut.
 func (p *Pretty) Lines(values []lua.LValue, all bool) []string {
 	w := p.printer(prettyLinesMax)
-	if all {
-		w.max, w.textMax = 0, 0
+	show := func() {
+		for _, v := range values {
+			w.value("", v, "", 0, nil)
+		}
 	}
-	for _, v := range values {
-		w.value("", v, "", 0, nil)
+	if show(); all && w.cut {
+		w.max, w.textMax, w.lines, w.cut = 0, 0, nil, false
+		show()
 	}
 	return w.end()
 }
@@ -85,7 +91,7 @@ func (s *Session) showObject(l *lua.LState, name string) error {
 	for _, m := range o.Methods {
 		methods = append(methods, m.Name+"("+strings.Join(m.Params, ", ")+")")
 	}
-	text := "methods: " + strings.Join(methods, ", ") + "; ?" + name + " tells what they do"
+	text := "methods: " + strings.Join(methods, ", ") + "; ?" + name + " shows their documentation"
 	lines := append(w.end(), w.paint(tty.Grey, strings.TrimRight(tty.WrapParagraphs(text, w.width), "\n")))
 	s.writeLine(strings.Join(lines, "\n"))
 	return nil
@@ -180,24 +186,27 @@ func (w *printer) inColumns(lead string, t *lua.LTable, trail string, depth int)
 		if i >= n {
 			key, v = harmless(keyText(keys[i-n]))+" = ", t.RawGet(keys[i-n])
 		}
-		if s, ok := v.(lua.LString); v.Type() == lua.LTTable || ok && len(s) > room {
+		if s, ok := v.(lua.LString); (v.Type() == lua.LTTable || ok && len(s) > room) && !w.columned[t] {
 			return false
 		}
 		cells = append(cells, key+w.scalar(v)+",")
-		if widest = max(widest, tty.Width(cells[i])+1); 2*widest > room {
+		if width := max(widest, tty.Width(cells[i])+1); 2*width <= room {
+			widest = width
+		} else if !w.columned[t] {
 			return false
 		}
 	}
 	if total < columnsValuesMin || len(cells) == 0 {
 		return false
 	}
+	w.columned[t] = true
 	w.line(strings.Repeat("  ", depth) + w.lua(lead+"{  -- "+tty.Count(max(total, w.sizes[t]), "value")))
 	for row := range slices.Chunk(cells, room/widest) {
 		line := strings.Repeat("  ", depth+1)
 		for i, cell := range row {
 			line += cell
 			if i+1 < len(row) {
-				line += strings.Repeat(" ", widest-tty.Width(cell))
+				line += strings.Repeat(" ", max(widest-tty.Width(cell), 1))
 			}
 		}
 		w.line(w.lua(line))
@@ -285,7 +294,8 @@ func (w *printer) records(t *lua.LTable) bool {
 		}
 		row(k, t.RawGet(k))
 	}
-	return w.columns(rows)
+	w.columned[t] = w.columns(rows, w.columned[t])
+	return w.columned[t]
 }
 
 // recordNames are the names of the columns of a table of records.
@@ -326,8 +336,8 @@ func (w *printer) cell(v lua.LValue) tty.Cell {
 }
 
 // columns writes aligned rows, the first as a heading, unless they are wider
-// than the terminal.
-func (w *printer) columns(rows [][]tty.Cell) bool {
+// than the terminal and force is false.
+func (w *printer) columns(rows [][]tty.Cell, force bool) bool {
 	for i := range rows[0] {
 		rows[0][i].Colour = tty.Bold
 		for _, r := range rows[1:] { // headings stand as their columns do
@@ -339,7 +349,7 @@ func (w *printer) columns(rows [][]tty.Cell) bool {
 	for _, c := range rows[0] {
 		total += tty.Width(c.Text)
 	}
-	if total > w.width {
+	if total > w.width && !force {
 		return false
 	}
 	for _, r := range rows {

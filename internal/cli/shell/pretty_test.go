@@ -15,7 +15,7 @@ import (
 func evaluate(t *testing.T, expr string) []lua.LValue {
 	t.Helper()
 	s, _ := newTestSession(t, shelltest.New())
-	proto, err := compileInput(expr, "test", 1)
+	proto, err := new(Session).compileInput(expr, "test", 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,27 +67,31 @@ type Session struct {
 	stdout io.Writer    // the output as tasks write to it: it yields if it blocks
 	writes atomic.Int64 // replicated calls that await their response
 
+	locals sync.Map // top-level locals of earlier inputs: *lua.Upvalue by name
+
 	builtins []builtin // that are documented here
 
 	catalog    atomic.Pointer[api.Catalog] // the last one read
 	leaderless atomic.Bool                 // there was no leader: catalog is what the asked node had
 
 	// The rest belongs to the task whose turn it is.
-	proxies  map[string]*lua.LUserData
-	scripts  map[string]*localScript // by name
-	declared map[string]bool         // globals that were assigned once: reading them gives nil, not an error
-	timers   map[*timer]bool
-	watches  map[*subscription]bool
-	results  []lua.LValue // of the last input that had any, for .all; kept with Pretty only
-	open     int          // asynchronous calls without an answer and one-shot timers
-	idle     []idleWaiter
-	paging   map[lua.LValue]bool // the functions that take a field
-	noPages  bool                // the node predates Page queries, as of the last refresh
+	proxies   map[string]*lua.LUserData
+	scripts   map[string]*localScript // by name
+	declared  map[string]bool         // globals that were assigned once: reading them gives nil, not an error
+	timers    map[*timer]bool
+	watches   map[*subscription]bool
+	results   []lua.LValue // of the last input that had any, for .all; kept with Pretty only
+	last      lua.LValue   // the last result other than nil, for _
+	open      int          // asynchronous calls without an answer and one-shot timers
+	unawaited unawaited
+	idle      []idleWaiter
+	paging    map[lua.LValue]bool // the functions that take a field
+	noPages   bool                // the node predates Page queries, as of the last refresh
 }
 
 type idleWaiter struct {
 	timers bool // repeating timers and watches are waited for too
-	done   chan struct{}
+	done   chan error
 }
 
 // New starts a session. Close ends it.
@@ -105,7 +109,7 @@ func New(conf Config) *Session {
 		s.Stale.Store(true)
 		s.conf.Mode = wire.Linearizable
 	}
-	s.main = &Process{cluster: conf.Cluster, ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}
+	s.main = s.NewProcess(conf.Cluster)
 	s.catalog.Store(new(api.Catalog))
 	s.openLibraries()
 	s.openFields(l)
@@ -196,9 +200,15 @@ func (s *Session) Allow(n int) {
 // Input evaluates one complete input as the REPL does: an expression's values
 // are printed. Names that it declares local at its top stay for later inputs.
 func (s *Session) Input(ctx context.Context, name string, line int, src string) error {
-	proto, err := compileInput(src, name, line)
+	_, err := s.Statement(ctx, name, line, src)
+	return err
+}
+
+// Statement is Input for a part of a script. It reports whether the script has returned.
+func (s *Session) Statement(ctx context.Context, name string, line int, src string) (returned bool, err error) {
+	proto, err := s.compileInput(src, name, line)
 	if err != nil {
-		return err
+		return false, err
 	}
 	began := time.Now()
 	var times callTimes
@@ -208,6 +218,9 @@ func (s *Session) Input(ctx context.Context, name string, line int, src string) 
 		times = t.times
 		if err != nil {
 			return err
+		}
+		if returned = t.returned; len(values) > 0 && values[0] != lua.LNil {
+			s.last = values[0]
 		}
 		if len(values) == 1 && fieldIn(values[0]) != nil {
 			return s.printField(fieldIn(values[0]))
@@ -222,13 +235,13 @@ func (s *Session) Input(ctx context.Context, name string, line int, src string) 
 	if s.Timing.Load() {
 		s.writeLine(times.text(time.Since(began)))
 	}
-	return err
+	return returned, err
 }
 
 // Prepare compiles an expression or statements and returns the function that
 // evaluates them.
 func (s *Session) Prepare(name, src string) (func(ctx context.Context) ([]lua.LValue, error), error) {
-	proto, err := compileInput(src, name, 1)
+	proto, err := s.compileInput(src, name, 1)
 	return func(ctx context.Context) (out []lua.LValue, err error) {
 		err = s.do(ctx, func(t *task) error {
 			values, err := s.callProto(t, proto)
@@ -266,7 +279,7 @@ func (s *Session) Run(ctx context.Context, name, src string, args []string) erro
 
 // callProto calls a compiled chunk in t and returns its values.
 func (s *Session) callProto(t *task, proto *lua.FunctionProto, args ...lua.LValue) ([]lua.LValue, error) {
-	values, err := Call(t.thread, t.thread.NewFunctionFromProto(proto), args...)
+	values, err := Call(t.thread, s.bind(t, proto), args...)
 	if err == nil && t.ctx.Err() != nil {
 		err = ErrInterrupted // it ended before its next instruction could see that
 	}
@@ -336,9 +349,9 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 		p := s.conf.Pretty
 		switch {
 		case p == nil: // nothing was cut
-			return &UsageError{"this is for a terminal: elsewhere results are not cut"}
+			return &UsageError{"this command requires a terminal; elsewhere results are never truncated"}
 		case len(s.results) == 0:
-			return &UsageError{"no input had a result yet"}
+			return &UsageError{"no results yet"}
 		}
 		values, err := s.wholeResults(t.thread)
 		text = strings.Join(p.Lines(values, true), "\n") + "\n"
@@ -368,12 +381,13 @@ func (s *Session) Write(p []byte) (int, error) {
 
 // Drain waits until no asynchronous call is open, no one-shot timer is due and,
 // if timers is set, no repeating timer or watch runs. It returns what ended the session
-// meanwhile.
+// meanwhile, or else the error of an asynchronous call that nobody awaited.
 func (s *Session) Drain(ctx context.Context, timers bool) error {
-	w := idleWaiter{timers, make(chan struct{})}
+	w := idleWaiter{timers, make(chan error, 1)}
 	s.sched.post(func() { s.idle = append(s.idle, w) })
 	select {
-	case <-w.done:
+	case err := <-w.done:
+		return cmp.Or(s.Err(), err)
 	case <-s.done:
 	case <-ctx.Done():
 		if s.writes.Load() > 0 {
@@ -394,7 +408,7 @@ func (s *Session) checkIdle() {
 		if w.timers && len(s.timers)+len(s.watches) > 0 {
 			keep = append(keep, w)
 		} else {
-			close(w.done)
+			w.done <- s.unawaited.err()
 		}
 	}
 	s.idle = keep
@@ -543,7 +557,8 @@ func (s *Session) Description() *command.Description { return &s.catalog.Load().
 // Partial reports whether the Description omits instances.
 func (s *Session) Partial() bool { return s.catalog.Load().Partial }
 
-// StopTimers ends all timers and watches and says how many there were.
+// StopTimers stops all timers and watches, interrupts their running callbacks, and returns
+// how many of these there were.
 func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
 	err = s.do(ctx, func(*task) error {
 		for t := range s.timers {
@@ -554,6 +569,9 @@ func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
 			w.stop()
 			n++
 		}
+		n += len(s.main.tasks) - 1
+		s.main.cancel()
+		s.main.ctx, s.main.cancel = context.WithCancel(s.ctx)
 		return nil
 	})
 	return n, err

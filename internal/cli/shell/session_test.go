@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // Each input and what it prints; "! " starts an error.
@@ -280,4 +281,44 @@ func newTestSession(t *testing.T, f *shelltest.Cluster) (*Session, *shelltest.Bu
 	s := New(Config{Cluster: f, Out: out, Err: out})
 	t.Cleanup(s.Close)
 	return s, out
+}
+
+func TestUnawaitedFailure(t *testing.T) {
+	const fails = `local h = counter.async:inc("x") counter:get() `
+	for code, want := range map[string]string{
+		fails:                           "1 asynchronous call failed without await or callback: counter:inc: script: ",
+		fails + "exit()":                "1 asynchronous call failed",
+		fails + "exit(3)":               "exit 3",
+		fails + "pcall(await, h)":       "",
+		`counter.async:inc("x", print)`: "",
+		`lock.async:fail()`:             "1 asynchronous call failed",
+		`local l = {} for i = 1, 40 do l[i] = counter.async:inc("x") end counter:get()
+		 for i = 1, 38 do pcall(await, l[i]) end`: "2 asynchronous calls failed",
+	} {
+		s, _ := newTestSession(t, shelltest.New())
+		err := s.Run(t.Context(), "main.lua", code, nil)
+		if err == nil {
+			err = s.Drain(t.Context(), true)
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", code, err, want)
+		}
+	}
+}
+
+func TestStopEndsRunningCallbacks(t *testing.T) {
+	s, out := newTestSession(t, shelltest.New())
+	if err := s.Run(t.Context(), "main.lua", `after(0, function() print() sleep(1e6) end)`, nil); err != nil {
+		t.Fatal(err)
+	}
+	<-out.Written
+	if n, err := s.StopTimers(t.Context()); n != 1 || err != nil {
+		t.Fatal(n, err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), wiretest.Patience)
+	defer cancel()
+	out.Take()
+	if err := errors.Join(s.Run(ctx, "main.lua", `after(0, function() print("new") end)`, nil), s.Drain(ctx, true)); err != nil || out.Take() != "new\n" {
+		t.Fatalf("a later timer did not run alone: %v", err)
+	}
 }

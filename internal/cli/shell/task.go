@@ -57,8 +57,9 @@ type task struct {
 	// unconfirmed is set when the task was interrupted while waiting for the response to a write.
 	unconfirmed bool
 
-	unread  []*field           // of the expressions that it is evaluating
-	printed *lua.FunctionProto // the input that it runs, which may return a field
+	unread   []*field           // of the expressions that it is evaluating
+	printed  *lua.FunctionProto // the input that it runs, which may return a field
+	returned bool               // that input left through a return that ends its script
 }
 
 func newScheduler(l *lua.LState) *scheduler {

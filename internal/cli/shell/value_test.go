@@ -94,7 +94,7 @@ func TestComplete(t *testing.T) {
 		"counter:inc()": true, "for i = 1, 2 do": false, "f(": false, "x = {": false, "if a then b() end": true,
 		"x = = 1": true, "[[long": false, "--[[ comment": false, `"abc`: true, "": true, "function f()": false, "1 +": false,
 	} {
-		_, err := compileInput(src, "input", 1)
+		_, err := new(Session).compileInput(src, "input", 1)
 		if got := !errors.Is(err, ErrIncomplete); got != want {
 			t.Errorf("%q: %v", src, got)
 		}

@@ -225,6 +225,9 @@ func (s *Session) luaWatch(l *lua.LState) int {
 				s.uncaught(s.ctx, "watch of "+w.name, err)
 			}
 		}
+		if s.conf.KeepGoing && w.fn != nil {
+			o.OnOutage = func(why error) { fmt.Fprintf(s.conf.Err, "watch of %s: %v; still trying\n", w.name, why) }
+		}
 		o.OnStart = func(uint64, uint64) { s.sched.post(func() { waits = false; wake() }) }
 		if isInWorld {
 			stop, err := deliverInWorld.Tell(o, w.deliverInWorld(fail))
@@ -237,7 +240,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 		}
 		ctx, cancel := context.WithCancel(w.proc.ctx)
 		w.cancel = cancel
-		go w.run(ctx, watcher.Watch(ctx, o), fail)
+		go func() { w.run(ctx, watcher.Watch(ctx, o), fail) }()
 	})
 	if err = cmp.Or(err, failed); err != nil {
 		w.stop()

@@ -212,7 +212,7 @@ func (f *function) ret(s *ast.ReturnStmt) {
 			return
 		}
 		if !many(s.Exprs[0]) {
-			if f.outer == nil {
+			if f.proto.LineDefined == 0 { // a chunk, even if its caller wrapped it in a function
 				f.willUse(s.Exprs[0], Returned)
 			}
 			f.emit(lua.OP_RETURN, f.register(s.Exprs[0]), 2, 0, line)

@@ -1,0 +1,194 @@
+package repl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/textfile"
+)
+
+const (
+	// inputBytesMax bounds one line of input that is not a terminal, and how far a
+	// script is read ahead.
+	inputBytesMax = 16 << 20
+	// A read of whole pages suggests that the writer has more to send.
+	pageBytes = 4096
+	// A complete statement waits statementWait for a line that might continue it, and
+	// bulkWait if the writer was evidently cut off. An expression otherwise runs at once,
+	// because a program may be waiting for its value.
+	statementWait = 50 * time.Millisecond
+	bulkWait      = time.Second
+)
+
+// script supplies the lines of a pipe or a paste. It can look ahead, because the next
+// line may continue a statement that looks complete.
+type script struct {
+	in      io.Reader
+	done    <-chan struct{} // cancels a read of standard input
+	lines   []string
+	partial []byte // the start of the line after lines
+	buf     []byte
+	bulk    bool  // the last read was whole pages
+	err     error // ends the input; io.EOF at its regular end
+}
+
+// Read reads standard input until done is closed.
+func (s *script) Read(p []byte) (int, error) { return tty.Stdin.ReadUntil(s.done, p) }
+
+// fill reads once. It reports false at the end of the input or of ctx.
+func (s *script) fill(ctx context.Context) bool {
+	if s.err != nil {
+		return false
+	}
+	s.done = ctx.Done()
+	n, err := s.in.Read(s.buf)
+	if errors.Is(err, context.Canceled) {
+		return false
+	}
+	s.bulk, s.err = n > 0 && n%pageBytes == 0, err
+	for piece := range bytes.Lines(s.buf[:n]) {
+		if s.partial = append(s.partial, piece...); len(s.partial) > inputBytesMax {
+			s.err = fmt.Errorf("a line is longer than %d bytes", inputBytesMax)
+			return false
+		}
+		if piece[len(piece)-1] == '\n' {
+			s.endLine()
+		}
+	}
+	if err == io.EOF && len(s.partial) > 0 {
+		s.endLine()
+	}
+	return true
+}
+
+func (s *script) endLine() {
+	line := strings.TrimSuffix(strings.TrimSuffix(string(s.partial), "\n"), "\r")
+	s.lines, s.partial = append(s.lines, strings.TrimPrefix(line, "\ufeff")), s.partial[:0]
+}
+
+// next removes and returns the next line.
+func (s *script) next(ctx context.Context) (line string, ok bool) {
+	for len(s.lines) == 0 {
+		if !s.fill(ctx) {
+			return "", false
+		}
+	}
+	line, s.lines = s.lines[0], s.lines[1:]
+	return line, true
+}
+
+// peek returns the coming lines up to the first that has code, or "" if none arrives
+// within the time that wait returns.
+func (s *script) peek(ctx context.Context, wait func() time.Duration) string {
+	var text strings.Builder
+	for i := 0; text.Len() < inputBytesMax; i++ {
+		for i == len(s.lines) {
+			d := wait()
+			if s.bulk || len(s.partial) > 0 {
+				d = max(d, bulkWait)
+			}
+			limited, cancel := context.WithTimeout(ctx, d)
+			filled := d > 0 && s.fill(limited)
+			if cancel(); !filled {
+				return ""
+			}
+		}
+		if text.WriteString("\n" + s.lines[i]); shell.HasCode(text.String()) {
+			return text.String()
+		}
+	}
+	return ""
+}
+
+// continued reports whether the current input must wait for the next lines of its script.
+func (c *Console) continued(ctx context.Context) bool {
+	if c.ahead == nil || !shell.HasCode(c.source) {
+		return false
+	}
+	if shell.Jumps(c.source) { // a goto may reach any later line
+		return c.ahead.peek(ctx, func() time.Duration { return math.MaxInt64 }) != ""
+	}
+	next := c.ahead.peek(ctx, func() time.Duration {
+		if shell.IsExpression(c.source) {
+			return 0
+		}
+		return statementWait
+	})
+	word, _, _ := strings.Cut(strings.TrimSpace(next), " ")
+	_, isCommand := dotNamed(c.dots, word)
+	return !isCommand && shell.Continues(c.source, next)
+}
+
+// Lines runs what was typed or pasted in one piece: a script that defines objects is
+// deployed as a whole, and anything else runs until it fails or returns.
+func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
+	lines := strings.Split(text, "\n")
+	c.left = 0
+	if script := strings.TrimSuffix(text, "\n"+deployLine); len(lines) > 1 && len(c.pending) == 0 && deploy.DefinesObjects(script) {
+		return false, c.deployTyped(ctx, script)
+	}
+	c.ahead = &script{lines: lines, err: io.EOF}
+	for line, ok := c.ahead.next(ctx); ok; line, ok = c.ahead.next(ctx) {
+		c.left = len(c.ahead.lines)
+		if more, err = c.Line(ctx, line); err != nil || c.returned || c.Session.Err() != nil {
+			break
+		}
+	}
+	return more, err
+}
+
+// RunInput runs input that is not a terminal as a Lua script in which expressions print
+// their values and dot-commands are allowed. Statements run as they arrive, and the first
+// error ends the run. At the end it waits for asynchronous calls.
+func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
+	s := &script{done: ctx.Done(), buf: make([]byte, 64<<10)}
+	if c.numbers, c.ahead = true, s; in == os.Stdin {
+		in = s
+	}
+	s.in, s.err = textfile.NewReader(in)
+	for line, ok := s.next(ctx); ok; line, ok = s.next(ctx) {
+		if c.late(line) {
+			return &shell.LuaError{Text: fmt.Sprintf("%s:%d: this line continues a statement that has already run; send both lines together", c.name, c.line+1)}
+		}
+		_, err := c.Line(ctx, line)
+		var usage *shell.UsageError
+		var badFile *deploy.ArgumentError
+		switch {
+		case errors.Is(err, errQuit):
+			return nil
+		case errors.As(err, &usage), errors.As(err, &badFile): // of a dot-command: the script is wrong, not the command line
+			return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, err)}
+		case err != nil || c.Session.Err() != nil:
+			return cmp.Or(err, c.Session.Err())
+		case c.returned:
+			return c.Session.Drain(ctx, false)
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return shell.ErrInterrupted
+	case s.err != io.EOF:
+		return fmt.Errorf("%s: %w", c.name, s.err)
+	case len(c.pending) > 0:
+		return &shell.LuaError{Text: fmt.Sprintf("%s:%d: the input ends before this statement does%s", c.name, c.line+1, shell.UnfinishedHint(strings.Repeat("\n", c.line)+c.source))}
+	}
+	return c.Session.Drain(ctx, false)
+}
+
+// late reports whether an indented line continues the input before it, which ran because
+// the line had not arrived yet. Unindented, it is taken for an expression of its own.
+func (c *Console) late(line string) bool {
+	trimmed := strings.TrimLeft(line, " \t")
+	return len(c.pending) == 0 && trimmed != line && !isDot(trimmed) && c.ranUntil == c.line && shell.Continues(c.source, "\n"+line)
+}

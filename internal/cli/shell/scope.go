@@ -1,0 +1,106 @@
+package shell
+
+import (
+	"fmt"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
+	"github.com/yuin/gopher-lua/parse"
+)
+
+// Successive inputs share their top-level locals as if they were statements of one file.
+// An input that mentions the earlier local a and declares b is compiled as
+//
+//	local keep, a
+//	return function() INPUT keep(function() return b end) end
+//
+// Only the inner function runs. callProto binds its upvalue a to the earlier variable, and
+// keep stores b for later inputs. An input that ends without calling keep has returned.
+
+// nameKeep is the variable keep. Lua code cannot spell it.
+const nameKeep = "(keep)"
+
+// compileInScope compiles statements that see the locals of earlier inputs. Unless they
+// are a single expression, the locals that they declare remain visible to later ones.
+func (s *Session) compileInScope(stmts []ast.Stmt, tokens []ast.Token, name string, expression bool) (*lua.FunctionProto, error) {
+	outer := []string{nameKeep}
+	prefix := []ast.Token{{Type: parse.TIdent, Str: nameKeep}}
+	inner := &ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: stmts}
+	for _, t := range tokens {
+		inner.ParList.HasVargs = inner.ParList.HasVargs || t.Type == parse.T3Comma
+		if _, ok := s.locals.Load(t.Str); ok && t.Type == parse.TIdent && !slices.Contains(outer, t.Str) {
+			outer, prefix = append(outer, t.Str), append(prefix, t)
+		}
+	}
+	if !expression && !slices.ContainsFunc(stmts, isLabel) { // a goto may skip locals only if nothing follows its label
+		inner.Stmts = withKeep(stmts)
+	}
+	wrapped := []ast.Stmt{&ast.LocalAssignStmt{Names: outer}, &ast.ReturnStmt{Exprs: []ast.Expr{inner}}}
+	proto, err := compile(wrapped, append(prefix, tokens...), name)
+	if err != nil {
+		return nil, err
+	}
+	return proto.FunctionPrototypes[0], nil
+}
+
+func isLabel(s ast.Stmt) bool {
+	_, ok := s.(*ast.LabelStmt)
+	return ok
+}
+
+// withKeep adds the call of keep. A final return with values only prints them, since
+// programs send such lines as expressions; one without values ends the script.
+func withKeep(stmts []ast.Stmt) []ast.Stmt {
+	declared, end := &ast.ReturnStmt{}, len(stmts)
+	call := &ast.FuncCallExpr{Func: &ast.IdentExpr{Value: nameKeep}, Args: []ast.Expr{&ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{declared}}}}
+	for i, stmt := range stmts {
+		switch stmt := stmt.(type) {
+		case *ast.LocalAssignStmt:
+			for _, name := range stmt.Names {
+				declared.Exprs = append(declared.Exprs, &ast.IdentExpr{Value: name})
+			}
+		case *ast.ReturnStmt:
+			if end = i; len(stmt.Exprs) == 0 {
+				call.Args = append(call.Args, &ast.TrueExpr{})
+			}
+		}
+	}
+	return slices.Insert(stmts, end, ast.Stmt(&ast.FuncCallStmt{Expr: call}))
+}
+
+// bind returns the function of a compiled chunk, with the locals of earlier inputs.
+func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
+	fn := t.thread.NewFunctionFromProto(proto)
+	t.returned = false
+	for i, name := range proto.DbgUpvalues {
+		if v, ok := s.locals.Load(name); ok {
+			fn.Upvalues[i] = v.(*lua.Upvalue)
+			continue
+		}
+		fn.Upvalues[i], t.returned = &lua.Upvalue{}, true
+		fn.Upvalues[i].SetValue(goFunction(s.luaKeep))
+	}
+	return fn
+}
+
+// luaKeep is keep(closure, returned).
+func (s *Session) luaKeep(l *lua.LState) int {
+	closure := l.CheckFunction(1)
+	for i, name := range closure.Proto.DbgUpvalues {
+		s.locals.Store(name, closure.Upvalues[i])
+		if _, hidden := s.Object(name); hidden && s.conf.Pretty != nil {
+			fmt.Fprintf(s.conf.Err, "the local %s shadows the object, which is still _G.%[1]s\n", name)
+		}
+	}
+	s.sched.current.returned = l.ToBool(2)
+	return 0
+}
+
+// variable returns the value that a name has in the next input, without looking for objects.
+func (s *Session) variable(name string) lua.LValue {
+	if v, ok := s.locals.Load(name); ok {
+		return v.(*lua.Upvalue).Value()
+	}
+	return s.lua.G.Global.RawGetString(name)
+}

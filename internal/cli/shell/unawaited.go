@@ -1,0 +1,70 @@
+package shell
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/cli/tty"
+)
+
+const (
+	// unawaitedMax bounds the failed calls whose errors are kept for the report.
+	unawaitedMax = 16
+	// unawaitedDelay is how long a script that keeps running has to await a failed call
+	// before it gets a warning.
+	unawaitedDelay = 10 * time.Second
+)
+
+// unawaited tracks the asynchronous calls that failed with no callback or await to see it.
+// A script that ends with any left has failed.
+type unawaited struct {
+	count  int
+	first  []*handle
+	warned bool // a warning is scheduled, or the last one still holds
+}
+
+func (s *Session) noteUnawaited(h *handle, err error) {
+	u := &s.unawaited
+	switch {
+	case s.conf.KeepGoing:
+		s.uncaught(h.proc.ctx, h.name, err)
+		return
+	case s.conf.World != nil || h.proc.ctx.Err() != nil: // specs inject failures on purpose
+		return
+	}
+	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {
+		u.first = append(u.first, h)
+	}
+	if u.warned {
+		return
+	}
+	u.warned = true
+	s.after(unawaitedDelay, func() {
+		s.sched.post(func() {
+			if u.warned = u.count > 0; u.warned {
+				fmt.Fprintln(s.conf.Err, "warning:", ErrorText(u.err(), false))
+			}
+		})
+	})
+}
+
+func (u *unawaited) remove(h *handle) {
+	if h.ignored {
+		u.count, h.ignored = u.count-1, false
+		u.first = slices.DeleteFunc(u.first, func(x *handle) bool { return x == h })
+	}
+}
+
+// err wraps the error of the first such call. It is nil if there is none.
+func (u *unawaited) err() error {
+	if u.count == 0 {
+		return nil
+	}
+	text := tty.Count(u.count, "asynchronous call") + " failed without await or callback"
+	if len(u.first) == 0 {
+		return errors.New(text)
+	}
+	return fmt.Errorf("%s: %s: %w", text, u.first[0].name, u.first[0].err)
+}
