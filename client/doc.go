@@ -66,7 +66,7 @@
 // # Locks and queues
 //
 // [Client.Hold] runs a function while it holds a lock, and [Client.Consume] processes the
-// jobs of a queue.
+// jobs of a queue. docs/GUARANTEES.md has their rules, and docs/GO.md is a guide to this package.
 //
 // # Where to start reading
 //
