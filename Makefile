@@ -12,7 +12,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE := ./internal/server/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/server/replica/...
 
 .DEFAULT_GOAL := help
-.PHONY: help unattended million upgrade build run test loaded check race sim specs mutants storage chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help unattended million upgrade build run test loaded check race sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -103,9 +103,13 @@ specs: build ## the specs of the object library: SEEDS=200 simulated clusters fo
 mutants: ## plant bugs one after the other; the simulator must find each (MUTANTS=all SEEDS=2000)
 	$(GO) run ./internal/test/simulator -mutants $${MUTANTS:-all} -seeds $${SEEDS:-2000}
 
-chaos: ## real processes under faults: CHAOS_DURATION=2m, CHAOS_NODES=3,5, CHAOS_SEED, CHAOS_LEASES=1, CHAOS_WAN=1
+helpers: ## the clients' locks, queues and subscriptions under faults, for a minute: HELPERS='-helpers.seed 7'
+	$(GO) test -count=1 -v -timeout 60m -run '^TestHelpers$$' ./internal/test/e2e -helpers 1 $(HELPERS)
+
+chaos: ## real processes under faults, then ten rounds of make helpers: CHAOS_DURATION=2m, CHAOS_NODES=3,5, CHAOS_SEED, CHAOS_LEASES=1, CHAOS_WAN=1
 	CHAOS_DURATION=$${CHAOS_DURATION:-2m} CHAOS_NODES=$${CHAOS_NODES:-3,5} \
 	$(GO) test -count=1 -v -timeout 60m -run '^TestChaos$$' ./internal/test/chaos
+	@$(MAKE) --no-print-directory helpers HELPERS='-helpers 10 $(HELPERS)'
 
 wan: ## three nodes behind slow links, against their targets: WAN=failover picks rows, WAN_OLD=binary mixes a release in
 	$(GO) test -timeout 60m -run '^$$' -bench "WAN/$$WAN" -benchtime 1x ./internal/test/chaos

@@ -1,0 +1,292 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+// A record is a line of a driver, "TIME KIND SUBJECT N TEXT", or a note of the test.
+//
+//	ready                 the driver has subscribed
+//	enter LEASE TOKEN     work under a lock, office or job begins; for a job, TEXT is its try
+//	lost LEASE TOKEN      the holder was notified of the loss
+//	leave, finish, fail   likewise: work ends, before the release, ack or fail is sent
+//	event tick N          the Nth event has arrived
+//	took WHAT MS          a call or a wait has ended
+//	outage, error WHAT    a helper has raised an error that may pass, or another
+//	left - N              the driver is done, and has N threads or tasks left
+//	exit                  its process has ended
+//	put JOB, emit - N     by the test
+//	fault KIND MS         by the test, at the end of the fault
+type record struct {
+	at                    time.Time
+	driver, kind, subject string
+	n                     int64
+	text                  string
+}
+
+func parseRecord(driver, line string) record {
+	f := append(strings.SplitN(line, " ", 5), "", "", "", "")
+	seconds, err1 := strconv.ParseFloat(f[0], 64)
+	n, err2 := strconv.ParseInt(f[3], 10, 64)
+	if err1 != nil || err2 != nil {
+		return record{at: time.Now(), driver: driver, kind: "error", subject: "output", text: line}
+	}
+	return record{time.UnixMicro(int64(seconds * 1e6)), driver, f[1], f[2], n, strings.Trim(f[4], `"`)}
+}
+
+// began is the start of a record whose number is a duration.
+func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
+
+type history struct {
+	drivers    []string
+	records    []record // of each driver in order
+	exactTries bool     // the queue can give a job back without using a try
+
+	violations []violation
+}
+
+type violation struct{ rule, driver, text string }
+
+func (h *history) report(rule, driver, format string, args ...any) {
+	for i, a := range args {
+		if t, ok := a.(time.Time); ok {
+			args[i] = t.Format(recordTime)
+		}
+	}
+	h.violations = append(h.violations, violation{rule, driver, fmt.Sprintf(format, args...)})
+}
+
+const recordTime = "15:04:05.000"
+
+// of returns the records of a kind; with a driver, only its own.
+func (h *history) of(kind, driver string) (out []record) {
+	for _, r := range h.records {
+		if r.kind == kind && (driver == "" || r.driver == driver) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// A tenure is one holder's work under one token.
+type tenure struct {
+	enter record
+	end   record // the first of lost, leave, finish and fail; zero if there is none
+}
+
+// tenures returns those of each lease in the order of their tokens.
+func (h *history) tenures() map[string][]*tenure {
+	type key struct {
+		driver, lease string
+		token         int64
+	}
+	all, open := map[string][]*tenure{}, map[key]*tenure{}
+	for _, r := range h.records {
+		switch k := (key{r.driver, r.subject, r.n}); r.kind {
+		case "enter":
+			open[k] = &tenure{enter: r}
+			all[r.subject] = append(all[r.subject], open[k])
+		case "lost", "leave", "finish", "fail":
+			if t := open[k]; t != nil {
+				t.end = r
+				delete(open, k)
+			}
+		}
+	}
+	for _, list := range all {
+		slices.SortFunc(list, func(x, y *tenure) int {
+			return cmp.Or(cmp.Compare(x.enter.n, y.enter.n), x.enter.at.Compare(y.enter.at))
+		})
+	}
+	return all
+}
+
+func (h *history) check() []violation {
+	h.violations = nil
+	faults := h.of("fault", "")
+	// during reports whether a period overlaps a fault of the given kind, or of any.
+	during := func(kind string, from, to time.Time) bool {
+		return slices.ContainsFunc(faults, func(f record) bool {
+			return (kind == "" || f.subject == kind) && f.began().Before(to) && f.at.After(from)
+		})
+	}
+	tenures := h.tenures()
+	for _, lease := range slices.Sorted(maps.Keys(tenures)) {
+		h.checkHolders(lease, tenures[lease], during)
+	}
+	for _, put := range h.of("put", "") {
+		h.checkJob(put, tenures[put.subject], during)
+	}
+	for _, driver := range h.drivers {
+		h.checkEvents(driver)
+		h.checkProgress(driver, during)
+	}
+	for _, r := range h.of("left", "") {
+		if r.n > 0 {
+			h.report("leak", r.driver, "%d left: %s", r.n, r.text)
+		}
+	}
+	return h.violations
+}
+
+type faultFinder func(kind string, from, to time.Time) bool
+
+func (h *history) checkHolders(lease string, tenures []*tenure, during faultFinder) {
+	for i, t := range tenures {
+		if i+1 < len(tenures) {
+			next := tenures[i+1].enter
+			if t.end.kind == "" || t.end.at.After(next.at) && !during("stall", next.at.Add(-helperTTL/10), t.end.at) {
+				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
+			}
+		}
+		// A fault that ended before the holder entered is no excuse.
+		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
+		if t.end.kind == "lost" && !during("", since, t.end.at) {
+			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
+		}
+	}
+}
+
+func (h *history) checkJob(put record, runs []*tenure, during faultFinder) {
+	if !slices.ContainsFunc(runs, func(t *tenure) bool { return t.end.kind == "finish" }) {
+		h.report("jobs", "all", "%s was never finished", put.subject)
+	}
+	last, tries := &tenure{enter: put, end: record{kind: "fail"}}, 0
+	for _, run := range runs {
+		try, _ := strconv.Atoi(run.enter.text)
+		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && during("", last.enter.at, run.enter.at)
+		switch {
+		case last.end.kind == "finish" && !expired:
+			h.report("jobs", last.enter.driver, "finished %s at %v, and it ran again at %v although no reservation can have been lost", put.subject, last.end.at, run.enter.at)
+		case h.exactTries && try != tries+1 && !expired:
+			h.report("jobs", "all", "%s has try %d after try %d at %v, although no reservation can have been lost", put.subject, try, tries, run.enter.at)
+		}
+		last, tries = run, try
+	}
+}
+
+func (h *history) checkEvents(driver string) {
+	events := h.of("event", driver)
+	for i, e := range events {
+		if e.n != int64(i+1) {
+			h.report("events", driver, "got event %d at %v, want %d", e.n, e.at, i+1)
+			return
+		}
+	}
+	if want := len(h.of("emit", "")); len(events) != want {
+		h.report("events", driver, "got %d events of %d", len(events), want)
+	}
+}
+
+func (h *history) checkProgress(driver string, during faultFinder) {
+	const slack = 2 * time.Second // for a busy host
+	deadlines := map[string]time.Duration{"call": client.DefaultTimeout, "migrating": client.DefaultTimeout, "wait": time.Second + client.DefaultTimeout + helperTTL}
+	usual := map[string]time.Duration{"call": 0, "migrating": client.DefaultTimeout, "wait": time.Second}
+	for _, r := range h.of("took", driver) {
+		if took := r.at.Sub(r.began()); took > deadlines[r.subject]+slack {
+			h.report("deadline", driver, "a %s took %v until %v", r.subject, took, r.at)
+		} else if took > usual[r.subject]+slack && !during("", r.began(), r.at) {
+			h.report("healthy", driver, "a %s took %v until %v, although there was no fault", r.subject, took, r.at)
+		}
+	}
+	for _, r := range h.of("outage", driver) {
+		if !during("", r.at.Add(-deadlines["wait"]), r.at) {
+			h.report("healthy", driver, "%s failed at %v, although there was no fault: %s", r.subject, r.at, r.text)
+		}
+	}
+	for _, r := range h.of("error", driver) {
+		h.report("error", driver, "%s failed at %v: %s", r.subject, r.at, r.text)
+	}
+	if len(h.of("left", driver)) == 0 {
+		h.report("deadline", driver, "did not stop")
+	} else if len(h.of("exit", driver)) == 0 {
+		h.report("leak", driver, "something keeps the process alive")
+	}
+	if len(h.of("finish", driver)) == 0 || !slices.ContainsFunc(h.of("enter", driver), func(r record) bool { return r.subject == "shared" }) {
+		h.report("progress", driver, "never finished a job, or never got the shared lock")
+	}
+}
+
+func (h *history) summary() string {
+	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.of("put", "")), len(h.of("emit", "")), len(h.of("fault", "")))
+	for _, d := range h.drivers {
+		text += fmt.Sprintf("\n%-8s %4d leases, %3d jobs finished, %3d notifications of loss", d, len(h.of("enter", d)), len(h.of("finish", d)), len(h.of("lost", d)))
+	}
+	return text
+}
+
+// save writes the history to a file that outlasts the test, and returns its name.
+func (h *history) save(t *testing.T) string {
+	f, err := os.CreateTemp("", "syncsh-helpers-*.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for _, r := range slices.SortedStableFunc(slices.Values(h.records), func(x, y record) int { return x.at.Compare(y.at) }) {
+		fmt.Fprintln(f, r.at.Format(recordTime), r.driver, r.kind, r.subject, r.n, r.text)
+	}
+	return f.Name()
+}
+
+// Each rule finds its violation in a history that is otherwise correct.
+func TestHelperChecks(t *testing.T) {
+	const correct = `a 1 enter shared 1
+a 2 leave shared 1
+b 3 enter shared 2
+test 5 fault drop 1000
+b 6 lost shared 2
+test 3 put job-1 0
+a 3.5 enter job-1 1 1
+a 4.5 finish job-1 1
+a 8 enter job-1 2 2
+a 9 finish job-1 2
+test 1 emit - 1
+test 2 emit - 2
+a 1 event tick 1
+a 2 event tick 2
+a 20 took call 10
+a 21 left - 0
+a 22 exit - 0`
+	for _, c := range []struct{ rule, right, wrong string }{
+		{"", "", ""},
+		{"overlap", "a 2 leave", "a 3.5 leave"},
+		{"overlap", "b 3 enter shared 2", "b 0.5 enter shared 2"},
+		{"healthy", "b 6 lost", "b 9.5 lost"},
+		{"healthy", "b 3 enter", "b 5.5 enter"},
+		{"healthy", "call 10", "call 3000"},
+		{"healthy", "20 took call 10", "30 outage call 0"},
+		{"jobs", "a 8 enter", "a 4.6 enter"},
+		{"jobs", "job-1 1 1", "job-1 1 2"},
+		{"jobs", "test 3 put job-1 0", "test 3 put job-2 0"},
+		{"events", "tick 2", "tick 1"},
+		{"events", "a 2 event tick 2\n", ""},
+		{"deadline", "call 10", "call 19000"},
+		{"deadline", "a 21 left - 0\n", ""},
+		{"error", "took call 10", "error consume 0"},
+		{"leak", "left - 0", "left - 1"},
+		{"leak", "\na 22 exit - 0", ""},
+	} {
+		h := history{drivers: []string{"a"}, exactTries: true}
+		for line := range strings.SplitSeq(strings.Replace(correct, c.right, c.wrong, 1), "\n") {
+			driver, rest, _ := strings.Cut(line, " ")
+			h.records = append(h.records, parseRecord(driver, rest))
+		}
+		var rules []string
+		for _, v := range h.check() {
+			rules = append(rules, v.rule)
+		}
+		if got := strings.Join(slices.Compact(rules), " "); got != c.rule {
+			t.Errorf("with %q for %q: got %v, want %q", c.wrong, c.right, h.violations, c.rule)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// responseFault is what a proxy does to the responses that clients get.
+type responseFault int32
+
+const (
+	passResponses  responseFault = iota
+	delayResponses               // until the fault ends
+	dropResponses                // silently; the connection is closed when the fault ends
+	cutResponses                 // some in the middle, large ones more often
+)
+
+// proxy is the address that a node advertises, so no client can learn a way around it. Peers
+// and gossip pass unharmed. Even without a fault, each client connection has some latency.
+type proxy struct {
+	node    string
+	fault   atomic.Int32
+	clients atomic.Int64 // open connections
+
+	mu     sync.Mutex
+	random *rand.Rand
+}
+
+func startProxy(t *testing.T, addr, node string, seed uint64) *proxy {
+	p := &proxy{node: node, random: rand.New(rand.NewPCG(seed, 0))}
+	tcp, err := net.Listen("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { tcp.Close(); p.set(passResponses) })
+	udp, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { udp.Close() })
+	go func() {
+		for front, err := tcp.Accept(); err == nil; front, err = tcp.Accept() {
+			go p.serve(front)
+		}
+	}()
+	go func() { // gossip responds to the advertised address, so one direction is enough
+		to, _ := net.ResolveUDPAddr("udp", node)
+		b := make([]byte, 1<<16)
+		for n, _, err := udp.ReadFrom(b); err == nil; n, _, err = udp.ReadFrom(b) {
+			udp.WriteTo(b[:n], to)
+		}
+	}()
+	return p
+}
+
+func (p *proxy) set(f responseFault) { p.fault.Store(int32(f)) }
+
+func (p *proxy) has(f responseFault) bool { return p.fault.Load() == int32(f) }
+
+func (p *proxy) intN(n int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.random.IntN(n)
+}
+
+func (p *proxy) serve(front net.Conn) {
+	defer front.Close()
+	back, err := net.Dial("tcp", p.node)
+	if err != nil {
+		return
+	}
+	defer back.Close()
+	requests := bufio.NewReader(front)
+	head, _ := requests.Peek(len(wire.AppendPreamble(nil, wire.RoleClient)))
+	role, err := wire.ReadPreamble(bytes.NewReader(head))
+	go func() {
+		io.Copy(back, requests)
+		back.Close()
+	}()
+	if err == nil && role != wire.RoleClient {
+		io.Copy(front, back)
+		return
+	}
+	p.clients.Add(1)
+	defer p.clients.Add(-1)
+	latency := time.Duration(p.intN(40)) * time.Millisecond
+	for b := make([]byte, 1<<20); ; {
+		n, err := back.Read(b)
+		if err != nil {
+			return
+		}
+		time.Sleep(latency)
+		dropped := p.has(dropResponses)
+		for p.has(delayResponses) || dropped && p.has(dropResponses) {
+			time.Sleep(5 * time.Millisecond)
+		}
+		if dropped {
+			return
+		}
+		if p.has(cutResponses) && (n > 10_000 && p.intN(2) == 0 || p.intN(5) == 0) {
+			front.Write(b[:p.intN(n)])
+			return
+		}
+		front.Write(b[:n])
+	}
+}

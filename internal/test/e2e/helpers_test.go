@@ -1,0 +1,371 @@
+package e2e
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+var (
+	helpersRounds  = flag.Int("helpers", 0, "run TestHelpers with so many rounds of all faults, about 45 s each")
+	helpersSeed    = flag.Uint64("helpers.seed", 0, "seed of its faults and jobs; 0: a random one")
+	helpersDrivers = flag.String("helpers.drivers", "lua1,lua2,go,python,asyncio,ts", "clients to run")
+	helpersClients = flag.String("helpers.clients", "", "take the clients from this commit")
+	helpersObjects = flag.String("helpers.objects", "", "take the bundled objects, and so the Lua helpers, from this commit")
+)
+
+const (
+	helperTTL = 4 * time.Second
+	// driversEnd is how long the drivers get for each step of winding down.
+	driversEnd = client.DefaultTimeout + 3*helperTTL
+)
+
+// TestHelpers runs the real clients against three nodes under faults, and checks the history
+// that they record against docs/GUARANTEES.md.
+//
+// Each driver, testdata/clients/helpers.*, does all this at once through one client until the file
+// "stop" appears. It competes for the lock "shared", keeps "long-NAME" for as long as it can,
+// and takes "brief-NAME" again and again, staying after a slow acquisition. It waits a second
+// for the lock "taken", calls a counter, and calls an object that is sometimes migrating. It
+// consumes jobs, stopping its consumer often, and follows the topic "tick". Lua also campaigns.
+//
+// The seed fixes the faults and the jobs, but not how the processes interleave.
+func TestHelpers(t *testing.T) {
+	if *helpersRounds == 0 {
+		t.Skip("takes a minute: make helpers")
+	}
+	needClients(t)
+	seed := cmp.Or(*helpersSeed, 1+rand.Uint64N(1e6))
+	t.Logf("again: make helpers HELPERS='-helpers %d -helpers.seed %d'", *helpersRounds, seed)
+	r := startHelperRun(t, seed)
+	go r.noteStalls(t.Context())
+	r.startDrivers(seed)
+
+	ctx, stopLoad := context.WithCancel(t.Context())
+	defer stopLoad()
+	var load sync.WaitGroup
+	load.Go(func() { r.tick(ctx) })
+	load.Go(func() { r.produce(ctx, rand.New(rand.NewPCG(seed, 1))) })
+	random := rand.New(rand.NewPCG(seed, 2))
+	for range *helpersRounds {
+		r.round(random)
+	}
+	stopLoad()
+	load.Wait()
+	r.windDown()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.exactTries = *helpersObjects == ""
+	t.Log(r.history.summary())
+	shown := map[string]int{}
+	for _, v := range r.history.check() {
+		if shown[v.rule+v.driver]++; shown[v.rule+v.driver] <= 2 {
+			t.Errorf("%s: %s: %s", v.rule, v.driver, v.text)
+		}
+	}
+	if t.Failed() {
+		t.Logf("the history is in %s", r.history.save(t))
+	}
+}
+
+// helperRun is a cluster behind proxies, with its drivers.
+type helperRun struct {
+	*cluster
+	proxies []*proxy
+	fronts  []string       // their addresses
+	direct  *client.Client // bypasses them
+	version int            // of the object rows
+	work    string         // the drivers' directory
+	inputs  []io.Closer    // of the drivers
+
+	mu      sync.Mutex
+	history history
+}
+
+func startHelperRun(t *testing.T, seed uint64) *helperRun {
+	r := &helperRun{cluster: newCluster(t, 3), fronts: wiretest.Addrs(t, 3)}
+	r.history.drivers = strings.Split(*helpersDrivers, ",")
+	behind := map[string]string{}
+	for i, p := range r.nodes {
+		p.Args = append(p.Args, "--advertise", r.fronts[i])
+		behind[r.fronts[i]] = p.addr
+		r.proxies = append(r.proxies, startProxy(t, r.fronts[i], p.addr, seed+uint64(i)))
+	}
+	r.startAll()
+	r.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", r.connect())
+	_, r.cli = checkOut(t, *helpersObjects)
+	r.syncsh("deploy", "counter", "lock", "queue", "election", "testdata/clients/probe.lua", "-c", r.connect())
+	r.cli = ""
+	r.direct = nodetest.Dial(t.Context(), t, client.Config{Addrs: r.fronts, Timeout: 2 * client.DefaultTimeout, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", behind[addr])
+	}})
+	t.Cleanup(func() { r.direct.Close() })
+	r.deployRows(false)
+	r.call("lock", "try_acquire", "taken", "test", 86400)
+	r.call("queue", "configure", map[string]int{"tries": 1000})
+	return r
+}
+
+// checkOut returns the source tree and the binary of a commit; by default, of the tests.
+func checkOut(t *testing.T, commit string) (tree, program string) {
+	if commit == "" {
+		return "../../..", binary
+	}
+	tree = t.TempDir()
+	runIn(t, "../../..", "sh", "-c", `git archive "$0" | tar -x -C "$1"`, commit, tree)
+	runIn(t, tree, "go", "build", "-buildvcs=false", "-o", "syncsh", "./cmd/syncsh")
+	return tree, filepath.Join(tree, "syncsh")
+}
+
+func runIn(t *testing.T, dir string, command ...string) {
+	t.Helper()
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+}
+
+func (r *helperRun) call(object, method string, args ...any) []any {
+	values, err := r.direct.Call(r.t.Context(), object, method, args...)
+	if err != nil {
+		r.t.Errorf("%s:%s: %v", object, method, err)
+	}
+	return values
+}
+
+// deployRows starts a migration that halts, or lets it finish.
+func (r *helperRun) deployRows(halt bool) {
+	if halt || r.version == 0 {
+		r.version++
+	}
+	source := fmt.Sprintf(`local R = object("rows", {version = %d, stepwise = true})
+function R:migrate(from, cursor) if %v then assert(not cursor) return 1 end end
+function R.replicated:add() end`, r.version, halt)
+	if _, _, err := r.direct.Deploy(r.t.Context(), []client.Script{{Name: "rows.lua", Source: source}}); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *helperRun) startDrivers(seed uint64) {
+	tree, program := checkOut(r.t, *helpersClients)
+	r.cli = program
+	r.work, _ = r.writeClients("helpers")
+	r.cli = ""
+	for _, name := range []string{"helpers.lua", "helpers.go"} {
+		copyFile(r.t, "testdata/clients/"+name, filepath.Join(r.work, name))
+	}
+	runIn(r.t, tree, "go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver"), filepath.Join(r.work, "helpers.go"))
+	commands := map[string][]string{
+		"lua": {program, "run", "helpers.lua"}, "go": {"./driver"}, "ts": {"node", "helpers.js"},
+		"python": {"python3", "helpers.py"}, "asyncio": {"python3", "helpers.py"},
+	}
+	for i, name := range r.history.drivers {
+		first := i % len(r.fronts)
+		p := r.startProgram(r.work, commands[strings.TrimRight(name, "12")], "NAME="+name, fmt.Sprint("TTL=", helperTTL.Seconds()),
+			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.fronts[first:], r.fronts[:first]), ","))
+		r.inputs = append(r.inputs, p.in)
+		go r.listen(name, p.out)
+	}
+	if !r.awaitAll("ready", 0) {
+		r.t.Fatal("not all drivers have started")
+	}
+}
+
+func (r *helperRun) listen(driver string, lines *bufio.Scanner) {
+	for lines.Scan() {
+		r.note(parseRecord(driver, lines.Text()))
+	}
+	r.note(record{at: time.Now(), driver: driver, kind: "exit"})
+}
+
+func (r *helperRun) note(records ...record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.records = append(r.history.records, records...)
+}
+
+// noteFault records a fault that began then and has just ended.
+func (r *helperRun) noteFault(kind string, began time.Time) {
+	r.note(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
+}
+
+// awaitAll reports whether every driver makes a record with at least the number n in time.
+func (r *helperRun) awaitAll(kind string, n int64) bool {
+	return within(driversEnd, func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return !slices.ContainsFunc(r.history.drivers, func(driver string) bool {
+			return !slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
+		})
+	})
+}
+
+func within(d time.Duration, done func() bool) bool {
+	for by := time.Now().Add(d); !done(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(by) {
+			return false
+		}
+	}
+	return true
+}
+
+// tick emits the events, and takes the drivers' own locks as soon as they are free. A slow
+// response shows that the cluster is not healthy, whether or not the test is the cause.
+func (r *helperRun) tick(ctx context.Context) {
+	var locks []string
+	for _, name := range r.history.drivers {
+		locks = append(locks, "long-"+name, "brief-"+name)
+	}
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		began := time.Now()
+		var n int64
+		var tokens map[string]int64
+		if err := client.Scan(r.call("probe", "tick", locks), &n, &tokens); err != nil {
+			r.t.Error(err)
+		}
+		if time.Since(began) > helperTTL/8 {
+			r.noteFault("slow", began)
+		}
+		r.note(record{at: time.Now(), driver: "test", kind: "emit", n: n})
+		for lock, token := range tokens { // it was held at some time between the two
+			r.note(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
+		}
+	}
+}
+
+// produce puts jobs into the queue. Some outlast the ttl, some fail once, and some are too
+// large for a session to keep the response.
+func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
+	for n := 1; ctx.Err() == nil; n++ {
+		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
+		if random.IntN(20) == 0 {
+			job["seconds"] = 1.2 * helperTTL.Seconds()
+		}
+		if random.IntN(3) == 0 {
+			job["padding"] = strings.Repeat("x", 100_000)
+		}
+		r.note(record{at: time.Now(), driver: "test", kind: "put", subject: fmt.Sprint("job-", n)})
+		r.call("queue", "put", job)
+		time.Sleep(time.Duration(random.IntN(400)) * time.Millisecond)
+	}
+}
+
+// noteStalls records when the host was too busy to run this process. The drivers then count
+// as paused.
+func (r *helperRun) noteStalls(ctx context.Context) {
+	for ctx.Err() == nil {
+		began := time.Now()
+		if time.Sleep(10 * time.Millisecond); time.Since(began) > helperTTL/20 {
+			r.noteFault("stall", began)
+		}
+	}
+}
+
+// round injects each fault once, in random order, with healthy periods in between.
+func (r *helperRun) round(random *rand.Rand) {
+	ttls := func(from, to float64) time.Duration {
+		return time.Duration((from + (to-from)*random.Float64()) * float64(helperTTL))
+	}
+	respond := func(proxies []*proxy, f responseFault, d time.Duration) {
+		for _, p := range proxies {
+			p.set(f)
+			defer p.set(passResponses)
+		}
+		time.Sleep(d)
+	}
+	victim := func() *process { // mostly the leader
+		if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
+			return r.nodes[i]
+		}
+		return r.node(r.awaitHealthy(3).Leader)
+	}
+	faults := []struct {
+		name   string
+		inject func()
+	}{
+		{"short-delay", func() { respond(r.proxies, delayResponses, ttls(0.8, 0.9)) }},
+		{"long-delay", func() { respond(r.proxies, delayResponses, ttls(1.1, 1.3)) }},
+		{"drop", func() { respond(r.proxies[random.IntN(3):][:1], dropResponses, ttls(1, 1.3)) }},
+		{"cut", func() { respond(r.proxies, cutResponses, ttls(0.8, 1)) }},
+		{"kill", func() {
+			p := victim()
+			p.Kill()
+			time.Sleep(ttls(0.1, 0.5))
+			p.start(r.t)
+			r.awaitHealthy(3)
+		}},
+		{"pause", func() {
+			p := victim()
+			p.Signal(syscall.SIGSTOP)
+			time.Sleep(ttls(0.5, 1.2))
+			p.Signal(syscall.SIGCONT)
+			r.awaitHealthy(3)
+		}},
+	}
+	// A halted migration is no fault: it must not affect the other objects.
+	time.Sleep(ttls(0.3, 0.5))
+	r.deployRows(true)
+	time.Sleep(ttls(1.1, 1.2))
+	r.deployRows(false)
+	for _, i := range random.Perm(len(faults)) {
+		began := time.Now()
+		faults[i].inject()
+		r.noteFault(faults[i].name, began)
+		time.Sleep(ttls(0.5, 0.8))
+	}
+}
+
+// windDown lets the drivers finish the jobs and events, stops them, and records what is left.
+// The checks report whatever does not happen in time.
+func (r *helperRun) windDown() {
+	var jobs, ticks any
+	within(driversEnd, func() bool {
+		jobs, _ = r.direct.Get(r.t.Context(), "queue", "count")
+		return jobs == int64(0)
+	})
+	if jobs != int64(0) {
+		r.t.Errorf("jobs: %v remain in the queue", jobs)
+	}
+	ticks, err := r.direct.Get(r.t.Context(), "probe", "pair", "up")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.awaitAll("event", ticks.(int64))
+	if err := os.WriteFile(filepath.Join(r.work, "stop"), nil, 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+	r.awaitAll("left", 0)
+	var open int64
+	within(driversEnd, func() bool {
+		open = 0
+		for _, p := range r.proxies {
+			open += p.clients.Load()
+		}
+		return open == 0
+	})
+	r.note(record{at: time.Now(), driver: "test", kind: "left", n: open, text: "connections"})
+	for _, in := range r.inputs {
+		in.Close()
+	}
+	r.awaitAll("exit", 0)
+}

@@ -1,0 +1,156 @@
+// The Go driver of TestHelpers. helpers_test.go describes the workload and the records.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+var (
+	name    = os.Getenv("NAME")
+	ttl, _  = time.ParseDuration(os.Getenv("TTL") + "s")
+	seed, _ = strconv.ParseUint(os.Getenv("SEED"), 10, 64)
+	c       *client.Client
+	running sync.WaitGroup
+
+	ctx, stop = context.WithCancel(context.Background())
+)
+
+func record(kind, subject string, n any, text ...any) {
+	fmt.Printf("%.6f %s %s %d %q\n", float64(time.Now().UnixMicro())/1e6, kind, subject, n, fmt.Sprint(text...))
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+func loop(what string, step func(random *rand.Rand) error) {
+	running.Go(func() {
+		for random := rand.New(rand.NewPCG(seed, uint64(len(what)))); ctx.Err() == nil; sleep(ctx, 200*time.Millisecond) {
+			switch err := step(random); {
+			case err == nil, errors.Is(err, context.Canceled), errors.Is(err, client.ErrLocked), errors.Is(err, client.ErrLost):
+			case client.CodeOf(err) == client.CodeTimeout, client.CodeOf(err).Repeatable():
+				record("outage", what, 0, err)
+			default:
+				record("error", what, 0, err)
+			}
+		}
+	})
+}
+
+func timed(what string, f func() error) {
+	loop(what, func(*rand.Rand) error {
+		began := time.Now()
+		err := f()
+		record("took", what, time.Since(began).Milliseconds())
+		return err
+	})
+}
+
+func holder(lease string, keep func(random *rand.Rand, waited time.Duration) time.Duration) {
+	loop(lease, func(random *rand.Rand) error {
+		began := time.Now()
+		return c.Hold(ctx, "lock", lease, client.HoldOptions{TTL: ttl, Wait: 2 * time.Second}, func(held context.Context, token int64) error {
+			record("enter", lease, token)
+			if sleep(held, keep(random, time.Since(began))); context.Cause(held) == client.ErrLost {
+				record("lost", lease, token)
+			}
+			record("leave", lease, token)
+			return nil
+		})
+	})
+}
+
+func consume(random *rand.Rand) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var busy atomic.Bool
+	pause := time.Duration(1 + random.Int64N(int64(time.Second)))
+	running.Go(func() {
+		for sleep(ctx, pause); busy.Load(); {
+			time.Sleep(50 * time.Millisecond)
+		}
+		cancel()
+	})
+	return c.Consume(ctx, "queue", client.ConsumeOptions{TTL: ttl, Delay: 100 * time.Millisecond}, func(held context.Context, job client.Job) error {
+		busy.Store(true)
+		defer busy.Store(false)
+		var value struct {
+			N       int     `json:"n"`
+			Seconds float64 `json:"seconds"`
+			Fails   bool    `json:"fails"`
+		}
+		if err := job.Scan(&value); err != nil {
+			log.Fatal(err)
+		}
+		lease := fmt.Sprint("job-", value.N)
+		record("enter", lease, job.Receipt, job.Tries)
+		if sleep(held, time.Duration(value.Seconds*float64(time.Second))); context.Cause(held) == client.ErrLost {
+			record("lost", lease, job.Receipt)
+		}
+		if held.Err() != nil || value.Fails && job.Tries == 1 {
+			record("fail", lease, job.Receipt)
+			return errors.New("failed")
+		}
+		record("finish", lease, job.Receipt)
+		return nil
+	})
+}
+
+func events() {
+	o := client.WatchOptions{Topic: "tick", OnStart: func(uint64, uint64) { record("ready", "-", 0) }, OnOutage: func(error) {}}
+	for e, err := range c.Watch(ctx, o) {
+		if err != nil && ctx.Err() == nil {
+			record("error", "events", 0, err)
+		} else if e.Kind == client.WatchEmitted {
+			record("event", "tick", e.Event.Values[0])
+		}
+	}
+}
+
+func main() {
+	var err error
+	if c, err = client.Dial(ctx, client.Config{Addrs: strings.Split(os.Getenv("SYNCSH_CONNECT"), ",")}); err != nil {
+		log.Fatal(err)
+	}
+	running.Go(events)
+	holder("shared", func(random *rand.Rand, _ time.Duration) time.Duration {
+		return time.Duration(random.IntN(200)) * time.Millisecond
+	})
+	holder("long-"+name, func(*rand.Rand, time.Duration) time.Duration { return time.Hour })
+	holder("brief-"+name, func(_ *rand.Rand, waited time.Duration) time.Duration { return min(waited/time.Second, 1) * ttl })
+	timed("call", func() error { _, err := c.Call(ctx, "counter", "inc"); return err })
+	timed("migrating", func() error { c.Call(ctx, "rows", "add"); return nil })
+	timed("wait", func() error {
+		return c.Hold(ctx, "lock", "taken", client.HoldOptions{TTL: ttl, Wait: time.Second}, nil)
+	})
+	loop("consume", consume)
+
+	for _, err := os.Stat("stop"); err != nil; _, err = os.Stat("stop") {
+		time.Sleep(100 * time.Millisecond)
+	}
+	stop()
+	running.Wait()
+	c.Close()
+	for by := time.Now().Add(ttl); runtime.NumGoroutine() > 1 && time.Now().Before(by); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	stacks := make([]byte, 4096)
+	record("left", "-", runtime.NumGoroutine()-1, string(stacks[:runtime.Stack(stacks, true)]))
+	os.Stdin.Read(stacks) // the test counts connections first
+}

@@ -1,0 +1,120 @@
+-- The Lua driver of TestHelpers. helpers_test.go describes the workload and the records.
+local name, ttl = os.getenv("NAME"), tonumber(os.getenv("TTL"))
+math.randomseed(tonumber(os.getenv("SEED")))
+
+local function record(kind, subject, n, text)
+  print(string.format("%.6f %s %s %d %s", now(), kind, subject, n, text or ""))
+end
+
+local function stopped()
+  local file = io.open("stop")
+  return file and file:close()
+end
+
+local outages = {timeout = true, no_leader = true, overloaded = true, closed = true}
+local running = 0
+
+local function loop(what, step)
+  running = running + 1
+  after(0, function()
+    while not stopped() do
+      local ok, problem = pcall(step)
+      if not ok then
+        record(type(problem) == "table" and outages[problem.code] and "outage" or "error", what, 0, tostring(problem))
+      end
+      sleep(0.2)
+    end
+    running = running - 1
+  end)
+end
+
+local function timed(what, f)
+  loop(what, function()
+    local began = now()
+    local ok, problem = pcall(f)
+    record("took", what, (now() - began) * 1000)
+    if not ok and what ~= "migrating" then
+      error(problem, 0)
+    end
+  end)
+end
+
+local holds = 0
+
+-- seconds(waited) is how long to keep the lock.
+local function holder(lease, seconds)
+  loop(lease, function()
+    local began = now()
+    holds = holds + 1
+    local held = lock:hold(lease, name .. holds, ttl, function(h) record("lost", lease, h.token) end, 2)
+    if held then
+      record("enter", lease, held.token)
+      local by = now() + seconds(now() - began)
+      while now() < by and not held.lost and not stopped() do
+        sleep(0.05)
+      end
+      record(held.lost and "lost" or "leave", lease, held.token)
+      held:release()
+    end
+  end)
+end
+
+local events = watch({topic = "tick"}, function(n) record("event", "tick", n) end)
+record("ready", "-", 0)
+
+holder("shared", function() return math.random() / 5 end)
+holder("long-" .. name, function() return math.huge end)
+holder("brief-" .. name, function(waited) return waited > 1 and ttl or 0 end)
+timed("call", function() counter:inc() end)
+timed("migrating", function() rows:add() end)
+timed("wait", function() assert(not lock:hold("taken", name, ttl, nil, 1)) end)
+
+loop("consume", function()
+  local busy = false
+  local worker = queue:run(function(value, job)
+    local lease = "job-" .. value.n
+    busy = true
+    record("enter", lease, job.receipt, job.tries)
+    local check = every(0.02, function()
+      if job.lost then
+        record("lost", lease, job.receipt)
+      end
+    end)
+    os.execute("sleep " .. value.seconds)
+    check:stop()
+    busy = false
+    local fails = value.fails and job.tries == 1
+    record(job.lost and "lost" or fails and "fail" or "finish", lease, job.receipt)
+    assert(not fails and not job.lost)
+  end, ttl, 0.1)
+  repeat
+    sleep(math.random())
+  until not busy
+  worker:stop()
+end)
+
+-- Every Lua driver runs under the same candidate name.
+loop("campaign", function()
+  local token
+  local campaign = election:campaign("office", "candidate", ttl, function(h)
+    token = h.leading and h.token
+    if token then
+      record("enter", "office", token)
+    end
+  end, function()
+    if token then
+      record("lost", "office", token)
+    end
+  end)
+  sleep(math.random() * ttl)
+  if token then
+    record("leave", "office", token)
+  end
+  campaign:resign()
+end)
+
+while running > 0 do
+  sleep(0.1)
+end
+events:stop()
+record("left", "-", 0)                       -- a timer or watch that is left keeps the process alive

@@ -1,0 +1,182 @@
+"""The Python and asyncio drivers of TestHelpers. helpers_test.go describes the workload and the records."""
+
+import asyncio
+import contextlib
+import math
+import os
+import random
+import sys
+import threading
+import time
+
+from syncsh import AsyncLock, AsyncQueue, Cluster, Lock, Queue, SyncshError
+
+NAME, TTL = os.environ["NAME"], float(os.environ["TTL"])
+random.seed(os.environ["SEED"])
+cluster = Cluster()
+HOLDERS = {
+    "shared": lambda waited: random.random() / 5,
+    f"long-{NAME}": lambda waited: math.inf,
+    f"brief-{NAME}": lambda waited: TTL if waited > 1 else 0,
+}
+
+
+def record(kind, subject, n, text=""):
+    os.write(1, f"{time.time():.6f} {kind} {subject} {int(n)} {text}\n".encode())
+
+
+def stopped():
+    return os.path.exists("stop")
+
+
+@contextlib.contextmanager
+def reporting(what):
+    began = time.monotonic()
+    try:
+        yield
+    except SyncshError as e:
+        if e.code not in ("locked", "lock_lost") and what != "migrating":
+            record("outage" if e.status >= 503 else "error", what, 0, e)
+    if what in ("call", "migrating", "wait"):
+        record("took", what, (time.monotonic() - began) * 1000)
+
+
+def holding(lease, held, waited):
+    """Yields the pauses of a holder."""
+    record("enter", lease, held.token)
+    by = time.monotonic() + HOLDERS[lease](waited)
+    while time.monotonic() < by and not stopped():
+        yield 0.05
+        if held.lost:
+            break
+    record("lost" if held.lost else "leave", lease, held.token)
+
+
+def working(job):
+    """Yields the pauses of a worker, and raises ValueError if the job fails."""
+    lease, by = f"job-{job.value['n']}", time.monotonic() + job.value["seconds"]
+    record("enter", lease, job.receipt, job.tries)
+    while time.monotonic() < by and not job.lost:
+        yield 0.02
+    if job.lost or job.value["fails"] and job.tries == 1:
+        record("lost" if job.lost else "fail", lease, job.receipt)
+        raise ValueError
+    record("finish", lease, job.receipt)
+
+
+def with_threads(events):
+    def loop(what, step):
+        while not stopped():
+            with reporting(what):
+                step(what)
+            time.sleep(0.2)
+
+    def hold(lease):
+        began = time.monotonic()
+        held = Lock(cluster).hold(lease, ttl=TTL, wait=2, on_lost=lambda: record("lost", lease, held.token))
+        with held:
+            for pause in holding(lease, held, time.monotonic() - began):
+                time.sleep(pause)
+
+    def wait(_):
+        with Lock(cluster).hold("taken", ttl=TTL, wait=1):
+            record("error", "wait", 0, "entered")
+
+    def consume(_):
+        for job in Queue(cluster).consume(seconds=TTL, delay=0.1, timeout=1):
+            with contextlib.suppress(ValueError), job:
+                for pause in working(job):
+                    time.sleep(pause)
+
+    def follow():
+        time.sleep(1)  # the position was fixed before
+        with reporting("events"):
+            for event in events:
+                record("event", "tick", event["values"][0])
+
+    steps = dict.fromkeys(HOLDERS, hold)
+    steps.update(wait=wait, consume=consume, call=lambda _: cluster.call("counter", "inc"), migrating=lambda _: cluster.call("rows", "add"))
+    threads = [threading.Thread(target=loop, args=step) for step in steps.items()] + [threading.Thread(target=follow)]
+    for thread in threads:
+        thread.start()
+    while not stopped():
+        time.sleep(0.1)
+    events.close()
+    for thread in threads:
+        thread.join()
+    return []
+
+
+async def with_tasks(events):
+    async def loop(what, step):
+        while not stopped():
+            with reporting(what):
+                await step(what)
+            await asyncio.sleep(0.2)
+
+    async def hold(lease):
+        began = time.monotonic()
+        async with AsyncLock(cluster).hold(lease, ttl=TTL, wait=2) as held:
+            try:
+                for pause in holding(lease, held, time.monotonic() - began):
+                    await asyncio.sleep(pause)
+            except asyncio.CancelledError:
+                record("lost", lease, held.token)
+                raise
+
+    async def wait(_):
+        async with AsyncLock(cluster).hold("taken", ttl=TTL, wait=1):
+            record("error", "wait", 0, "entered")
+
+    async def consume(_):
+        busy = False
+
+        async def work():
+            nonlocal busy
+            async for job in AsyncQueue(cluster).consume(seconds=TTL, delay=0.1):
+                busy = True
+                with contextlib.suppress(ValueError):
+                    async with job:
+                        for pause in working(job):
+                            await asyncio.sleep(pause)
+                busy = False
+
+        task = asyncio.create_task(work())
+        await asyncio.sleep(random.random())
+        while busy and not task.done():
+            await asyncio.sleep(0.05)
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+
+    async def follow():
+        await asyncio.sleep(1)  # the position was fixed before
+        with reporting("events"):
+            async for event in events:
+                record("event", "tick", event["values"][0])
+
+    steps = dict.fromkeys(HOLDERS, hold)
+    steps.update(wait=wait, consume=consume, call=lambda _: cluster.acall("counter", "inc"), migrating=lambda _: cluster.acall("rows", "add"))
+    following = asyncio.create_task(follow())
+    await asyncio.gather(*(loop(*step) for step in steps.items()))
+    events.close()
+    await following
+    await asyncio.sleep(1)
+    return list(asyncio.all_tasks() - {asyncio.current_task()})
+
+
+def main():
+    events = cluster.events("tick")
+    record("ready", "-", 0)
+    tasks = asyncio.run(with_tasks(events)) if NAME == "asyncio" else with_threads(events)
+    if hasattr(cluster, "close"):  # earlier releases lack it
+        cluster.close()
+    by = time.monotonic() + TTL
+    while threading.active_count() > 1 and time.monotonic() < by:
+        time.sleep(0.05)
+    left = tasks + threading.enumerate()[1:]
+    record("left", "-", len(left), left)
+    sys.stdin.read()  # the test counts connections first
+
+
+main()

@@ -1,0 +1,27 @@
+--- What TestHelpers changes while the drivers run.
+local Probe = object "probe"
+
+function Probe:init()
+  self.pair = {up = 0, down = 0}             -- their sum is 0 between calls
+  self.held = {}                             -- locks that were held at the last tick
+end
+
+--- Emits the next number, and briefly takes each lock that has become free.
+---@param names string[]
+---@return integer n
+---@return table<string, integer> tokens
+function Probe.replicated:tick(names)
+  local tokens = {}
+  for _, name in ipairs(names) do
+    local held = lock:is_acquired(name) ~= nil
+    if self.held[name] and not held then
+      tokens[name] = lock:try_acquire(name, "rival", 1)
+      lock:release(name, "rival")
+    end
+    self.held[name] = held
+  end
+  self.pair.up = self.pair.up + 1
+  emit("tick", self.pair.up)
+  self.pair.down = self.pair.down - 1
+  return self.pair.up, tokens
+end
