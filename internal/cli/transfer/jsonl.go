@@ -6,9 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"strconv"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 // The fields of a line that Export writes. Like jsonvalue's forms they start with a $,
@@ -69,12 +73,80 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 	}
 	switch column := fields[o.Key]; {
 	case o.Key == "" && (!exported || o.NoKey || len(o.Params) == 1 && o.Params[0].Name != "..."):
-		return client.EncodeArgs(row)
+		return typedArgs(o, row)
 	case exported && (o.Key == "" || o.Key == keyField || o.Key == keyColumn):
 	case column == nil:
 		return nil, fmt.Errorf("the row has no field %q for --key", o.Key)
 	default:
 		key = column
 	}
-	return client.EncodeArgs(key, row)
+	return typedArgs(o, key, row)
+}
+
+// typedArgs encodes arguments after it has converted them, and the fields of the row, to the
+// types that the method declares.
+func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
+	for i, param := range o.Params[:min(len(args), len(o.Params))] {
+		if args[i], err = convert(args[i], param, o.Declared); err != nil {
+			return nil, err
+		}
+		row, isObject := args[i].(map[string]any)
+		if !isObject {
+			continue
+		}
+		for _, f := range o.Declared.Resolve(param.Type).Fields {
+			if row[f.Name], err = convert(row[f.Name], f, o.Declared); err != nil {
+				return nil, err
+			} else if row[f.Name] == nil {
+				delete(row, f.Name)
+			}
+		}
+	}
+	return client.EncodeArgs(args...)
+}
+
+// convert gives a JSON value the type of a field. A string is read like a cell of CSV, and an
+// integer may become a string; other mismatches are errors.
+func convert(v any, f signature.Field, declared signature.Types) (any, error) {
+	c := column{name: f.Name, typ: typeOf(f.Type, declared, 0), required: !f.Optional, decimal: "."}
+	if c.typ == typeString && !declared.Only(f.Type, signature.String) {
+		return v, nil // of any type
+	}
+	fits := c.typ == typeJSON && declared.Resolve(f.Type).Kind == signature.Union
+	switch v := v.(type) {
+	case nil:
+		if c.required {
+			return nil, fmt.Errorf("%q is missing, but the method requires a value", c.name)
+		}
+		return nil, nil
+	case string:
+		if c.omits(v) {
+			return nil, nil
+		}
+		cell, err := c.appendCell(codec.AppendArrayLen(nil, 1), v)
+		if err != nil || c.typ == typeString {
+			return v, err
+		}
+		values, err := client.DecodeValues(cell)
+		if err != nil {
+			return nil, err
+		}
+		return values[0], nil
+	case float64:
+		whole := v == math.Trunc(v) && math.Abs(v) <= 1<<53
+		if c.typ == typeString && whole {
+			return strconv.FormatInt(int64(v), 10), nil
+		}
+		fits = fits || c.typ == typeNumber || c.typ == typeInteger && whole
+	case bool:
+		fits = fits || c.typ == typeBoolean
+	case []byte:
+		fits = c.typ == typeString
+	default:
+		fits = c.typ == typeJSON
+	}
+	if !fits {
+		return nil, fmt.Errorf("%q is not of the type that the method declares, %s", c.name, f.Type)
+	}
+	return v, nil
 }
