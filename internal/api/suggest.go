@@ -51,25 +51,22 @@ func distance(a, b string) int {
 	if len(a) > suggestBytesMax || len(b) > suggestBytesMax {
 		return suggestBytesMax
 	}
-	rows := make([][]int, len(a)+1)
-	for i := range rows {
-		rows[i] = make([]int, len(b)+1)
-		rows[i][0] = i
-	}
-	for j := range rows[0] {
-		rows[0][j] = j
+	var before, above, row [suggestBytesMax + 1]uint8 // the distances of a[:i-2], a[:i-1] and a[:i] to each b[:j]
+	for j := range len(b) + 1 {
+		row[j] = uint8(j)
 	}
 	for i := 1; i <= len(a); i++ {
+		before, above, row[0] = above, row, uint8(i)
 		for j := 1; j <= len(b); j++ {
-			cost := 1
+			cost := uint8(1)
 			if a[i-1] == b[j-1] {
 				cost = 0
 			}
-			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
+			row[j] = min(above[j]+1, row[j-1]+1, above[j-1]+cost)
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
+				row[j] = min(row[j], before[j-2]+1)
 			}
 		}
 	}
-	return rows[len(a)][len(b)]
+	return int(row[len(b)])
 }

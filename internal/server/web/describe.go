@@ -44,6 +44,9 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 		if d := known.described[object]; d != nil {
 			return d, nil
 		}
+		if _, listed := known.catalog.Object(object); !listed { // the caller tries again, so spare it the search for a suggestion
+			return &description{Description: new(command.Description), signatures: known.signatures}, nil
+		}
 		return known.describe(object), nil
 	}
 	a.mu.Unlock()
