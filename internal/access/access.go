@@ -185,9 +185,10 @@ func (r Rights) Allow(n Need) bool {
 
 // Sees reports whether the rights include an object or any of its methods. Its name, methods
 // and source are then listed.
-func (r Rights) Sees(object string) bool {
-	return r.Allow(Need{Right: Read, Object: object}) || r.hasMethodOf(object)
-}
+func (r Rights) Sees(object string) bool { return r.Reads(object) || r.hasMethodOf(object) }
+
+// Reads reports whether the rights include an object's state, or with "" that of all objects.
+func (r Rights) Reads(object string) bool { return r.Allow(Need{Right: Read, Object: object}) }
 
 func (r Rights) hasMethodOf(object string) bool {
 	return slices.ContainsFunc(r, func(g Grant) bool {

@@ -2,7 +2,6 @@ package command
 
 import (
 	"fmt"
-	"iter"
 
 	"github.com/syncsh/syncsh/internal/codec"
 )
@@ -116,7 +115,7 @@ func ReadBatch(data []byte, span uint32) (*Batch, error) {
 
 // Commands yields each encoded command with its position, and stops at the first error. It
 // can be used once.
-func (b *Batch) Commands() iter.Seq2[int, []byte] {
+func (b *Batch) Commands() func(yield func(int, []byte) bool) {
 	return func(yield func(int, []byte) bool) {
 		for i := 0; i < b.Count && b.err == nil; i++ {
 			var cmd []byte

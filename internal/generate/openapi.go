@@ -187,11 +187,13 @@ var problem = Schema{
 	"type":     "object",
 	"required": []string{"type", "status", "code", "detail"},
 	"properties": Schema{
-		"type":     Schema{"type": "string"},
-		"status":   Schema{"type": "integer"},
-		"code":     Schema{"type": "string", "description": "which error it is, for programs"},
-		"detail":   Schema{"type": "string", "description": "what is wrong, for people"},
-		"happened": Schema{"type": []string{"boolean", "null"}, "description": "whether the call changed anything; null: unknown"},
+		"type":      Schema{"type": "string"},
+		"status":    Schema{"type": "integer"},
+		"code":      Schema{"type": "string", "description": "which error it is, for programs"},
+		"detail":    Schema{"type": "string", "description": "what is wrong, for people"},
+		"happened":  Schema{"type": []string{"boolean", "null"}, "description": "whether the call changed anything; null: unknown"},
+		"traceback": Schema{"type": "string", "description": "where the method failed, innermost function first"},
+		"index":     Schema{"type": "integer", "description": "of the failed call in the log, or of the state that a query read"},
 	},
 }
 

@@ -1,5 +1,7 @@
 package wire
 
+import "slices"
+
 // UsageObjectsMax is how many objects a Usage lists.
 const UsageObjectsMax = 100
 
@@ -15,4 +17,14 @@ type Usage struct {
 type ObjectUsage struct {
 	Name  string `msgpack:"name" json:"name"`
 	Bytes int64  `msgpack:"bytes" json:"bytes"`
+}
+
+// VisibleUsage returns a copy of u, which may be nil, that lists only the visible objects.
+func VisibleUsage(u *Usage, visible func(object string) bool) *Usage {
+	if u == nil {
+		return nil
+	}
+	limited := *u
+	limited.Objects = slices.DeleteFunc(slices.Clone(u.Objects), func(o ObjectUsage) bool { return !visible(o.Name) })
+	return &limited
 }

@@ -251,13 +251,13 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	return gossip.DecodeState(b)
 }
 
-// machineOptions sends what replicated code prints, and the errors of timers, to the
+// machineOptions sends what replicated code prints, and the errors of calls and timers, to the
 // log. With Config.Print, only what the leader prints is passed on, to that function.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
-		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed}
+		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed, Failed: n.callFailed}
 	}
-	return luafsm.Options{Print: func(object, text string) {
+	return luafsm.Options{Failed: n.callFailed, Print: func(object, text string) {
 		if n.leads.Load() {
 			n.print(object, text)
 		}

@@ -52,7 +52,11 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	defer v.Release()
 	q, _ := n.queriers.Get().(*luafsm.Querier)
 	if q == nil {
-		q = &luafsm.Querier{Print: n.print}
+		q = &luafsm.Querier{Print: n.print, Failed: func(f luafsm.Failure) {
+			if f.Result.Code != command.CodeBudget { // retried below
+				n.callFailed(f)
+			}
+		}}
 	}
 	defer n.queriers.Put(q)
 	var room [1]openCall

@@ -22,7 +22,7 @@ const (
 
 // relayStatus fetches another member's status for a client that reaches only this node,
 // as through a port-forward. It is called on the loop's goroutine.
-func (l *loop) relayStatus(to replica.Replier, id uint64, ask uint64, member raft.ID) {
+func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint64, member raft.ID) {
 	fail := func(code command.Code, why any) {
 		to.Reply(id, command.AppendError(nil, 0, code, fmt.Sprintf("status of member %s: %v", member, why), "", nil))
 	}
@@ -48,7 +48,7 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, ask uint64, member raf
 		if s, err := l.statusAt(ctx, addr, ask&^wire.AskMember); err != nil {
 			fail(command.CodeNotFound, err) // a code that clients don't retry
 		} else {
-			to.Reply(id, statusResult(s))
+			to.Reply(id, statusResult(l.statusFor(login, *s)))
 		}
 	})
 }

@@ -111,3 +111,14 @@ func (c *clientConn) rights() access.Rights {
 func (c *clientConn) mayRead(object string) bool {
 	return c.user.Name == "" || c.rights().Allow(access.Need{Right: access.Read, Object: object})
 }
+
+// statusFor removes from a status what it says about objects and scripts that a user may not
+// read. An empty login is a member's.
+func (n *Node) statusFor(login string, s wire.NodeStatus) *wire.NodeStatus {
+	u, known := n.users().Of(login)
+	if login != "" && !(known && u.Rights.Reads("")) {
+		s.State = wire.VisibleUsage(s.State, func(object string) bool { return known && u.Rights.Reads(object) })
+		s.UpgradeError = ""
+	}
+	return &s
+}

@@ -60,16 +60,19 @@ func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 		return
 	}
 	if member := wire.DecodeStatusRelay(req.Payload); member != 0 {
-		l.relayStatus(to, req.ID, ask, member)
+		l.relayStatus(to, req.ID, req.Login, ask, member)
 		return
 	}
 	t := &l.statuses
 	if t.status == nil {
 		s := l.status()
-		t.status, t.result = &s, statusResult(&s)
+		t.status, t.results = &s, map[string][]byte{}
 	}
 	if ask&wire.AskCalls == 0 {
-		to.Reply(req.ID, t.result)
+		if t.results[req.Login] == nil {
+			t.results[req.Login] = statusResult(l.statusFor(req.Login, *t.status))
+		}
+		to.Reply(req.ID, t.results[req.Login])
 		return
 	}
 	l.reports.push(reportAsk{to, req.ID, t.status})
@@ -77,8 +80,8 @@ func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 
 // statusAnswers are given to all who ask for the status within one drain of the inbox.
 type statusAnswers struct {
-	status *wire.NodeStatus // nil: nobody has asked
-	result []byte
+	status  *wire.NodeStatus  // nil: nobody has asked
+	results map[string][]byte // by login
 }
 
 // reportAsk is a request for what was counted of calls.

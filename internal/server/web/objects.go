@@ -187,7 +187,7 @@ func (a *account) manage(w http.ResponseWriter, r *http.Request, payload []byte)
 }
 
 // getStatus is GET /v1/status, as `syncsh status --json`.
-func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, _ *account) error {
+func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
 		return err
@@ -201,6 +201,9 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, _ *account) e
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
+	}
+	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // it was requested as a member
+		status.State, status.UpgradeHeldBy = wire.VisibleUsage(status.State, rights.Reads), nil
 	}
 	return s.writeJSON(w, http.StatusOK, status)
 }

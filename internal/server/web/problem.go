@@ -20,6 +20,7 @@ type problem struct {
 	Happened *bool           `json:"happened"`            // null: not known
 	Value    json.RawMessage `json:"value,omitempty"`     // given to error() by the method
 	Trace    string          `json:"traceback,omitempty"` // lines of scripts
+	Index    uint64          `json:"index,omitempty"`     // of the call in the log, or of the state that a query read
 }
 
 func (p *problem) Error() string { return p.Detail }
@@ -77,7 +78,9 @@ func problemOf(err error) *problem {
 		status = http.StatusInternalServerError
 	}
 	p := refuse(status, e.Code.String(), "%s", e.Message)
-	p.Trace = e.Traceback
+	if p.Trace = e.Traceback; e.Code == client.CodeScript || e.Code == client.CodeBudget {
+		p.Index = e.Index
+	}
 	if e.Value != nil {
 		p.Value, _ = jsonvalue.Append(nil, e.Value) // without it the message is there
 	}

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+const (
+	// redactedMax bounds the values of arguments that are searched for in a message; with more,
+	// only the message's position is logged.
+	redactedMax = 200
+	// redactedPrefix bytes identify a longer string, of which a message may have only the start.
+	redactedPrefix = 32
+)
+
+// callFailed logs the script error of a client's call or query, at most once per timerWindow
+// for each method and line, so that an expected error does not hide a new one.
+func (n *Node) callFailed(f luafsm.Failure) {
+	if f.Clock != 0 && f.Clock < n.started.UnixMilli() {
+		return // replayed after a restart
+	}
+	at, _, _ := strings.Cut(f.Result.Traceback, ": in ")
+	leftOut, write := n.timers.count(f.Prototype+":"+f.Method+" "+at, time.Now())
+	if !write {
+		return
+	}
+	what := "call failed"
+	if f.Clock == 0 {
+		what = "query failed"
+	}
+	n.log.Warn(what, "object", f.Object, "method", f.Method, "user", f.User, "index", f.Result.Index,
+		"at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)
+}
+
+// position is how a script's error message begins.
+var position = regexp.MustCompile(`^[^\s:]+(:\d+)+: `)
+
+// redact replaces the strings and numbers of encoded arguments in an error message with "?", and
+// drops the message's position. Values that the script has transformed are not recognized.
+func redact(message string, args []byte) string {
+	message = position.ReplaceAllString(message, "")
+	d := codec.NewDecoder(args)
+	for seen := 0; d.Left() > 0; seen++ {
+		value, err := nextScalar(&d)
+		switch {
+		case err != nil || seen == redactedMax:
+			return "?"
+		case len(value) > redactedPrefix:
+			if before, _, found := strings.Cut(message, value[:redactedPrefix]); found {
+				message = before + "?"
+			}
+		case value != "":
+			message = replaceWord(message, value)
+		}
+	}
+	return message
+}
+
+// nextScalar reads a string or number as Lua would write it. It enters tables, and returns ""
+// for them and for other values.
+func nextScalar(d *codec.Decoder) (text string, err error) {
+	switch d.Peek() {
+	case codec.KindArray:
+		_, err = d.ArrayLen()
+	case codec.KindMap:
+		_, err = d.MapLen()
+	case codec.KindInt, codec.KindFloat:
+		n, err := d.Number()
+		return lualib.FormatNumber(n), err
+	case codec.KindNil, codec.KindBool:
+		_, err = d.Raw()
+	default:
+		b, err := d.Bytes()
+		return string(b[:min(len(b), redactedPrefix+1)]), err
+	}
+	return "", err
+}
+
+// replaceWord replaces value with "?". A short value counts only as a whole word, or "a" would
+// make the message unreadable.
+func replaceWord(message, value string) string {
+	const shortBytes = 3
+	if len(value) > shortBytes {
+		return strings.ReplaceAll(message, value, "?")
+	}
+	word, err := regexp.Compile(`(^|\W)` + regexp.QuoteMeta(value) + `($|\W)`)
+	if err != nil { // not UTF-8
+		return strings.ReplaceAll(message, value, "?")
+	}
+	return word.ReplaceAllString(word.ReplaceAllString(message, "${1}?${2}"), "${1}?${2}") // adjacent matches share a separator
+}

@@ -1,0 +1,65 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// getUsers is GET /v1/users, as `syncsh user list --json`.
+func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account) error {
+	o, err := optionsOf(r)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := o.within(r.Context())
+	defer cancel()
+	users, err := a.client.Users(ctx)
+	if err != nil {
+		return err
+	}
+	return s.writeJSON(w, http.StatusOK, append([]client.UserInfo{}, users...))
+}
+
+// putUser is PUT /v1/users/anna with {"rights":["call:counter"]}. Each request issues a new
+// secret, so it takes no idempotency key: after a lost response it is simply repeated.
+func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account) error {
+	o, err := optionsOf(r)
+	if err != nil {
+		return err
+	}
+	body, release, err := s.bodies.read(w, r)
+	defer release()
+	if err != nil {
+		return err
+	}
+	v, release, err := s.bodies.parse(body, &options{})
+	defer release()
+	fields, _ := v.(map[string]any)
+	list, _ := fields["rights"].([]any)
+	if err != nil || len(list) == 0 || len(fields) != 1 {
+		return cmp.Or[error](err, badArgument(`expected the user's permissions, such as {"rights":["call:counter"]}`))
+	}
+	name, rights := r.PathValue("name"), make([]string, len(list))
+	for i := range list {
+		rights[i], _ = list[i].(string)
+	}
+	if _, err := access.ParseRights(rights); err != nil {
+		return err
+	}
+	ctx, cancel := o.within(r.Context())
+	defer cancel()
+	secret, err := a.client.AddUser(ctx, name, rights...)
+	if err != nil {
+		return err
+	}
+	return s.writeJSON(w, http.StatusOK, map[string]any{"name": name, "rights": rights, "secret": secret})
+}
+
+// deleteUser is DELETE /v1/users/anna.
+func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account) error {
+	return a.manage(w, r, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
+}
