@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/sim/virtual"
@@ -29,6 +30,9 @@ type Client struct {
 	name string
 	node *member // asked last
 	dead bool
+
+	user       access.User // without a name: a member
+	registered bool        // the cluster knows the user
 
 	session uint64 // 0 until it is open
 	opening bool
@@ -88,6 +92,10 @@ func (c *Client) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload [
 		timeout = callTimeout
 	}
 	a := &call{c: c, op: op, mode: mode, payload: payload, done: done, pause: retryMin}
+	if err := c.denied(a.need()); err != nil {
+		c.w.After(0, func() { done(command.Result{Code: command.CodeDenied}, err) })
+		return
+	}
 	a.expiry = c.w.After(timeout, a.expire)
 	c.w.provoke()
 	c.enter(a)
@@ -130,7 +138,10 @@ func (c *Client) open() {
 	if c.opening || c.session != 0 {
 		return
 	}
-	c.opening = true
+	if c.opening = true; c.user.Name != "" && !c.registered {
+		c.register()
+		return
+	}
 	a := &call{c: c, op: wire.OpPropose, payload: command.AppendOpen(nil), pause: retryMin}
 	a.expiry = c.w.After(callTimeout, a.expire)
 	a.done = func(res command.Result, err error) {
@@ -205,6 +216,9 @@ func (a *call) begin() {
 func (t *try) request() wire.Request {
 	a := t.call
 	req := wire.Request{ID: t.id, Op: a.op, Mode: a.mode, TimeoutMs: uint32(tryTimeout.Milliseconds()), Payload: a.payload}
+	if a.c.user.Name != "" {
+		req.Login = a.c.user.Login()
+	}
 	if a.session != 0 {
 		req.Payload = command.AppendIn(nil, a.payload, a.session, a.serial, a.c.floor)
 	}

@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
@@ -65,6 +66,10 @@ type Watch struct {
 // picture.
 func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 	w := &Watch{c: c, o: o, tell: tell}
+	if err := c.denied(access.Need{Right: access.Read, Object: o.Object, Any: o.Topic != "", Whole: o.Topic != ""}); err != nil {
+		w.arrive(Update{Err: err})
+		w.stopped = true
+	}
 	w.begin()
 	return w
 }
@@ -233,7 +238,9 @@ func (w *Watch) pass(t Update) {
 		if t.Event.Seq <= w.seen {
 			return
 		}
-		w.seen = t.Event.Seq
+		if w.seen = t.Event.Seq; w.c.denied(access.Need{Right: access.Read, Object: t.Event.Object}) != nil {
+			return
+		}
 	}
 	w.arrive(t)
 }

@@ -61,7 +61,7 @@ func (p *testRun) methods() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"equal": p.equal, "differ": p.differ, "truthy": p.truthy, "falsy": p.falsy, "near": p.near, "fails": p.fails,
 		"eventually": p.eventually, "fail": p.fail, "skip": p.skip, "log": p.log, "sleep": p.sleep, "followers": p.followers,
-		"kill": p.kill, "cut": p.cutOff, "client": p.client,
+		"kill": p.kill, "cut": p.cutOff, "client": p.client, "user": p.user,
 		"nodes":   func(l *lua.LState) int { return shell.Return(l, list(p.world.Nodes())) },
 		"leader":  func(l *lua.LState) int { return shell.Return(l, lua.LString(p.awaitLeader(l))) },
 		"restart": func(l *lua.LState) int { return onNode(l, p.world.Restart) },
@@ -336,15 +336,43 @@ func (p *testRun) client(l *lua.LState) int {
 	if !named {
 		name = "client"
 	}
-	c := &program{p, p.world.NewClient(name), nil}
-	c.process = p.session.NewProcess(Connection{c.client})
-	t := l.NewTable()
-	t.RawSetString("name", lua.LString(name))
-	guard(l, t, "client", c.methods())
+	t := p.newProgram(l, p.world.NewClient(name))
 	if named {
 		p.clients[name] = t
 	}
 	return shell.Return(l, t)
+}
+
+// user is t:user(name [, permission...]): a client that is logged in as a new user, by default
+// with the permission call. Later, the name alone returns the same client.
+func (p *testRun) user(l *lua.LState) int {
+	name, permissions := l.CheckString(2), []string(nil)
+	for i := 3; i <= l.GetTop(); i++ {
+		permissions = append(permissions, l.CheckString(i))
+	}
+	key := "user\x00" + name
+	if p.clients[key] == nil {
+		if permissions == nil {
+			permissions = []string{"call"}
+		}
+		c, err := p.world.NewUser(name, permissions)
+		if err != nil {
+			l.RaiseError("%v", err)
+		}
+		p.clients[key] = p.newProgram(l, c)
+	} else if permissions != nil {
+		l.RaiseError("user %s exists already", name)
+	}
+	return shell.Return(l, p.clients[key])
+}
+
+// newProgram returns the table that stands for a client.
+func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
+	c := &program{p, client, p.session.NewProcess(Connection{client})}
+	t := l.NewTable()
+	t.RawSetString("name", lua.LString(client.Name()))
+	guard(l, t, "client", c.methods())
+	return t
 }
 
 // program is a client of a test.

@@ -306,10 +306,17 @@ func (p *Process) Work(works []replica.Work, done *replica.Done) int {
 	return len(works)
 }
 
+// Sender is a replica.Replier whose queries run as a user.
+type Sender interface{ User() access.User }
+
 // Read implements replica.Effects.
 func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
 	p.After(p.host.Takes(Read), func() {
 		for _, q := range queries {
+			p.querier.User = access.User{}
+			if s, ok := q.Ticket.To.(Sender); ok {
+				p.querier.User = s.User()
+			}
 			if r, ok := q.Ticket.To.(Reader); ok {
 				r.Read(p.querier, v)
 			} else {

@@ -1,0 +1,60 @@
+package lab
+
+import (
+	"crypto/sha256"
+
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// NewUser returns a client that is logged in as a user. The user is added to the cluster
+// before the client's first call.
+func (w *World) NewUser(name string, permissions []string) (*Client, error) {
+	rights, err := access.ParseRights(permissions)
+	if err == nil {
+		err = access.CheckName(name)
+	}
+	c, key := w.NewClient(name), sha256.Sum256([]byte(name))
+	c.user = access.User{Name: name, Public: key[:], Node: key[:], Rights: rights}
+	return c, err
+}
+
+// register adds the client's user, and then opens its session.
+func (c *Client) register() {
+	add := command.AppendSetUser(nil, 0, 0, c.user.Name, c.user.Public, c.user.Node, c.user.Rights.Strings())
+	c.w.NewClient("admin").Do(wire.OpPropose, wire.Linearizable, 0, add, func(_ command.Result, err error) {
+		c.opening, c.registered = false, err == nil
+		c.admit()
+	})
+}
+
+// denied is the error of a request that the client's user may not send, as a node would
+// return it; otherwise nil.
+func (c *Client) denied(need access.Need) error {
+	if c.user.Name == "" || c.user.Rights.Allow(need) {
+		return nil
+	}
+	return &command.Error{Code: command.CodeDenied, Message: c.user.Rights.Denied(c.user.Name, need)}
+}
+
+// need is what a command requires. Queries are checked when they run.
+func (a *call) need() access.Need {
+	h, fields, err := command.Split(a.payload)
+	if a.op == wire.OpQuery || err != nil {
+		return access.Need{}
+	}
+	need, _ := access.OfCommand(h.Kind, fields)
+	return need
+}
+
+// User implements virtual.Sender. Descriptions are not limited to what the user may see,
+// because all clients of a test share one.
+func (t *try) User() access.User {
+	d := codec.NewDecoder(t.call.payload)
+	if kind, _ := command.DecodeQueryKind(&d); kind == command.Catalog || kind == command.Describe {
+		return access.User{}
+	}
+	return t.call.c.user
+}
