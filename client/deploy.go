@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -40,4 +41,30 @@ func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report
 		e.Cause = ErrConflict
 	}
 	return report, index, err
+}
+
+// Deployment is the last deploy that changed a script or, together with it, one of its modules.
+type Deployment struct {
+	Script   string
+	Index    uint64    // in the log
+	Time     time.Time // by the log's clock
+	By       string    // a user, "node NAME" for a startup file, or empty without a login
+	Previous string    // the source that it replaced, if that was requested and is still kept
+}
+
+// Deployments lists the last deploy of each script, except those before machine version 3. It
+// requires permission to read all objects.
+func (c *Client) Deployments(ctx context.Context, withPrevious bool) ([]Deployment, error) {
+	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendDeploymentsQuery(nil, withPrevious))
+	if command.Unsupported(err) && CodeOf(err) != CodeDenied { // an older node
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	decoded, err := decodeOne(res, command.DecodeDeployments)
+	list := make([]Deployment, len(decoded))
+	for i, d := range decoded {
+		list[i] = Deployment{d.Script, d.Index, time.UnixMilli(d.Clock), d.By, d.Previous}
+	}
+	return list, err
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
@@ -26,65 +28,121 @@ Modules that a script requires are read from its directory and deployed with it.
 Other scripts are affected only if they require the same modules.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
-of that name exists. 'syncsh scripts --library' lists the library.`,
+of that name exists. 'syncsh scripts --library' lists the library.
+
+--previous takes names of deployed scripts and undoes their last deploy, including
+the modules that it replaced. It restores code, not data, and refuses to go back
+across a raise of an object's version.`,
 		Example: `  syncsh deploy scripts/counter.lua
   syncsh deploy -c 127.0.0.1:7401 *.lua
-  syncsh deploy queue lock`,
+  syncsh deploy queue lock
+  syncsh deploy --diff --dry-run shop.lua
+  syncsh deploy --previous shop`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	f := addClientFlags(cmd)
-	var dryRun bool
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
-	cmd.ValidArgsFunction = completeScripts
-	cmd.RunE = func(cmd *cobra.Command, files []string) error {
-		given, err := deploy.ReadScripts(files)
+	var o deployFlags
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
+	cmd.Flags().BoolVar(&o.diff, "diff", false, "first print a unified diff against the deployed sources")
+	cmd.Flags().BoolVar(&o.previous, "previous", false, "deploy the sources that the last deploy of these scripts replaced")
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if o.previous {
+			return f.completeDeployed(cmd, args, word)
+		}
+		return completeScripts(cmd, args, word)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		o.json = f.json
+		if o.previous {
+			return f.with(cmd, func(ctx context.Context, c *client.Client) error {
+				return deploy.ExplainRollback(o.run(ctx, c, args, nil))
+			})
+		}
+		given, err := deploy.ReadScripts(args)
 		if err != nil {
 			return err
 		}
-		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			given, err := deploy.AsDeployed(ctx, c, files, given)
-			if err != nil {
-				return err
-			}
-			if dryRun {
-				return printDryRun(ctx, c, given, f.json)
-			}
-			warnings := deploy.Warnings(ctx, c, given)
-			for _, line := range warnings {
-				fmt.Fprintln(tty.Stderr, line)
-			}
-			report, err := deploy.Run(ctx, c, given)
-			if err != nil {
-				return err
-			}
-			for _, line := range report {
-				if !f.json && !slices.Contains(warnings, line) {
-					fmt.Fprintln(tty.Stdout, line)
-				}
-			}
-			if err := awaitMigrations(ctx, c, report); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(map[string]any{"deployed": deploy.ScriptNames(given), "report": report})
-			}
-			fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(deploy.ScriptNames(given), ", "))
-			return nil
-		})
+		return f.with(cmd, func(ctx context.Context, c *client.Client) error { return o.run(ctx, c, args, given) })
 	}
 	return cmd
 }
 
+type deployFlags struct{ dryRun, diff, previous, json bool }
+
+// run deploys what args name; given are the scripts read from them, if they are files.
+func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, given []command.Script) (err error) {
+	var deployed command.Description
+	var deployer deploy.Deployer = c
+	if o.diff || o.previous { // what is shown or undone must be what is replaced
+		if deployed, err = c.Describe(ctx); err != nil {
+			return err
+		}
+		deployer = deploy.Over{Client: c, Read: &deployed}
+	}
+	if o.previous {
+		given, err = deploy.Previous(ctx, c, &deployed, args)
+	} else {
+		given, err = deploy.AsDeployed(ctx, c, args, given)
+	}
+	if err != nil {
+		return err
+	}
+	out := map[string]any{}
+	if o.diff && o.json {
+		out["diff"] = unifiedDiff(&deployed, given)
+	} else if o.diff {
+		fmt.Fprint(tty.Stdout, unifiedDiff(&deployed, given))
+	}
+	if o.dryRun {
+		return o.printDryRun(ctx, c, given, out)
+	}
+	warnings := deploy.Warnings(ctx, c, given)
+	for _, line := range warnings {
+		fmt.Fprintln(tty.Stderr, line)
+	}
+	report, err := deploy.Run(ctx, deployer, given)
+	if err != nil {
+		return err
+	}
+	for _, line := range report {
+		if !o.json && !slices.Contains(warnings, line) {
+			fmt.Fprintln(tty.Stdout, line)
+		}
+	}
+	if err := awaitMigrations(ctx, c, report); err != nil {
+		return err
+	}
+	if out["deployed"], out["report"] = deploy.ScriptNames(given), report; o.json {
+		return printJSON(out)
+	}
+	fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(deploy.ScriptNames(given), ", "))
+	return nil
+}
+
+// unifiedDiff compares the deployed scripts with those given.
+func unifiedDiff(deployed *command.Description, given []command.Script) string {
+	var all []byte
+	for _, s := range given {
+		old, exists := deploy.Deployed(deployed, s.Name)
+		if old.Name = "deployed/" + s.Name; !exists {
+			old.Name = "/dev/null"
+		}
+		_, hunks, _ := bytes.Cut(diff.Diff(old.Name, []byte(old.Source), "new/"+s.Name, []byte(s.Source)), []byte("\n")) // after "diff OLD NEW"
+		all = append(all, hunks...)
+	}
+	return string(all)
+}
+
 // printDryRun prints what a deploy would report. Warnings make it fail, so that a pipeline
 // can stop before the deploy.
-func printDryRun(ctx context.Context, c *client.Client, given []command.Script, asJSON bool) error {
+func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, out map[string]any) error {
 	report, err := deploy.DryRun(ctx, c, given)
 	if err != nil {
 		return err
 	}
 	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
-	if asJSON {
-		return failUnless(safe, printJSON(map[string]any{"deployed": []string{}, "report": report, "scripts": names}))
+	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {
+		return failUnless(safe, printJSON(out))
 	}
 	report = append(report, "would deploy "+strings.Join(names, ", "), "dry run: nothing was deployed")
 	_, err = fmt.Fprintln(tty.Stdout, strings.Join(report, "\n"))

@@ -36,9 +36,10 @@ func run() int {
 		fmt.Fprintln(tty.Stderr, "syncsh:", shell.ErrInterruptedWrite)
 	} else if err != nil && !errors.As(err, &exit) && !errors.Is(err, shell.ErrInterrupted) {
 		json := cmd.Flags().Lookup("json")
-		text := shell.ErrorText(err, json != nil && json.Value.String() == "true")
+		all := json != nil && json.Value.String() == "true"
+		text := shell.ErrorText(err, all)
 		text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
-		fmt.Fprintln(tty.Stderr, "syncsh: "+text+shell.DeployPlace(err)+shell.TracebackLines(err))
+		fmt.Fprintln(tty.Stderr, "syncsh: "+text+shell.DeployPlace(err)+shell.CallLines(err, all))
 		var refused *deploy.Error
 		if errors.As(err, &refused) {
 			clientHint(refused.Scripts)

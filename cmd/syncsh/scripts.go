@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/scripts"
@@ -20,7 +22,7 @@ func newScripts() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "scripts",
 		Short:   "List the deployed scripts and their objects",
-		Example: "  syncsh scripts\n  syncsh scripts --json\n  syncsh scripts --library",
+		Example: "  syncsh scripts\n  syncsh scripts --json\n  syncsh scripts show counter\n  syncsh scripts --library",
 		Args:    cobra.NoArgs,
 	}
 	cmd.Flags().BoolVar(&library, "library", false, "list the built-in objects that can be deployed by name; needs no cluster")
@@ -34,7 +36,16 @@ func newScripts() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			deploys, err := c.Deployments(ctx, false)
+			if err != nil && client.CodeOf(err) != client.CodeDenied {
+				return err
+			}
 			list := api.ScriptList(&d)
+			for _, last := range deploys {
+				if i := slices.IndexFunc(list, func(e api.ScriptEntry) bool { return e.Name == last.Script }); i >= 0 {
+					list[i].Index, list[i].Time, list[i].By = last.Index, last.Time.UTC(), last.By
+				}
+			}
 			if f.json {
 				return printJSON(list)
 			}
@@ -42,7 +53,65 @@ func newScripts() *cobra.Command {
 			return nil
 		})
 	}
+	cmd.AddCommand(newScriptsShow())
 	return cmd
+}
+
+func newScriptsShow() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Print the source of a deployed script and its modules",
+		Long: `Prints the deployed source of a script, which may be named by one of its objects.
+If it requires modules, they follow it, and a comment line names each file.`,
+		Example: "  syncsh scripts show counter\n  syncsh scripts show --previous --no-modules shop.lua >old.lua",
+		Args:    cobra.ExactArgs(1),
+	}
+	previous := cmd.Flags().Bool("previous", false, "print what 'syncsh deploy --previous' would deploy")
+	alone := cmd.Flags().Bool("no-modules", false, "print only the script itself, byte for byte")
+	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+		d, err := c.Describe(ctx)
+		if err != nil {
+			return err
+		}
+		script, err := deploy.Named(&d, args[0])
+		list := deploy.WithRequired(nil, script, func(name string) (client.Script, bool) { return deploy.Deployed(&d, name) })
+		if *previous && err == nil {
+			list, err = deploy.Previous(ctx, c, &d, args)
+		}
+		if err != nil {
+			return err
+		}
+		if *alone {
+			list = list[:1]
+		}
+		return printSources(list, f.json)
+	})
+	cmd.ValidArgsFunction = f.completeDeployed
+	return cmd
+}
+
+// printSources prints scripts. Their JSON is what POST /v1/scripts takes.
+func printSources(list []client.Script, asJSON bool) error {
+	sources, texts := map[string]string{}, []string{}
+	for _, s := range list {
+		if sources[s.Name] = s.Source; len(list) > 1 {
+			s.Source = "-- ==> " + s.Name + " <==\n" + strings.TrimSuffix(s.Source, "\n") + "\n"
+		}
+		texts = append(texts, s.Source)
+	}
+	if asJSON {
+		return printJSON(sources)
+	}
+	_, err := fmt.Fprint(tty.Stdout, strings.Join(texts, "\n"))
+	return err
+}
+
+// completeDeployed completes the names of deployed scripts.
+func (f *clientFlags) completeDeployed(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	return f.completeWith(cmd, func(ctx context.Context, c *client.Client) []cobra.Completion {
+		d, _ := c.Describe(ctx)
+		return deploy.ScriptNames(d.Scripts)
+	})
 }
 
 // listLibrary shows the scripts of the library, each with the first sentence of

@@ -57,6 +57,7 @@ var endings = map[string]string{
 	"syncsh restore":          "0 1 2 json",
 	"syncsh run":              "0 1 2 3 4 5 7 130 json",
 	"syncsh scripts":          "0 2 3 4 5 130 json",
+	"syncsh scripts show":     "0 1 2 json",
 	"syncsh settings":         "0 1 2 3 4 5 130 json",
 	"syncsh snapshot":         "0 2 3 4 5 130 json",
 	"syncsh status":           "0 1 2 3 4 5 130 143 json",

@@ -43,8 +43,10 @@ is shown only once. If the user exists, its permissions and secret are replaced.
   admin           also users, members, settings, transfer, snapshot and backup
 
 Each permission includes those above it. OBJECTS is a comma-separated list of
-names; a trailing * matches any suffix.`,
+names; a trailing * matches any suffix. OBJECT.METHOD grants one method, but
+none of the object's state, watches or events.`,
 		Example: `  syncsh user add anna read call:counter,kv* --key-file cluster.key -c 10.0.0.1:7400
+  syncsh user add ben call:board.take,board.mine --key-file cluster.key
   syncsh user add ci deploy --key-file cluster.key >ci.txt`,
 		Args: cobra.MinimumNArgs(2),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"io"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -19,6 +20,12 @@ type ScriptEntry struct {
 	Name    string        `json:"name"`
 	Bytes   int           `json:"bytes"`
 	Objects []ObjectEntry `json:"objects"`
+	Hash    string        `json:"sha256"`
+
+	// Of its last deploy, if that is known:
+	Index uint64    `json:"index,omitempty"`
+	Time  time.Time `json:"time,omitzero"`
+	By    string    `json:"by,omitempty"`
 }
 
 // ObjectEntry is an object of a script.
@@ -32,7 +39,7 @@ type ObjectEntry struct {
 func ScriptList(d *command.Description) []ScriptEntry {
 	out := []ScriptEntry{}
 	for _, sc := range d.Scripts {
-		e := ScriptEntry{Name: sc.Name, Bytes: len(sc.Source), Objects: []ObjectEntry{}}
+		e := ScriptEntry{Name: sc.Name, Bytes: len(sc.Source), Objects: []ObjectEntry{}, Hash: sc.Hash()}
 		for _, o := range d.Objects {
 			if o.Script == sc.Name {
 				e.Objects = append(e.Objects, ObjectEntry{o.Name, o.Version, o.MethodNames()})

@@ -88,12 +88,13 @@ func namesObject(s command.Script) bool {
 // NeedsUpgrade ends a message about a feature that machine version 1 lacks.
 const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh status' shows the version in force)"
 
-// explainUpgrade amends the errors with which machine version 1 refuses newer features.
+// explainUpgrade amends the errors with which earlier machine versions refuse newer features.
 func explainUpgrade(err error) {
 	var failed *command.Error
 	if errors.As(err, &failed) {
 		failed.Message = strings.NewReplacer(luafsm.Missing("require"), "require "+NeedsUpgrade,
-			"unknown option 'stepwise'", "stepwise "+NeedsUpgrade).Replace(failed.Message)
+			"unknown option 'stepwise'", "stepwise "+NeedsUpgrade,
+			"unknown option 'strict'", "strict "+strings.Replace(NeedsUpgrade, "2", "3", 1)).Replace(failed.Message)
 	}
 }
 

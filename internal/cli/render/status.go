@@ -3,6 +3,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -185,13 +186,17 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 		fmt.Fprintln(w, "no scripts are deployed")
 		return
 	}
-	rows := [][]string{{"SCRIPT", "BYTES", "OBJECTS"}}
+	rows := [][]string{{"SCRIPT", "BYTES", "SHA256", "DEPLOYED", "BY", "OBJECTS"}}
 	for _, sc := range list {
 		var names []string
 		for _, o := range sc.Objects {
 			names = append(names, o.Name)
 		}
-		rows = append(rows, []string{sc.Name, fmt.Sprint(sc.Bytes), strings.Join(names, " ")})
+		deployed := "-"
+		if !sc.Time.IsZero() {
+			deployed = sc.Time.Format(time.RFC3339)
+		}
+		rows = append(rows, []string{sc.Name, fmt.Sprint(sc.Bytes), sc.Hash[:12], deployed, cmp.Or(sc.By, "-"), strings.Join(names, " ")})
 	}
 	table(w, rows)
 }

@@ -39,7 +39,7 @@ func init() { // refers to itself through .help
 		{".drop", "OBJECT", "removes an object and its state", dotDrop},
 		{".all", "", "prints the last results again, uncut", dotAll},
 		{".page", "", "shows them in $PAGER, less if it is not set", dotPage},
-		{".explain", "CALL", "runs a call such as counter:inc(5) on a copy and shows what it would change", dotExplain},
+		{".explain", "CALL", "shows what a call would change: counter:inc(5), or: as USER counter:inc(5)", dotExplain},
 		{".watch", "[PERIOD] EXPR", "shows the expression's value, as often as 1s or 500ms says", dotWatch},
 		{".stop", "", "stops .watch, all timers and watches", dotStop},
 		{".time", "on|off", "prints how long each input took, and where its calls spent their time", onOff(".time", func(s *shell.Session) *atomic.Bool { return &s.Timing })},

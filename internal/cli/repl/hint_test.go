@@ -21,7 +21,7 @@ func TestHint(t *testing.T) {
 		".stale o":                         ".stale on|off  reads from this node without asking the leader",
 		".explain counter:inc(":            "counter:inc(by)  Adds `by`.",
 		".watch 1s counter:inc(":           "counter:inc(by)  Adds `by`.",
-		".explain counter:inc(1)":          ".explain CALL  runs a call such as counter:inc(5) on a copy and shows what it would change",
+		".explain counter:inc(1)":          ".explain CALL  shows what a call would change: counter:inc(5), or: as USER counter:inc(5)",
 		"":                                 "",
 	} {
 		if got := hintFor(&d, dotCommands, in); got != want {

@@ -99,6 +99,9 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 	mt.RawSetString("__index", l.G.Global)
 	env.Metatable = mt
 	env.RawSetString("object", l.NewFunction(func(l *lua.LState) int {
+		if p := proxyIn(l.Get(1)); p != nil { // object(self)
+			return Return(l, lua.LString(p.name))
+		}
 		name := l.CheckString(1)
 		if _, ok := l.Get(2).(lua.LString); ok { // another object with the methods of one: nothing to load
 			return Return(l, definition(l))

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -62,6 +63,24 @@ func traceback(err error) string {
 		return call.Traceback + "\n" + t.Traceback
 	}
 	return t.Traceback
+}
+
+// CallLines is TracebackLines for a process that ends with an error. If a method failed in the
+// cluster, it adds the log index. A refusal without a position, as by error(text, 0), is meant
+// to be read as it is, and gets neither unless all is wanted.
+func CallLines(err error, all bool) string {
+	var call *command.Error
+	lines := TracebackLines(err)
+	if !errors.As(err, &call) || call.Traceback == "" || call.Index == 0 {
+		return lines
+	}
+	if at, _, _ := strings.Cut(call.Traceback, ": in "); !all && lines == "" && !strings.HasPrefix(call.Message, at+": ") {
+		return ""
+	}
+	if lines == "" {
+		lines = "\n  " + strings.ReplaceAll(call.Traceback, "\n", "\n  ")
+	}
+	return fmt.Sprintf("%s\n  log index %d", lines, call.Index)
 }
 
 // TracebackLines is traceback as it follows an error's text, each line on its own

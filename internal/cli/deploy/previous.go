@@ -1,0 +1,111 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+)
+
+// Named finds a deployed script by its name, with or without .lua, or by an object's name.
+func Named(d *command.Description, name string) (command.Script, error) {
+	for _, script := range []string{name, name + ".lua"} {
+		if s, ok := Deployed(d, script); ok {
+			return s, nil
+		}
+	}
+	if _, ok := d.Object(name); ok {
+		return ScriptOf(d, name)
+	}
+	return command.Script{}, &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf("no script '%s' is deployed%s", name, api.Suggest(name, ScriptNames(d.Scripts)))}
+}
+
+// Deployed returns the script of a name; its source is empty if there is none.
+func Deployed(d *command.Description, name string) (command.Script, bool) {
+	if i := slices.IndexFunc(d.Scripts, func(s command.Script) bool { return s.Name == name }); i >= 0 {
+		return d.Scripts[i], true
+	}
+	return command.Script{Name: name}, false
+}
+
+// WithRequired appends a script and the modules that it requires, directly or through others,
+// unless list has them. find returns a module's script, or false to leave it out.
+func WithRequired(list []command.Script, s command.Script, find func(name string) (command.Script, bool)) []command.Script {
+	if slices.Contains(list, s) {
+		return list
+	}
+	list = append(list, s)
+	for _, r := range lint.Requires(s) {
+		if module, ok := find(r.Module + ".lua"); ok {
+			list = WithRequired(list, module, find)
+		}
+	}
+	return list
+}
+
+// Previous returns the sources that the last deploy of the named scripts replaced, with those
+// of their modules that the same deploy replaced. d must be read before the call.
+func Previous(ctx context.Context, c *client.Client, d *command.Description, names []string) (scripts []command.Script, err error) {
+	list, err := c.Deployments(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	last := map[string]client.Deployment{}
+	for _, l := range list {
+		last[l.Script] = l
+	}
+	for _, name := range names {
+		s, err := Named(d, name)
+		if err != nil {
+			return nil, err
+		}
+		undone := last[s.Name]
+		if undone.Previous == "" {
+			return nil, &command.Error{Code: command.CodeNotFound, Message: "no previous source of " + s.Name +
+				" is kept: it is new, was deployed before machine version 3, or later deploys needed the room"}
+		}
+		scripts = WithRequired(scripts, command.Script{Name: s.Name, Source: undone.Previous}, func(module string) (command.Script, bool) {
+			l := last[module]
+			return command.Script{Name: module, Source: l.Previous}, l.Index == undone.Index && l.Previous != ""
+		})
+	}
+	return scripts, nil
+}
+
+// lowered matches the state machine's refusal of a script with an earlier object version.
+var lowered = regexp.MustCompile(`object (\w+) has version (\d+), the script says \d+$`)
+
+// ExplainRollback says what to do if err refuses a previous source because of a version raise.
+func ExplainRollback(err error) error {
+	var failed *command.Error
+	if !errors.As(err, &failed) {
+		return err
+	}
+	m := lowered.FindStringSubmatch(failed.Message)
+	if m == nil {
+		return err
+	}
+	return &command.Error{Code: failed.Code, Message: fmt.Sprintf("the last deploy raised %s to version %s, and the previous code may not understand "+
+		"the migrated state. Save it with 'syncsh scripts show --previous %[1]s', give it a version above %[2]s and a migrate that converts the state back, and deploy that", m[1], m[2])}
+}
+
+// Over is a Deployer whose deploys apply only while the scripts are as in Read.
+type Over struct {
+	*client.Client
+	Read *command.Description
+}
+
+// Deploy implements Deployer.
+func (o Over) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
+	read := make([]command.Script, len(scripts))
+	for i, s := range scripts {
+		read[i], _ = Deployed(o.Read, s.Name)
+	}
+	return o.DeployOver(ctx, read, scripts)
+}
