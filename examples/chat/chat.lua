@@ -3,7 +3,7 @@
 --- something. The last 100 messages are kept. Changes are O(log n).
 ---
 --- Events: `chat` (line) for each message, and when somebody comes or goes.
-local Chat = object "chat"
+local Chat = object("chat", {strict = true})
 
 local lines_most, people_most = 100, 1000
 
@@ -14,7 +14,7 @@ function Chat:init()
 end
 
 local function check_name(method, name)
-  if type(name) ~= "string" or name == "" or #name > 64 then
+  if name == "" or #name > 64 then
     error("chat:" .. method .. ": name must be a text of 1 to 64 bytes", 0)
   end
 end
@@ -31,6 +31,7 @@ end
 
 --- Joins. Returns the log index of the call, and what was said up to it: all else
 --- comes as events behind that index.
+---@param name string
 function Chat.replicated:join(name)
   check_name("join(name)", name)
   if not self.people[name] then
@@ -48,9 +49,11 @@ function Chat.replicated:join(name)
 end
 
 --- Says something.
+---@param name string
+---@param text string
 function Chat.replicated:say(name, text)
   check_name("say(name, text)", name)
-  if type(text) ~= "string" or text == "" or #text > 1000 then
+  if text == "" or #text > 1000 then
     error("chat:say(name, text): text must be a text of 1 to 1000 bytes", 0)
   end
   if not self.people[name] then
@@ -60,6 +63,7 @@ function Chat.replicated:say(name, text)
 end
 
 --- Leaves.
+---@param name string
 function Chat.replicated:leave(name)
   check_name("leave(name)", name)
   if self.people[name] then

@@ -1,7 +1,9 @@
 --- A configuration store. Each setting has a rule, so no program that watches gets
 --- to see a value that it can't use; values that belong together change together.
 --- They lie in config.settings. Costs are O(log n) a setting.
-local Config = object "config"
+local Config = object("config", {strict = true})
+
+---@alias config.Value string|number|boolean
 
 local settings_most = 1000
 
@@ -26,18 +28,19 @@ end
 
 --- Makes a setting with a first value. `least` and `most` bound a number, or the
 --- length of a text.
+---@param name string
+---@param value config.Value
+---@param least? number
+---@param most? number
 function Config.replicated:define(name, value, least, most)
   local method = "define(name, value, least, most)"
   local kind = type(value)
-  if type(name) ~= "string" or name == "" or #name > 64 then
+  if name == "" or #name > 64 then
     error("config:" .. method .. ": name must be a text of 1 to 64 bytes", 0)
-  end
-  if kind ~= "string" and kind ~= "number" and kind ~= "boolean" then
-    error("config:" .. method .. ": value must be a string, number or boolean", 0)
   end
   if kind == "boolean" then
     least, most = nil, nil
-  elseif type(least) ~= "number" or type(most) ~= "number" then
+  elseif not (least and most) then
     error("config:" .. method .. ": least and most must be numbers", 0)
   end
   if not self.rules[name] then
@@ -52,10 +55,8 @@ function Config.replicated:define(name, value, least, most)
 end
 
 --- Changes all settings of the table `values`, or none if one of them is refused.
+---@param values table<string, config.Value>
 function Config.replicated:set(values)
-  if type(values) ~= "table" then
-    error("config:set(values): values must be a table, such as {workers = 8}", 0)
-  end
   for name, value in pairs(values) do
     check("set(values)", self.rules[name], name, value)
     self.settings[name] = value
@@ -63,6 +64,7 @@ function Config.replicated:set(values)
 end
 
 --- Returns the value of a setting, nil if there is none.
+---@param name string
 function Config.query:get(name)
   return self.settings[name]
 end

@@ -4,7 +4,7 @@
 --- is O(1).
 ---
 --- Events: `ran` (slot, who) when a slot is done.
-local Cron = object "cron"
+local Cron = object("cron", {strict = true})
 
 function Cron:init()
   self.last = 0                              -- slot that was done last
@@ -13,9 +13,6 @@ end
 
 -- Refuses a leader that has been replaced and does not know it yet.
 local function fence(self, method, token)
-  if type(token) ~= "number" then
-    error("cron:" .. method .. ": token must be a number, as the election gives it", 0)
-  end
   if token < self.token then
     error("cron:" .. method .. ": another leads since token " .. token, 0)
   end
@@ -23,8 +20,9 @@ local function fence(self, method, token)
 end
 
 --- Lets slots of `seconds` begin now.
+---@param seconds number
 function Cron.replicated:begin(seconds)
-  if type(seconds) ~= "number" or not (seconds > 0 and seconds <= 86400) then
+  if seconds <= 0 or seconds > 86400 then
     error("cron:begin(seconds): seconds must be a number above 0 and at most 86400", 0)
   end
   self.begun, self.seconds, self.last = now(), seconds, 0
@@ -32,6 +30,7 @@ end
 
 --- Returns the slot that is to be done now; nil if none is due. A slot whose run
 --- never ended is given again.
+---@param token integer
 function Cron.replicated:next(token)
   fence(self, "next(token)", token)
   local slot = self.last + 1
@@ -42,10 +41,13 @@ function Cron.replicated:next(token)
 end
 
 --- Says that `who` has done a slot. Fails if it was done before, or if another leads.
+---@param slot integer
+---@param token integer
+---@param who string
 function Cron.replicated:done(slot, token, who)
   fence(self, "done(slot, token, who)", token)
   if slot ~= self.last + 1 then
-    error("cron:done(slot, token, who): slot " .. self.last + 1 .. " is next, not " .. tostring(slot), 0)
+    error("cron:done(slot, token, who): slot " .. self.last + 1 .. " is next, not " .. slot, 0)
   end
   self.last = slot
   emit("ran", slot, who)

@@ -1,5 +1,5 @@
 --- Counts the visits to all copies of the service.
-local Visits = object "visits"
+local Visits = object("visits", {strict = true})
 
 function Visits:init() self.count = 0 end
 

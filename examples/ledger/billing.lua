@@ -3,9 +3,16 @@
 --- are one call, so there is all of it or nothing. Every change has a key, a text
 --- that the caller makes up once: the same key again changes nothing.
 ---
+--- Customers who log in get only `buy` and `mine`, which act for the caller.
+---
 --- Changes are O(log n). A statement has the last 100 lines; how many customers and
 --- keys there may be is up to the ledger.
-local Billing = object "billing"
+local Billing = object("billing", {strict = true})
+
+---@class billing.Line
+---@field text string
+---@field amount integer
+---@field balance integer
 
 local shop, lines_most = "shop", 100
 
@@ -13,10 +20,14 @@ function Billing:init()
   self.statements = {}                       -- customer -> {from, to, lines}, lines from..to are kept
 end
 
-local function check_customer(method, customer)
-  if type(customer) ~= "string" or customer == shop then
-    error("billing:" .. method .. ": customer must be a text, and not " .. shop, 0)
-  end
+local function check_customer(customer)
+  if customer == shop then error("the shop is not a customer", 0) end
+end
+
+-- Returns the name of the user who is calling.
+local function me()
+  local _, user = caller()
+  return user or error("log in as a customer", 0)
 end
 
 -- Adds a line to a statement and forgets the oldest when there are too many.
@@ -35,8 +46,12 @@ local function write(self, customer, text, amount, balance)
 end
 
 --- A customer pays `amount` in. Returns the customer's balance.
+---@param customer string
+---@param amount integer
+---@param key string
+---@return integer balance
 function Billing.replicated:pay(customer, amount, key)
-  check_customer("pay(customer, amount, key)", customer)
+  check_customer(customer)
   ledger:open(customer)
   local again = ledger:known(key)
   local balance = ledger:deposit(customer, amount, key)
@@ -48,11 +63,14 @@ end
 
 --- Charges a customer `amount` for `text`. Returns the customer's balance; fails,
 --- with nothing changed, if there is too little.
+---@param customer string
+---@param amount integer
+---@param key string
+---@param text string
+---@return integer balance
 function Billing.replicated:charge(customer, amount, key, text)
-  check_customer("charge(customer, amount, key, text)", customer)
-  if type(text) ~= "string" or #text > 256 then
-    error("billing:charge(customer, amount, key, text): text must be a text of at most 256 bytes", 0)
-  end
+  check_customer(customer)
+  if #text > 256 then error("the text is longer than 256 bytes", 0) end
   ledger:open(shop)
   local again = ledger:known(key)
   local balance = ledger:transfer(customer, shop, amount, key)
@@ -63,7 +81,10 @@ function Billing.replicated:charge(customer, amount, key, text)
 end
 
 --- Returns the last `limit` (default 10) lines of a customer's statement, the oldest
---- first, as tables with `text`, `amount` and `balance`.
+--- first.
+---@param customer string
+---@param limit? integer
+---@return billing.Line[]
 function Billing.query:statement(customer, limit)
   local out, s = {}, self.statements[customer]
   if s then
@@ -74,7 +95,24 @@ function Billing.query:statement(customer, limit)
   return out
 end
 
+--- Charges the caller. Each customer has keys of their own.
+---@param amount integer
+---@param key string
+---@param text string
+---@return integer balance
+function Billing.replicated:buy(amount, key, text)
+  return self:charge(me(), amount, "buy " .. me() .. " " .. key, text)
+end
+
+--- Returns the caller's statement.
+---@param limit? integer
+---@return billing.Line[]
+function Billing.query:mine(limit)
+  return self:statement(me(), limit)
+end
+
 --- Returns what the shop has earned.
+---@return integer
 function Billing.query:income()
   return ledger:balance(shop) or 0
 end

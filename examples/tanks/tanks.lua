@@ -3,7 +3,7 @@
 --- all. Every call is O(1), `sums` O(regions).
 ---
 --- Events: `tanks_gone` (region, player, how many there were) when none is left.
-local Tanks = object "tanks"
+local Tanks = object("tanks", {strict = true})
 
 local tanks_most, regions_most = 1000000, 100
 
@@ -14,14 +14,15 @@ function Tanks:init()
 end
 
 local function check_text(what, v)
-  if type(v) ~= "string" or v == "" or #v > 64 then
+  if v == "" or #v > 64 then
     error("tanks:destroy(region, player): " .. what .. " must be a text of 1 to 64 bytes", 0)
   end
 end
 
 --- Begins an event with `n` tanks. Fails while one goes on.
+---@param n integer
 function Tanks.replicated:begin(n)
-  if type(n) ~= "number" or n % 1 ~= 0 or n < 1 or n > tanks_most then
+  if n < 1 or n > tanks_most then
     error("tanks:begin(n): n must be a whole number from 1 to " .. tanks_most, 0)
   end
   if self.left > 0 then
@@ -32,6 +33,8 @@ function Tanks.replicated:begin(n)
 end
 
 --- Destroys a tank. Returns how many are left; nil if there was none to destroy.
+---@param region string
+---@param player string
 function Tanks.replicated:destroy(region, player)
   check_text("region", region)
   check_text("player", player)
@@ -54,6 +57,7 @@ function Tanks.replicated:destroy(region, player)
 end
 
 --- Returns how many tanks a region has destroyed.
+---@param region string
 function Tanks.query:of(region)
   return self.count[region] or 0
 end

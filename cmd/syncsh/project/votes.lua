@@ -1,5 +1,5 @@
 --- Votes: who has how many.
-local Votes = object "votes"
+local Votes = object("votes", {strict = true}) -- arguments must fit their annotations
 
 function Votes:init()                        -- once, when the object comes into being
   self.counts = {}                           -- choice -> votes

@@ -7,9 +7,10 @@
 --- Defines an object while a script is loaded: its methods are then written
 --- `function X.replicated:m()`, `function X.query:m()` and `function X:m()`. With the name
 --- of another object as its second argument it has that one's methods and a state of its
---- own. Client code gets the object.
+--- own. Client code gets the object. In a method, `object(self)` returns the object's name.
+---@overload fun(self: table): string
 ---@param name string
----@param options? {version: integer}|string
+---@param options? {version?: integer, strict?: boolean, stepwise?: boolean}|string
 ---@return table
 function object(name, options) end
 
