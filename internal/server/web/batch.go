@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	// aheadBytesMax bounds the answers that wait for one before them: no further line
 	// begins then.
 	aheadBytesMax = 16 << 20
+	// flushAfter is how long finished lines wait for the others with "Prefer: order=any".
+	flushAfter = 20 * time.Millisecond
 )
 
 // line is one call of a batch and how it ended.
@@ -96,6 +99,7 @@ type batch struct {
 	ended chan *line // as they end
 
 	begun, written int
+	next           int // the position after that of the line written last
 	open           int
 	waiting        int // bytes of answers that are not written
 
@@ -108,36 +112,33 @@ type batch struct {
 func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 	var out []byte
 	answers := &b.a.server.answers
+	anyOrder, slow := b.o.anyOrder && b.n > 1 && b.n <= linesMax, false
+	var late <-chan time.Time
+	if anyOrder {
+		late = time.After(flushAfter)
+	}
 	for b.written < b.n {
 		for b.begun < b.n && b.begun-b.written < len(b.lines) && b.waiting < aheadBytesMax {
 			b.begin()
 		}
-		for !b.line(b.written).done {
-			select {
-			case l := <-b.ended:
-				if b.open--; l.job != nil && l.job.d != nil && maybeOutdated(l.err) && b.replaced(l.job) {
-					b.start(l)
-					continue
-				}
-				l.done = true
-				b.waiting += len(l.res.Values)
-			case <-r.Context().Done():
-				return // what was begun goes on
+		select {
+		case l := <-b.ended:
+			if b.open--; l.job != nil && l.job.d != nil && maybeOutdated(l.err) && b.replaced(l.job) {
+				b.start(l)
+				break
 			}
+			l.done = true
+			b.waiting += len(l.res.Values)
+			if anyOrder {
+				out = b.write(out, l)
+			}
+		case <-late:
+			slow = true
+		case <-r.Context().Done():
+			return // what was begun goes on
 		}
-		for b.written < b.begun && b.line(b.written).done {
-			l := b.line(b.written)
-			b.note(l)
-			if l.err == nil && !answers.room(len(l.res.Values)) {
-				l.err = l.job.dropped()
-			}
-			if l.err == nil {
-				b.a.reshape(b.ctx, l.job, l.res)
-			}
-			out = append(b.appendLine(out, l), '\n')
-			b.waiting -= len(l.res.Values)
-			*l = line{}
-			b.written++
+		for !anyOrder && b.written < b.begun && b.line(b.written).done {
+			out = b.write(out, b.line(b.written))
 		}
 		switch {
 		case b.unavailable != nil && b.written == b.n:
@@ -146,13 +147,32 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 		case b.unavailable != nil && b.written <= linesMax: // the status is still open
 		case b.written == b.n:
 			answers.send(w, out) //nolint:errcheck // the client is gone
-		case len(out) >= chunkBytes:
+		case len(out) >= chunkBytes, slow && len(out) > 0 && len(b.ended) == 0:
 			if answers.sendNow(w, out) != nil {
 				return
 			}
 			out, b.served, b.unavailable = out[:0], true, nil
 		}
 	}
+}
+
+// write appends the response to a line. It has a position unless it follows the previous one.
+func (b *batch) write(out []byte, l *line) []byte {
+	b.note(l)
+	if l.err == nil && !b.a.server.answers.room(len(l.res.Values)) {
+		l.err = l.job.dropped()
+	}
+	if l.err == nil {
+		b.a.reshape(b.ctx, l.job, l.res)
+	}
+	if out = b.appendLine(out, l); l.n != b.next {
+		out = fmt.Appendf(out[:len(out)-1], `,"position":%d}`, l.n)
+	}
+	b.waiting -= len(l.res.Values)
+	b.next = l.n + 1
+	b.written++
+	*l = line{}
+	return append(out, '\n')
 }
 
 func (b *batch) line(i int) *line { return &b.lines[i%len(b.lines)] }

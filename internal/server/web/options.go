@@ -26,6 +26,7 @@ type options struct {
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the sender's integers are 64-bit floats
 	heartbeat time.Duration // of a watch
+	anyOrder  bool          // the lines of a batch may be returned as they finish
 }
 
 // timeoutMax is longer than any proxy waits.
@@ -98,6 +99,8 @@ func (o *options) prefer(headers []string) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(preference), "="); name {
 		case "values":
 			o.exact = value == "exact"
+		case "order":
+			o.anyOrder = value == "any"
 		case "heartbeat":
 			if seconds, err := strconv.ParseUint(value, 10, 8); err == nil && seconds > 0 {
 				o.heartbeat = min(time.Duration(seconds)*time.Second, pulse)
