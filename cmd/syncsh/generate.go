@@ -7,15 +7,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/generate"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/sim/lab"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 func newGenerate() *cobra.Command {
@@ -39,8 +44,8 @@ func newGenerateClient(name, language string, write func([]command.Object, *sign
 	cmd.Long = `Prints a client in ` + language + ` for the named objects, or for all: one self-contained
 file with a class for each. More than 20 instances share the classes of their prototypes.
 Types come from the annotations above the methods, such as ---@param by? number; a value
-without one can have any type. The output is deterministic. See docs/CLIENTS.md.`
-	cmd.Example = fmt.Sprintf("  syncsh generate %[1]s -o syncsh.%[1]s\n  syncsh generate %[1]s counter lock -o syncsh.%[1]s", name)
+without one can have any type. The output is deterministic. See docs/CLIENTS.md.` + fromFiles
+	cmd.Example = fmt.Sprintf("  syncsh generate %[1]s -o syncsh.%[1]s\n  syncsh generate %[1]s counter lock -o syncsh.%[1]s\n  syncsh generate %[1]s seats.lua lock -o syncsh.%[1]s", name)
 	return cmd
 }
 
@@ -56,7 +61,7 @@ func newGenerateGo() *cobra.Command {
 	cmd.Short = "Generate typed wrappers for the Go client"
 	cmd.Long = `Prints a Go file with a type for each named object, or for all. Its
 methods take and return the types in the annotations, such as ---@param by? number. Optional
-values are pointers, and durations such as ttl are time.Duration. See docs/CLIENTS.md.`
+values are pointers, and durations such as ttl are time.Duration. See docs/GO.md.` + fromFiles
 	cmd.Example = "  syncsh generate go -o objects/objects.go\n  syncsh generate go counter lock --package main -o objects.go"
 	cmd.Flags().StringVar(&pkg, "package", "objects", "Go package name")
 	return cmd
@@ -77,7 +82,7 @@ func newGenerateOpenAPI() *cobra.Command {
 	cmd.Short = "Generate an OpenAPI 3.1 document for the objects' methods"
 	cmd.Long = `Prints an OpenAPI 3.1 document for the methods of the named objects, or of all.
 Types come from the annotations above the methods, such as ---@param by? number; a
-value without one can have any type.`
+value without one can have any type.` + fromFiles
 	cmd.Example = `  syncsh generate openapi >openapi.json
   syncsh generate openapi counter kv --server https://10.0.0.1:7400`
 	cmd.Flags().StringVar(&server, "server", "/", "server URL to put in the document")
@@ -97,16 +102,33 @@ func describeFor(ctx context.Context, c *client.Client, mode client.Mode, all bo
 	return catalog.Description, nil
 }
 
-// generator is a subcommand that prints what write makes of the objects that its
-// arguments name, or of all.
+// describeFiles deploys scripts to a simulated node, since only running them shows their objects.
+func describeFiles(ctx context.Context, files []string) (d command.Description, err error) {
+	given, err := deploy.ReadScripts(files)
+	if err != nil {
+		return d, err
+	}
+	c := lab.New(lab.Config{Nodes: 1}).NewClient("generate")
+	if _, err := c.Exec(ctx, wire.OpDeploy, client.Linearizable, command.AppendDeploy(nil, 0, 0, given)); err != nil {
+		return d, &deploy.Error{Err: err, Scripts: given}
+	}
+	catalog, err := api.ReadCatalog(func(q []byte) (client.Result, error) { return c.Exec(ctx, client.OpQuery, client.Linearizable, q) })
+	if err != nil {
+		return d, err
+	}
+	return catalog.Description, nil
+}
+
+// fromFiles is in the help of every generator.
+const fromFiles = `
+
+If an argument ends in .lua, all are scripts, as for 'syncsh deploy', and no cluster is needed.`
+
+// generator is a subcommand that prints what write makes of the objects that its arguments
+// name, of those in the scripts that they name, or of all.
 func generator(name string, write func([]command.Object, *signature.Signatures) ([]byte, error)) *cobra.Command {
 	var file string
-	cmd := &cobra.Command{Use: name + " [OBJECT...]"}
-	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, names []string) error {
-		d, err := describeFor(ctx, c, f.mode(), len(names) > 0 || name == "openapi")
-		if err != nil {
-			return err
-		}
+	output := func(d command.Description, names []string) (err error) {
 		objects := d.Objects
 		if len(names) > 0 {
 			objects = make([]command.Object, len(names))
@@ -130,7 +152,25 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 		}
 		_, err = tty.Stdout.Write(text)
 		return err
-	})
+	}
+	cmd := &cobra.Command{Use: name + " [OBJECT... | FILE...]"}
+	f := addClientFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".lua") }) {
+			d, err := describeFiles(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			return output(d, nil)
+		}
+		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
+			d, err := describeFor(ctx, c, f.mode(), len(args) > 0 || name == "openapi")
+			if err != nil {
+				return err
+			}
+			return output(d, args)
+		})
+	}
 	cmd.Flags().StringVarP(&file, "output", "o", "", "write to this file, replacing it, instead of standard output")
 	cmd.ValidArgsFunction = f.completeCall(false)
 	return cmd
