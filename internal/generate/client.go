@@ -26,8 +26,10 @@ type client struct {
 
 // language is what differs between clients.
 type language struct {
-	head, runtime string
-	recipes       string // follows the runtime if an object needs it
+	head    string
+	modules string // of the runtime
+	join    func(modules string) string
+	export  string // format that gives a class of the runtime its public name
 	// reserved can't name a class. A new word here renames the class of an object with that
 	// name, so the runtime uses qualified names where it can.
 	reserved string
@@ -66,10 +68,11 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 	for _, name := range strings.Fields(l.reserved) {
 		c.taken[name] = true
 	}
-	c.WriteString(l.head + l.runtime)
+	modules := l.modules
 	if slices.ContainsFunc(objects, isLock) || slices.ContainsFunc(objects, isQueue) {
-		c.WriteString(l.recipes)
+		modules += " recipes"
 	}
+	c.WriteString(l.head + l.join(modules))
 	classes := make([]string, len(objects)) // named before records are
 	for i, o := range objects {
 		classes[i] = c.class(o.Name)
@@ -85,6 +88,9 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 		if l.writeAsync != nil {
 			l.writeAsync(c, classes[i], o, c.methods(o, signatures))
 		}
+	}
+	for _, name := range []string{"Mirror", "LocalNode"} { // not reserved: an object's class may already have the name
+		fmt.Fprintf(c, l.export, name, c.class(name))
 	}
 	return []byte(strings.ToValidUTF8(strings.ReplaceAll(c.String(), "\x00", " "), "\uFFFD")) // comments may hold any bytes
 }

@@ -44,6 +44,8 @@ function Map.query:pass_(_, _, _2, v, __debug__) end
 function Map.query:__init__(t) end
 --- Latin-1: ` + "\xe9" + `
 function Map.query:__slots__() end
+function Map.query:submit() end
+function Map.query:property() end
 local AsyncMap = object "async_map"
 local Any = object "any"                     -- a type in Python
 function Any:init() end
@@ -60,7 +62,7 @@ function B:init() end
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
 	// The runtimes must work with an object named after any word in them.
-	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(pythonRuntime+pythonRecipes+typescriptRuntime+typescriptRecipes, -1)
+	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" recipes")+joinTypeScript(typescriptModules+" recipes"), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})
 	}
@@ -70,7 +72,7 @@ func TestClients(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "syncsh."+ext), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for _, class := range []string{"Map_", "Cluster_", "AB", "AB_", "Class", "Lock", "Queue", "Set", "Event_", "AsyncMap"} {
+		for _, class := range []string{"Map_", "Cluster_", "AB", "AB_", "Class", "Lock", "Queue", "Set", "Event_", "AsyncMap", "LocalNode"} {
 			if !regexp.MustCompile(`(class|interface) ` + class + `[ :]|\n` + class + ` = TypedDict`).Match(text) {
 				t.Errorf("%s: no class %s", ext, class)
 			}
@@ -81,7 +83,7 @@ func TestClients(t *testing.T) {
 	}
 	for _, command := range [][]string{
 		{"node", tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts")},
-		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh; syncsh.Map_(syncsh.Cluster())", dir},
+		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh; syncsh.Map(syncsh.Cluster()).submit_.submit; syncsh.LocalNode_.close", dir},
 	} {
 		t.Run(command[0], func(t *testing.T) {
 			needs(t, command[0], tsc)
@@ -111,6 +113,8 @@ const shadowsProgram = `from syncsh import Cluster, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
+count: int = len(Shop(Cluster()).submit.search("list", 1).result())
+wrong: int = Shop(Cluster()).submit.search("list", 1).result()  # type: ignore[assignment]
 enough: Order = {"customer": "ann"}
 lacking: Order = {"id": 1}  # type: ignore[typeddict-item]
 `

@@ -3,9 +3,9 @@
 // description and does no I/O, so that a node can answer with the same text that syncsh
 // generate prints.
 //
-// client.go has what the clients have in common. syncsh.ts and syncsh.py are what they
-// begin with: programs of their own, which internal/test/e2e tests against real nodes. recipes.ts
-// and recipes.py add locks and queue consumers. Go wrappers need only package client.
+// client.go has what the clients have in common. They begin with the modules in python/ or
+// typescript/, which internal/test/e2e tests against real nodes. Go wrappers need only package
+// client.
 package generate
 
 import (

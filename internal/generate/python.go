@@ -1,7 +1,6 @@
 package generate
 
 import (
-	_ "embed"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,12 +9,6 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
-
-//go:embed syncsh.py
-var pythonRuntime string
-
-//go:embed recipes.py
-var pythonRecipes string
 
 // Python writes a client for programs in Python: one file that needs no other.
 func Python(objects []command.Object, signatures *signature.Signatures) []byte {
@@ -28,8 +21,9 @@ const pyPragmas = "# ruff: noqa\n# mypy: disable-error-code=\"no-any-return\"\n"
 
 var python = &language{
 	head:    "# Written by `syncsh generate py`: run that again instead of editing this.\n" + pyPragmas,
-	runtime: pythonRuntime,
-	recipes: "\n" + withoutImports(pythonRecipes),
+	modules: pythonModules,
+	join:    joinPython,
+	export:  "\n%[2]s = _%[1]s\n",
 	reserved: `Any Authorization BaseException Basic BrokenPipeError Cluster Condition ConnectionResetError Event Exception False GET HeldLock
 		HTTPConnection HTTPException HTTPSConnection ID Idempotency Iterator Key Last Literal None OSError POST ReservedJob RuntimeError
 		StopAsyncIteration SyncshError True TypeError TypedDict ValueError`,
@@ -70,16 +64,39 @@ func pyDoc(indent, text string) string {
 }
 
 func pyObject(c *client, class string, o command.Object, methods []method) {
-	pyClass(c, class, o, methods, "def", "self.__cluster.")
+	submit := "submit"
+	for slices.ContainsFunc(methods, func(m method) bool { return m.called == submit }) {
+		submit += "_"
+	}
+	pyClass(c, class, o, methods, pyStyle{"def", "self.__cluster.call", "self.__cluster.query", "%s", fmt.Sprintf(pySubmit, submit, class)})
+	methods = slices.Clone(methods)
+	for i := range methods {
+		methods[i].doc = ""
+	}
+	futures := pyStyle{"def", "self.__cluster.submit", "self.__cluster._submit_query", "_Future[%s]", ""}
+	pyClass(c, "_Submit_"+class, command.Object{Name: o.Name}, methods, futures)
 }
+
+const pySubmit = `
+    @property
+    def %s(self) -> _Submit_%s:
+        """The same methods, returning a concurrent.futures.Future instead of waiting."""
+        return _Submit_%[2]s(self.__cluster, self.__name)
+`
 
 func pyAsyncObject(c *client, class string, o command.Object, methods []method) {
 	o.Doc = class + " for asyncio."
-	pyClass(c, c.class("Async "+class), o, methods, "async def", "await self.__cluster.a")
+	pyClass(c, c.class("Async "+class), o, methods, pyStyle{"async def", "await self.__cluster.acall", "await self.__cluster.aquery", "%s", ""})
 }
 
-// pyClass writes a class whose methods are defined with def and prefix "call" or "query" with via.
-func pyClass(c *client, class string, o command.Object, methods []method, def, via string) {
+// pyStyle is what differs between the classes of one object.
+type pyStyle struct {
+	def, call, query string
+	result           string // format of a method's result type
+	members          string // precede the methods, whose names would hide a decorator
+}
+
+func pyClass(c *client, class string, o command.Object, methods []method, style pyStyle) {
 	doc := pyDoc("    ", o.Doc)
 	if doc != "" {
 		doc += "\n"
@@ -91,7 +108,7 @@ func pyClass(c *client, class string, o command.Object, methods []method, def, v
 		c.WriteString("\n\nimport builtins\n")
 	}
 	fmt.Fprintf(c, "\n\nclass %s:\n%s    def __init__(self, cluster: Cluster, name: str = %s):\n", class, doc, quoted(o.Name))
-	c.WriteString("        self.__cluster, self.__name = cluster, name\n")
+	c.WriteString("        self.__cluster, self.__name = cluster, name\n" + style.members)
 	for _, m := range methods {
 		params := joined(append([]param{{name: "self"}}, m.params...), func(p param) string {
 			p.typ = pyQualified(p.typ, hidden)
@@ -109,8 +126,12 @@ func pyClass(c *client, class string, o command.Object, methods []method, def, v
 		if n := m.returns(); n != 1 {
 			args += fmt.Sprintf(", returns=%d", n)
 		}
-		fmt.Fprintf(c, "\n    %s %s(%s) -> %s:\n%s        return %s%s(self.__name, %s%s)\n",
-			def, m.called, params, pyQualified(c.pyResults(m), hidden), pyDoc("        ", m.doc), via, m.via, quoted(m.name), args)
+		via := style.call
+		if m.via == "query" {
+			via = style.query
+		}
+		fmt.Fprintf(c, "\n    %s %s(%s) -> %s:\n%s        return %s(self.__name, %s%s)\n", style.def, m.called, params,
+			fmt.Sprintf(style.result, pyQualified(c.pyResults(m), hidden)), pyDoc("        ", m.doc), via, quoted(m.name), args)
 	}
 	if isLock(o) {
 		c.WriteString(pyHold)

@@ -2,7 +2,6 @@ package generate
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -28,11 +27,4 @@ func isQueue(o command.Object) bool {
 func has(o command.Object, kind command.MethodKind, name string, params ...string) bool {
 	m, ok := o.Method(name)
 	return ok && m.Kind == kind && len(m.Params) >= len(params) && slices.Equal(m.Params[:len(params)], params)
-}
-
-// withoutImports returns a recipes file from its first comment on leases. What precedes it
-// only serves linters.
-func withoutImports(source string) string {
-	start := strings.LastIndex(source[:strings.Index(source, " Leases: ")], "\n")
-	return source[start:]
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,11 +24,15 @@ type nodes struct {
 	servers  [3]*httptest.Server
 	sessions atomic.Int32  // that were opened
 	calls    atomic.Int32  // requests of them
+	executed atomic.Int32  // lines
+	released chan struct{} // closed by release
+	release  func()
 	left     chan struct{} // has one when a watch has ended
 }
 
 func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWriter, r *http.Request)) (c *nodes, connect string) {
-	c = &nodes{left: make(chan struct{}, 1)}
+	c = &nodes{left: make(chan struct{}, 1), released: make(chan struct{})}
+	c.release = sync.OnceFunc(func() { close(c.released) })
 	var addrs []string
 	for i := range c.servers {
 		c.servers[i] = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -56,6 +61,23 @@ func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
 	case c.left <- struct{}{}:
 	default:
 	}
+}
+
+// execute responds to each line of a batch with its rank among all executed lines, or refuses it.
+func (c *nodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
+	body, _ := io.ReadAll(r.Body)
+	var out strings.Builder
+	refused := false
+	for line := range strings.Lines(string(body)) {
+		if refused = refused && strings.Contains(line, "rows") || !accept(line); refused {
+			out.WriteString(refusal("overloaded", 503, "false"))
+		} else if strings.HasPrefix(line, "null") {
+			out.WriteString(refusal("bad_argument", 400, "false"))
+		} else {
+			fmt.Fprintf(&out, "{\"values\":[%d]}\n", c.executed.Add(1))
+		}
+	}
+	io.WriteString(w, out.String())
 }
 
 func refusal(code string, status int, happened string) string {
@@ -135,11 +157,7 @@ var runtimes = []struct {
 		ts: `for (const { reason, value } of await Promise.allSettled([cluster.call("o", "m", []), cluster.call("o", "m", [])]))
 	console.log(reason?.code, reason?.happened ?? "unknown", value)`,
 		py: `
-cluster._lanes[os.getpid(), True] = lane = syncsh._Lane(True)
-calls = [pool.submit(cluster.call, "o", "m") for _ in range(2)]
-while lane.inbox.qsize() < 2:  # the lane starts when both calls wait
-    time.sleep(0.01)
-pool.submit(lane.run)
+calls = together([], [])
 for e in [c.exception() or c.result() for c in calls]:
     print(e.code, "unknown" if e.happened is None else e.happened, "undefined")`,
 		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
@@ -219,11 +237,7 @@ print(waits.result(), cluster.call("o", "m"))`,
 		name: "a proxy with a small limit for bodies",
 		ts:   `console.log((await Promise.all([1, 2, 3, 4].map(() => cluster.call("o", "m", ["x".repeat(900)])))).join(" "))`,
 		py: `
-cluster._lanes[os.getpid(), True] = lane = syncsh._Lane(True)
-calls = [pool.submit(cluster.call, "o", "m", "x" * 900) for _ in range(4)]
-while lane.inbox.qsize() < 4:
-    time.sleep(0.01)
-pool.submit(lane.run)
+calls = together(*[["x" * 900]] * 4)
 print(*(c.result() for c in calls))`,
 		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.ContentLength > 1000 {
@@ -233,6 +247,123 @@ print(*(c.result() for c in calls))`,
 			io.WriteString(w, "{\"values\":[1]}\n")
 		},
 		want: "1 1 1 1",
+	},
+	{
+		name: "a call that is refused delays only later calls to its object",
+		ts: `
+const rows = [1, 2].map((n) => cluster.call("rows", "m", [n]));
+await new Promise((resolve) => setTimeout(resolve));
+console.log(await cluster.call("other", "m", [0]), ...(await Promise.all([...rows, cluster.call("rows", "m", [3])])))`,
+		py: `
+rows = together([1], [2], object="rows")
+rows.append(cluster.submit("rows", "m", 3))
+print(cluster.submit("other", "m", 0).result(), *(r.result() for r in rows))`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			c.execute(w, r, func(line string) bool { return strings.Contains(line, "other") || c.executed.Load() > 0 })
+		},
+		want: "1 2 3 4",
+	},
+	{
+		name: "pipelined calls keep their order behind a slow batch",
+		ts: `
+const calls = Array.from({ length: 3000 }, (_, i) => cluster.call("o" + (i >> 9), "m", []));
+console.log((await Promise.all(calls)).every((n, i) => n === i + 1))`,
+		py: `
+calls = [cluster.submit(f"o{i >> 9}", "m") for i in range(3000)]
+print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.Header.Get("Idempotency-Key"), "1.1") {
+				time.Sleep(300 * time.Millisecond) // longer than a batch delays unrelated calls
+			}
+			c.execute(w, r, func(string) bool { return true })
+		},
+		want: "true",
+	},
+	{
+		name: "a query overtakes a slow one, in its batch and after it",
+		ts: `
+const slow = cluster.query("o", "slow", []);
+console.log(await cluster.query("o", "quick", []), await cluster.query("o", "last", []), await slow)`,
+		py: `
+cluster._dispatcher("query").inbox.put(gate := Future())
+slow, quick = cluster._submit_query("o", "slow"), cluster._submit_query("o", "quick")
+gate.set_result(None)
+print(quick.result(), cluster.query("o", "last"), slow.result())`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "last") {
+				io.WriteString(w, "{\"values\":[2]}\n")
+				c.release()
+				return
+			}
+			io.WriteString(w, "{\"values\":[1],\"position\":1}\n")
+			w.(http.Flusher).Flush()
+			select {
+			case <-c.released:
+				io.WriteString(w, "{\"values\":[3],\"position\":0}\n")
+			case <-r.Context().Done():
+			}
+		},
+		want: "1 2 3",
+	},
+	{
+		name: "a call after events() waits for the subscription",
+		ts: `
+const events = cluster.events("t");
+console.log(await cluster.call("o", "m", []), (await events.next()).value.values[0])`,
+		py: `
+import asyncio
+async def main():
+    events = cluster.events("t")
+    print(await cluster.acall("o", "m"), (await events.__anext__())["values"][0])
+asyncio.run(main())`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/calls" {
+				c.execute(w, r, func(string) bool { return true })
+				return
+			}
+			time.Sleep(300 * time.Millisecond)
+			c.tell(w, r, c.executed.Add(1))
+		},
+		want: "2 1",
+	},
+	{
+		name: "a deadline ends a call that waits behind another",
+		ts: `
+void cluster.call("o", "m", []);
+await new Promise((resolve) => setTimeout(resolve));
+await cluster.call("o", "m", [], 1, 200).catch((e) => console.log(e.code, e.happened))`,
+		py: `
+together([])
+time.sleep(0.1)
+while not cluster._dispatcher("write")._stalled:
+    time.sleep(0.01)
+cluster.timeout = 0.2
+e = cluster.submit("o", "m").exception()
+print(e.code, str(e.happened).lower())`,
+		serve: func(_ *nodes, _ int, _ http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		},
+		want: "timeout false",
+	},
+	{
+		name: "a mirror of an older node",
+		ts:   `await cluster.mirror("o").catch((e) => console.log(e.detail))`,
+		py:   `print(pool.submit(cluster.mirror, "o").exception().detail)`,
+		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(http.StatusNotFound)
+			io.WriteString(w, strings.Replace(refusal("not_found", 404, "false"), "a text", "there is nothing at "+r.URL.Path, 1))
+		},
+		want: "mirrors require a newer version of syncsh: upgrade the nodes",
+	},
+	{
+		name: "an error's index and traceback",
+		ts:   `await cluster.call("o", "m", []).catch((e) => console.log(e.index, e.traceback))`,
+		py:   `e = pickle.loads(pickle.dumps(cluster.submit("o", "m").exception())); print(e.index, e.traceback)`,
+		serve: func(_ *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, refusal("script", 422, `false,"index":7,"traceback":"o.lua:3"`))
+		},
+		want: "7 o.lua:3",
 	},
 	{
 		name: "an error from another process",
@@ -252,8 +383,16 @@ except SyncshError as e:
 const (
 	tsHead = "import { Cluster } from \"./syncsh.js\";\nconst cluster = new Cluster(undefined, 20_000);\n"
 	tsFoot = "\nprocess.exit();\n"
-	pyHead = "import os, pickle, syncsh, time\nfrom concurrent.futures import ThreadPoolExecutor\nfrom syncsh import Cluster, SyncshError\n" +
-		"cluster, pool = Cluster(timeout=20), ThreadPoolExecutor()\n"
+	pyHead = `import os, pickle, time
+from concurrent.futures import Future, ThreadPoolExecutor
+from syncsh import Cluster, SyncshError
+cluster, pool = Cluster(timeout=20), ThreadPoolExecutor()
+def together(*calls, object="o"):  # in one batch
+    cluster._dispatcher("write").inbox.put(gate := Future())
+    futures = [cluster.submit(object, "m", *args) for args in calls]
+    gate.set_result(None)
+    return futures
+`
 	pyFoot = "\nos.sys.stdout.flush()\nos._exit(0)\n"
 )
 
@@ -261,7 +400,7 @@ const (
 func TestRuntimes(t *testing.T) {
 	needs(t, "node", "python3", tsc)
 	dir := t.TempDir()
-	for name, text := range map[string]string{"syncsh.ts": typescriptRuntime, "syncsh.py": pythonRuntime, "package.json": `{"type":"module"}`} {
+	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules), "syncsh.py": joinPython(pythonModules), "package.json": `{"type":"module"}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

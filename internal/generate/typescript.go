@@ -1,7 +1,6 @@
 package generate
 
 import (
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,21 +9,16 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-//go:embed syncsh.ts
-var typescriptRuntime string
-
-//go:embed recipes.ts
-var typescriptRecipes string
-
 // TypeScript writes a client for programs in TypeScript: one file that needs no other.
 func TypeScript(objects []command.Object, signatures *signature.Signatures) []byte {
 	return typescript.write(objects, signatures)
 }
 
 var typescript = &language{
-	head:    "// Written by `syncsh generate ts`: run that again instead of editing this.\n/* eslint-disable */\n\n",
-	runtime: strings.ReplaceAll(typescriptRuntime, "export function", "function"), // exported for recipes.ts only
-	recipes: withoutImports(typescriptRecipes),
+	head:    "// Written by `syncsh generate ts`: run that again instead of editing this.\n/* eslint-disable */\n",
+	modules: typescriptModules,
+	join:    joinTypeScript,
+	export:  "\nexport { _%s as %s };\n",
 	reserved: `AbortController AbortSignal Array Ask AsyncGenerator Authorization Awaited Basic Call Change Cluster ConsumeOptions Date
 		ECONNREFUSED Emitted Error Event FORMS GET HeldLock HoldOptions ID Idempotency Infinity JSON Key LINES Last Map Math NonNullable Number
 		Object POST Problem Promise Record ReservedJob ReturnType SILENCE SIZE SPEED String SyncshError TRY TextDecoder Uint8Array`,

@@ -63,12 +63,16 @@ func (p *program) hear() string {
 }
 
 // writeClients writes the clients of a cluster beside testdata/clients/NAME.ts, which is
-// compiled as strictly as there is, and NAME.py. It returns what to run in dir.
-func (c *cluster) writeClients(name string) (dir string, commands [][]string) {
+// compiled as strictly as there is, and NAME.py. It returns what to run in dir. With
+// scripts, the clients are for those and need no cluster.
+func (c *cluster) writeClients(name string, scripts ...string) (dir string, commands [][]string) {
 	c.t.Helper()
-	dir = c.t.TempDir()
+	dir, from := c.t.TempDir(), scripts
+	if from == nil {
+		from = []string{"-c", c.connect()}
+	}
 	for _, ext := range []string{"ts", "py"} {
-		c.syncsh("generate", ext, "-c", c.connect(), "-o", filepath.Join(dir, "syncsh."+ext))
+		c.syncsh(append([]string{"generate", ext, "-o", filepath.Join(dir, "syncsh."+ext)}, from...)...)
 		copyFile(c.t, "testdata/clients/"+name+"."+ext, filepath.Join(dir, name+"."+ext))
 	}
 	return dir, c.compileClients(dir, name)

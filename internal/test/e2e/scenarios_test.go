@@ -125,7 +125,7 @@ var scenarios = map[string]func(s *scenario){
 	"a lost lock interrupts its holder": func(s *scenario) {
 		r := startRelay(s.t, s.node)
 		s.expect(`null`, "connect", r.addr(), long)
-		s.expect(`\d+`, "hold", s.name, 1, 0, long)
+		s.expect(`\d+`, "hold", s.name, 1, long, long)
 		r.frozen.Store(true)
 		s.hears(`interrupted`)
 		s.hears(`error lock_lost null`)

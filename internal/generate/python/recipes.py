@@ -1,0 +1,376 @@
+"""Leases: locks and jobs that are renewed in the background, by the rules in docs/GUARANTEES.md."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import os
+import socket
+import threading
+import time
+import typing
+from typing import Any
+
+from .cluster import Cluster
+from .threads import _finish_before_exit, _in_thread, _spawn
+from .values import SyncshError
+
+_VALID = 0.9  # of a ttl: the log clock may run 5 % fast, and notifying the holder takes time
+
+
+class _Lease:
+    """Renews something four times per ttl, and notices when that has failed."""
+
+    def __init__(self, cluster: Cluster, object: str, ttl: float):
+        self._cluster, self._object, self._ttl = cluster, object, ttl
+        self._sent = math.inf  # when the last request that confirmed it was sent; the cluster counts from later
+        self._lost = False
+        self._wanted = True  # otherwise it is left to expire
+        self._ended = threading.Event()
+
+    @property
+    def lost(self) -> bool:
+        """Whether it may belong to someone else by now."""
+        if self._left() <= 0 and not self._ended.is_set():
+            self._lost = True
+        return self._lost
+
+    def _left(self) -> float:
+        return self._sent + _VALID * self._ttl - time.monotonic()
+
+    def _recent(self) -> bool:
+        """Whether enough time is left to start the user's code."""
+        return time.monotonic() - self._sent <= self._ttl / 2
+
+    def _renew(self, renewal: list[Any], kept: object) -> bool:
+        """Makes the call `renewal`, which returns `kept` unless the lease is lost. Returns whether it got a response."""
+        sent = time.monotonic()
+        try:
+            valid = self._cluster._run([self._object, *renewal], "renewal", 1, self._left()) == kept
+        except SyncshError:
+            return False
+        if valid and not self.lost:
+            self._sent = max(self._sent, sent)
+        elif not self._ended.is_set():
+            self._lost = True
+        return True
+
+    def _keep(self, renewal: list[Any], kept: object, on_lost: typing.Callable[[], object]) -> None:
+        """Renews in a thread. A renewal's deadline is the end of the lease, so it never delays on_lost."""
+
+        def run() -> None:
+            due = self._sent + self._ttl / 4
+            while not self._ended.wait(min(due - time.monotonic(), self._left())):
+                renewed = not self.lost and self._wanted and self._renew(renewal, kept)
+                if self.lost:
+                    on_lost()
+                    return
+                due = self._sent + self._ttl / 4 if renewed else time.monotonic() + self._ttl / 20
+
+        _spawn(run)
+
+    def _end(self) -> bool:
+        """Stops renewing. Returns whether it was lost."""
+        lost = self.lost
+        self._ended.set()
+        return lost
+
+
+class _Waiter:
+    """Repeats an attempt whenever a watch suggests that it may succeed."""
+
+    def __init__(self, cluster: Cluster, path: list[Any], promising: typing.Callable[[Any], bool]):
+        self._cluster, self._path, self._promising = cluster, path, promising
+        self._wake = threading.Event()
+        self._connected = self.cancelled = False
+        self.by = math.inf
+
+    def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
+        """Returns the first result that is not None, or None after the timeout. Outlasts outages once it has connected."""
+        self.by = math.inf if timeout is None else time.monotonic() + timeout
+        with contextlib.ExitStack() as stack:
+            watching = False
+            while not self.cancelled:
+                try:
+                    result, self._connected = attempt(), True
+                except SyncshError as e:
+                    transient = e.status >= 503 or e.code in ("session", "forgotten")
+                    if not transient or not self._connected or time.monotonic() >= self.by:
+                        raise
+                    continue
+                if result is not None or time.monotonic() >= self.by:
+                    return result
+                if not watching:
+                    watching = True
+                    _in_thread(self._watch, stack.enter_context(contextlib.closing(self._cluster.watch(*self._path))))
+                self._wake.wait(min(interval, self.by - time.monotonic()))
+                self._wake.clear()
+        return None
+
+    def _watch(self, changes: typing.Iterable[dict[str, Any]]) -> None:
+        for change in changes:
+            if self._promising(change.get("value")):
+                self._wake.set()
+
+    async def in_thread(self, wait: typing.Callable[[], Any], undo: typing.Callable[[Any], object]) -> Any:
+        """Awaits a function that calls until(). If the task is cancelled, undo() gets what it has acquired."""
+        future = _in_thread(wait)
+        try:
+            return await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            self.cancelled = True
+            self._wake.set()
+            _finish_before_exit(_in_thread(lambda: undo(future.result())))
+            raise
+
+
+class HeldLock(_Lease):
+    """A lock that is held inside a `with` or `async with` block.
+
+    token: the fencing token; pass it to what the lock protects
+    lost: true once the lock could not be renewed. on_lost is then called on another thread, an
+        `async with` block is cancelled, and leaving the block raises SyncshError "lock_lost".
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        object: str,
+        name: str,
+        owner: str | None = None,
+        ttl: float = 10,
+        wait: float | None = None,
+        on_lost: typing.Callable[[], object] | None = None,
+    ):
+        super().__init__(cluster, object, ttl)
+        self.name, self.token, self.on_lost = name, 0, on_lost
+        self.owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
+        self._wait, self._holder = wait, None
+        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, self.owner))
+        self._interrupt: typing.Callable[[], Any] = lambda: None
+        self._interrupted = False
+        self._claimed = False  # the cluster may have granted the lock or a place in line
+
+    def __enter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+        if self.token:
+            raise RuntimeError("call hold() again for each `with` block")
+        try:
+            self.token = self._waiter.until(self._acquire, self._wait, max(self._ttl, 5) / 3) or 0
+        finally:
+            if not self.token and self._claimed:
+                self._release()
+        if not self.token:
+            raise SyncshError("locked", f"{self.name} is held by {self._holder}", False, 409, self._holder)
+        self._keep(["prolong", self.name, self.owner, self._ttl], self.token, self._report_loss)
+        return self
+
+    def _acquire(self) -> Any:
+        """Returns a token that was confirmed recently, or None. Repeating the call renews the lock."""
+        line = [self._object, "try_acquire", self.name, self.owner, self._ttl]
+        if self._wait != 0:
+            line = [self._object, "acquire", self.name, self.owner, self._ttl, max(self._ttl, 5)]  # how long the place is kept
+        slow = 0
+        while not self._waiter.cancelled:
+            self._sent, claimed, self._claimed = time.monotonic(), self._claimed, True
+            try:
+                token, self._holder = self._cluster._run(line, "write", 2, self._cluster.timeout)[:2]
+            except SyncshError as e:
+                self._claimed = claimed or e.happened is not False
+                raise
+            self._claimed = token is not None or self._wait != 0
+            if token is None or self._recent():
+                return token
+            if (slow := slow + 1) >= 3 and time.monotonic() >= self._waiter.by:
+                raise SyncshError("lock_lost", f"acquiring {self.name} takes more than half its ttl", None, 409)
+        return None
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        lost = self._end()
+        self._lost = self._release() is False or lost
+        if self._lost and (kind is None or self._interrupted):
+            raise SyncshError("lock_lost", f"{self.name} could not be renewed in time", None, 409)
+
+    async def __aenter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+        await self._waiter.in_thread(self.__enter__, lambda _: self.__exit__(None))
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+
+        def cancel() -> None:
+            self._interrupted = task is not None and not self._ended.is_set() and task.cancel()
+
+        self._interrupt = lambda: loop.call_soon_threadsafe(cancel)
+        if self.lost:  # the event loop was slow to resume this task
+            await self.__aexit__(None)
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._end()
+        if self._interrupted and getattr(asyncio.current_task(), "uncancel", int)():  # Python 3.11 counts cancellations
+            self._interrupted = False  # someone else has cancelled the task too
+        await asyncio.wrap_future(_in_thread(self.__exit__, kind))
+
+    def _report_loss(self) -> None:
+        self._interrupt()
+        if self.on_lost is not None:
+            self.on_lost()
+
+    def _release(self) -> Any:
+        """Returns whether we held the lock, None if that is unknown: then it expires by itself."""
+        with contextlib.suppress(SyncshError):
+            line = [self._object, "release", self.name, self.owner, self.token or None]
+            return self._cluster._run(line, "write", 1, min(self._cluster.timeout, self._ttl))
+        return None
+
+
+class ReservedJob(_Lease):
+    """A job from consume(). Process it inside `with job:` or `async with job:`.
+
+    The block keeps the job reserved. Leaving it acknowledges the job; an exception returns the
+    job to the queue and propagates. If `lost` is true afterwards, the job is delivered again.
+    Entering raises SyncshError "lock_lost" if the job was put aside until its reservation ended.
+    """
+
+    def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, sent: float, job: dict[str, Any]):
+        super().__init__(cluster, object, seconds)
+        self._delay, self._sent, self._entered = delay, sent, False
+        self.value: Any = job["value"]
+        self.id: int = job["id"]
+        self.tries: int = job["tries"]
+        self.receipt: int = job["receipt"]
+        self._renewal = ["extend", self.receipt, seconds]
+
+    def fail(self, delay: float | None = None) -> None:
+        """Returns the job to the queue, to be retried after delay seconds or the queue's backoff, whichever is longer."""
+        self._settle("fail", self.receipt, self._delay if delay is None else delay)
+
+    async def afail(self, delay: float | None = None) -> None:
+        """fail() for asyncio."""
+        await self._in_thread(self.fail, delay)
+
+    def __enter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
+        self._entered = self._wanted = True
+        if not self._recent() and not self.lost:
+            self._renew(self._renewal, True)
+        if self.lost:
+            raise SyncshError("lock_lost", f"the reservation of job {self.id} has ended", None, 409)
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is None:
+            self._settle("ack", self.receipt)
+        else:
+            self.fail()
+
+    async def __aenter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
+        if self._recent():
+            return self.__enter__()
+        try:
+            return await asyncio.wrap_future(_in_thread(self.__enter__))
+        except asyncio.CancelledError:
+            _finish_before_exit(_in_thread(self._give_back))
+            raise
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._in_thread(self.__exit__, kind)
+
+    async def _in_thread(self, function: typing.Callable[..., None], *args: Any) -> None:
+        future = _in_thread(function, *args)
+        _finish_before_exit(future)  # also if the task is cancelled meanwhile
+        await asyncio.wrap_future(future)
+
+    def _settle(self, *call: Any) -> None:
+        """Ends the reservation, unless it has been ended. Retries for as long as it is valid."""
+        if not self._ended.is_set():
+            self._end()
+            try:
+                timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
+                self._lost = not self._cluster._run([self._object, *call], "write", 1, timeout)
+            except SyncshError as e:
+                self._lost = True  # the reservation expires by itself
+                if e.code == "script":  # an invalid delay
+                    raise
+
+    def _give_back(self) -> None:
+        """Returns a job that no code has seen, without using up one of its tries."""
+        self._end()
+        timeout = min(self._cluster.timeout, self._ttl)
+        with contextlib.suppress(SyncshError):
+            try:
+                self._cluster._run([self._object, "release", self.receipt], "write", 1, timeout)
+            except SyncshError as e:
+                if e.code not in _OLDER_QUEUE:
+                    raise
+                self._cluster._run([self._object, "fail", self.receipt], "write", 1, timeout)
+                self._cluster._run([self._object, "revive", self.id], "write", 1, timeout)  # if that was its last try
+
+
+_OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed script or the user's permissions lack
+
+
+class _Consumer:
+    """Yields the jobs of a queue to `for` or `async for`, waiting for each."""
+
+    def __init__(self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None):
+        self._cluster, self._object, self._seconds, self._delay, self._timeout = cluster, object, seconds, delay, timeout
+        self._waiter = _Waiter(cluster, [object, "ready_count"], bool)
+        self._older = False  # the queue has no reserve_once
+        self._key = ""  # makes reserve_once return the same job again
+        self._idle = self._claimed = False  # the last attempt found no job; it may have reserved one
+
+    def __iter__(self) -> typing.Iterator[ReservedJob]:
+        while job := self._take():
+            try:
+                yield job
+            finally:
+                job._wanted = job._entered
+
+    async def __aiter__(self) -> typing.AsyncIterator[ReservedJob]:
+        while job := await self._waiter.in_thread(self._take, lambda job: job and job._give_back()):
+            try:
+                if not job.lost:  # the event loop may have been slow to resume this task
+                    yield job
+            finally:
+                job._wanted = job._entered
+
+    def _take(self) -> Any:
+        self._key, self._idle, self._claimed = os.urandom(16).hex(), False, False
+        try:
+            job = self._waiter.until(self._attempt, self._timeout, 5)
+        finally:
+            if self._claimed and not self._older:
+                with contextlib.suppress(SyncshError):
+                    if unseen := self._reserve(min(self._cluster.timeout, self._seconds)):
+                        unseen._give_back()
+        if job is not None:
+            job._keep(job._renewal, True, lambda: None)
+        return job
+
+    def _attempt(self) -> ReservedJob | None:
+        """Returns a job whose reservation was confirmed recently, or None."""
+        if self._idle and self._cluster.query(self._object, "empty"):  # an idle consumer writes nothing
+            return None
+        while not self._waiter.cancelled:
+            self._idle, claimed, self._claimed = False, self._claimed, True
+            try:
+                job = self._reserve(self._cluster.timeout)
+            except SyncshError as e:
+                self._claimed = claimed or e.happened is not False
+                if e.code == "happened":  # the response was lost, and was too large for the cluster to keep
+                    continue
+                if e.code in _OLDER_QUEUE and not self._older:
+                    self._older = True
+                    continue
+                raise
+            if job is not None and self._older and not job._recent():
+                job._sent = time.monotonic()
+                if not self._cluster.call(self._object, *job._renewal):
+                    continue
+            if job is None or job._recent():
+                self._idle, self._claimed = job is None, False
+                return job
+        return None
+
+    def _reserve(self, timeout: float) -> ReservedJob | None:
+        sent, call = time.monotonic(), ["reserve"] if self._older else ["reserve_once", self._key]
+        job = self._cluster._run([self._object, *call, self._seconds], "write", 1, timeout)
+        return ReservedJob(self._cluster, self._object, self._seconds, self._delay, sent, job) if job else None

@@ -1,0 +1,114 @@
+"""Lua values as JSON, and errors."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import math
+import re
+import typing
+from typing import Any
+
+
+class SyncshError(Exception):
+    """The error of a call.
+
+    code: "script" if the method raised it, "denied", "timeout" and so on
+    detail: a message for people
+    happened: whether the call took effect; None if unknown
+    value: what the method passed to error(), unless that was a string
+    index: the log index of the call, or of the state that a query read; None if it never ran
+    traceback: the Lua stack at the error, or None
+    """
+
+    def __init__(
+        self,
+        code: str,
+        detail: str,
+        happened: bool | None,
+        status: int,
+        value: Any = None,
+        index: int | None = None,
+        traceback: str | None = None,
+        **more: Any,
+    ):
+        super().__init__(code, detail, happened, status, value)  # pickle calls the constructor with these
+        self.code, self.detail, self.happened, self.status, self.value = code, detail, happened, status, value
+        self.index, self.traceback = index, traceback
+        if traceback:
+            self.__notes__ = [f"at log index {index}: {traceback}" if index else traceback]  # Python 3.11 prints them
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}"
+
+
+def _problem(status: int, text: bytes) -> SyncshError:
+    """Returns the error in a response, which may come from a proxy instead of a node."""
+    with contextlib.suppress(ValueError, TypeError):
+        return SyncshError(**_decode(text.decode()))
+    detail = f"a proxy responded with status {status}"
+    if status >= 500 or status == 408:
+        return SyncshError("timeout", detail, None, 504)
+    if status == 429:
+        return SyncshError("overloaded", detail, False, 503)
+    if status == 413:
+        detail += ": raise its limit for request bodies (nginx: client_max_body_size)"
+    return SyncshError({401: "login", 403: "denied", 404: "not_found"}.get(status, "bad_argument"), detail, False, status)
+
+
+def _encode(value: Any) -> str:
+    if type(value) is list:  # a call: most have only scalars, which need no encoder
+        return "[" + ",".join([_SCALARS.get(type(v), _encode_any)(v) for v in value]) + "]"
+    return _encode_any(value)
+
+
+def _encode_any(value: Any) -> str:
+    return _ENCODER.encode(_plain(value))
+
+
+def _plain(v: Any) -> Any:
+    if isinstance(v, dict):
+        if all(isinstance(k, str) for k in v) and not (len(v) == 1 and next(iter(v)) in _FORMS):
+            return {k: _plain(x) for k, x in v.items()}
+        return {"$map": [[_plain_key(k), _plain(x)] for k, x in v.items()]}
+    if isinstance(v, (list, tuple)):
+        return [_plain(x) for x in v]
+    if isinstance(v, (bytes, bytearray)):
+        return {"$bytes": base64.b64encode(v).decode()}
+    if isinstance(v, float) and not math.isfinite(v):
+        return {"$number": str(v)}
+    return v
+
+
+def _plain_key(k: Any) -> Any:
+    if isinstance(k, bytes) and k.decode(errors="ignore").encode() == k:
+        raise TypeError(f"the key {k!r} is valid UTF-8 and would come back as a str: decode it first")
+    return _plain(k)
+
+
+def _unsupported(v: Any) -> Any:
+    raise TypeError(f"a {type(v).__name__} has no equivalent in Lua: convert it to a list, dict, str or number")
+
+
+def _decode(text: str) -> Any:
+    hooks = '"$' in text or _LONG_NUMBER.search(text)  # they are several times slower than the parser
+    return (_HOOKED_DECODER if hooks else _DECODER).decode(text)
+
+
+def _form(v: dict[str, Any]) -> Any:
+    for key, value in v.items() if len(v) == 1 else ():
+        return _FORMS[key](value) if key in _FORMS else v
+    return v
+
+
+def _integer(text: str) -> int:
+    return int(text) if len(text) < 16 else int(float(text))  # older nodes round the last digits of a large float
+
+
+# What JSON has no form for: docs/HTTP.md#values.
+_FORMS: dict[str, typing.Callable[[Any], Any]] = {"$number": float, "$bytes": base64.b64decode, "$map": dict}
+_SCALARS: dict[type, typing.Callable[[Any], str]] = {str: json.encoder.encode_basestring, int: repr}
+_LONG_NUMBER = re.compile("[0-9]" * 16)
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_unsupported)
+_DECODER, _HOOKED_DECODER = json.JSONDecoder(), json.JSONDecoder(object_hook=_form, parse_int=_integer)

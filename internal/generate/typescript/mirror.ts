@@ -1,0 +1,194 @@
+// Live local copies of state.
+import { type _Nodes, _TRY } from "./nodes.js";
+import { after, now, sleep } from "./time.js";
+import { _Tree } from "./tree.js";
+import { type _Value, SyncshError } from "./values.js";
+import { follow, urlPath } from "./watch.js";
+
+/** A live local copy of an object's state, from Cluster.mirror(). */
+export class _Mirror<T = _Value> {
+  #nodes: _Nodes;
+  #name: string;
+  #limit: number;
+  #stop: AbortController;
+  #tree: _Tree | undefined;
+  #index = 0;
+  #current = -Infinity; // when it was last known to be current
+  #loadingAt = now(); // when a page came
+  #wanted = 0; // the index of this client's latest write
+  #required = 0; // the same among the calls that have resolved before the mirror reflected them
+  #error: SyncshError | undefined; // final
+  #stream: { id: string; node: string; synced: number; syncing: boolean } | undefined;
+  #snapshot: { value: T; error: SyncshError | undefined } | undefined;
+  #readable = false; // as the listeners last learned
+  #listeners = new globalThis.Set<() => void>();
+  #waiters = new globalThis.Set<() => void>();
+  #timer: ReturnType<typeof after> | undefined;
+
+  /** @internal */
+  constructor(nodes: _Nodes, object: string, path: _Value[], limit: number, timeout: number, stop: AbortController) {
+    this.#nodes = nodes;
+    this.#name = object;
+    this.#limit = limit;
+    this.#stop = stop;
+    const url = `mirror/${urlPath(object, path)}?heartbeat=${Math.round(Math.max(Math.min(limit / 4, 1000), 100))}ms&`;
+    stop.signal.addEventListener("abort", () => this.#end(new SyncshError({ code: "closed", detail: "the mirror is closed", happened: false, status: 409 })));
+    this.#receive(url, path.length, timeout).catch((e) => {
+      const detail = `invalid data in the mirror of ${object}: ${e}`;
+      this.#end(e instanceof SyncshError ? e : new SyncshError({ code: "bad_argument", detail, happened: false, status: 502 }));
+    });
+  }
+
+  /**
+   * The state at one log index. It never changes once returned; don't modify it.
+   * Throws the code "stale" while older than maxStaleness, and "not_found" after a drop or a restore.
+   */
+  get value(): T {
+    if (!this.#isReadable()) throw this.#problem();
+    return this.#tree!.share();
+  }
+
+  /** The log index that the value reflects. */
+  get index(): number {
+    return this.#index;
+  }
+
+  /** Milliseconds since the value was last known to be current. */
+  get age(): number {
+    return now() - this.#current;
+  }
+
+  /** Calls a listener whenever getSnapshot() may have changed. Returns a function that cancels this. */
+  subscribe = (listener: () => void): (() => void) => {
+    const own = () => listener(); // distinct from another subscription of the same listener
+    this.#listeners.add(own);
+    return () => void this.#listeners.delete(own);
+  };
+
+  /**
+   * Returns the last value and the error that reading `value` would throw: the same object until either changes.
+   * With subscribe, it is what React's useSyncExternalStore expects.
+   */
+  getSnapshot = (): { readonly value: T; readonly error: SyncshError | undefined } => {
+    const value = this.#tree!.share(), last = this.#snapshot;
+    const error = this.#readable ? undefined : (this.#error ?? last?.error ?? this.#problem());
+    if (!last || !Object.is(last.value, value) || last.error !== error) this.#snapshot = { value, error };
+    return this.#snapshot!;
+  };
+
+  /** Calls `callback` with each new value, and `onError` when it becomes stale or ends. Returns a function that cancels this. */
+  onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
+    return this.subscribe(() => {
+      const { value, error } = this.getSnapshot();
+      if (error) onError?.(error);
+      else callback(value);
+    });
+  }
+
+  close(): void {
+    this.#stop.abort();
+  }
+
+  /** @internal Resolves once it is loaded and current. A load may take any time while pages arrive. */
+  async _loaded(timeout: number): Promise<this> {
+    while (!this.#isReadable()) {
+      const rest = this.#loadingAt + timeout + 100 - now(); // the stream's own error comes first
+      if (this.#error || rest <= 0) {
+        this.#end(this.#problem());
+        throw this.#error;
+      }
+      await this.#progress(rest);
+    }
+    return this;
+  }
+
+  /** @internal Ensures that reads reflect a write from now on: waits for it until `by`, after which reads throw until it has come. */
+  async _require(index: number, by: number): Promise<void> {
+    this.#wanted = Math.max(this.#wanted, index);
+    void this.#sync();
+    for (let rest; !this.#error && this.#index < index && (rest = Math.min(by, this.#current + this.#limit) - now()) > 0; ) await this.#progress(rest);
+    if (this.#index >= index) return;
+    this.#required = Math.max(this.#required, index);
+    this.#notify(false);
+  }
+
+  #isReadable(): boolean {
+    return !this.#error && !!this.#tree && this.#index >= this.#required && this.age < this.#limit;
+  }
+
+  #problem(): SyncshError {
+    const why = this.#tree ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
+    return this.#error ?? new SyncshError({ code: "stale", detail: `the mirror of ${this.#name} ${why}`, happened: false, status: 503 });
+  }
+
+  /** Waits for the next message, at most so long. */
+  async #progress(ms: number): Promise<void> {
+    const woken = new AbortController(), wake = () => woken.abort();
+    this.#waiters.add(wake);
+    await sleep(ms, woken.signal);
+    this.#waiters.delete(wake);
+  }
+
+  #end(error: SyncshError) {
+    if (this.#error) return;
+    this.#error = error;
+    this.#stop.abort();
+    this.#notify(true);
+  }
+
+  #notify(changed: boolean) {
+    for (const wake of this.#waiters) wake();
+    clearTimeout(this.#timer);
+    const was = this.#readable;
+    this.#readable = this.#isReadable();
+    if (this.#readable) this.#timer = after(this.#limit - this.age + 1, () => this.#notify(false));
+    if (!changed && was === this.#readable) return;
+    // In a task of its own, a listener's exception is reported and leaves the mirror running.
+    for (const listener of this.#listeners) queueMicrotask(() => this.#listeners.has(listener) && listener());
+  }
+
+  async #receive(url: string, depth: number, timeout: number) {
+    let loading: _Tree | undefined, request = -1, confirmed = 0, elapsed = 0;
+    for await (const { records, node, began } of follow(this.#nodes, url, "", timeout, this.#stop.signal)) {
+      if (request !== began) [request, confirmed, elapsed] = [began, began, 0];
+      let changed = false, call: _Value[] = [];
+      for (const r of records) {
+        if (r.kind === "change" || r.kind === "removed") {
+          call.push(r);
+          if (r.more) continue;
+          this.#tree!.apply(call);
+          [this.#index, changed, call] = [r.index, true, []];
+        } else if (r.kind === "load") {
+          [loading, this.#loadingAt] = [new _Tree(r.value ?? null, depth), now()];
+          this.#stream = { id: r.stream, node, synced: 0, syncing: false };
+          void this.#sync();
+        } else if (r.kind === "page") {
+          loading!.load(r);
+          this.#loadingAt = now();
+        } else if (r.kind === "progress") {
+          // The node's clock dates the message, since it may have waited in a buffer. 1 % allows for drift.
+          [confirmed, elapsed] = [Math.min(now(), confirmed + (r.elapsed - elapsed) * 1.01), r.elapsed];
+          this.#current = Math.max(this.#current, confirmed);
+          this.#index = Math.max(this.#index, r.index);
+          if (loading) [this.#tree, changed, loading] = [loading, true, undefined];
+        } else if (r.kind === "error") {
+          throw new SyncshError(r.problem);
+        }
+      }
+      this.#notify(changed);
+    }
+  }
+
+  /** Requests progress up to the latest write. If it changed nothing here, only the next heartbeat would show that. */
+  async #sync() {
+    const stream = this.#stream;
+    if (!stream || stream.syncing) return;
+    stream.syncing = true;
+    // Behind a load balancer, another attempt may reach the right node.
+    for (let failures = 0; failures < 4 && stream === this.#stream && !this.#error && this.#wanted > Math.max(this.#index, stream.synced); ) {
+      const index = this.#wanted, attempt = { node: stream.node, patience: _TRY, by: now() + _TRY, stop: this.#stop.signal, pinned: true };
+      await this.#nodes.post(`sync/${stream.id}?index=${index}&`, attempt).then(() => (stream.synced = index), () => failures++);
+    }
+    stream.syncing = false;
+  }
+}

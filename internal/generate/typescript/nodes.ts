@@ -1,0 +1,131 @@
+// The choice of a node, and HTTP requests to it.
+import { after, now, sleep } from "./time.js";
+import { type _Problem, type _Value, lost, problemOf } from "./values.js";
+
+export const _TRY = 3000; // milliseconds for one node to respond
+const SPEED = 500; // bytes of a request that need a millisecond more, at worst
+const SILENCE = 4000, SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
+const _NEAR = 50; // a request that takes longer starts a search for a nearer node
+const _SEEK = 5000, _SEEK_MAX = 300_000; // between two searches; it doubles
+
+/** One attempt of a request. */
+export interface _Attempt {
+  node: string;
+  /** Milliseconds that the node has to respond. */
+  patience: number;
+  /** The deadline. A stream has none once it has begun. */
+  by: number;
+  stop?: AbortSignal;
+  /** Its failure doesn't move other requests to the next node. */
+  pinned?: boolean;
+}
+
+/** The addresses of a cluster. Requests go to the first. */
+export class _Nodes {
+  #nodes: string[];
+  #login: Record<string, string> = {};
+  #seekAt = 0;
+  #seekWait = _SEEK;
+
+  constructor(target?: string) {
+    target ??= (globalThis as _Value).process?.env.SYNCSH_CONNECT || "127.0.0.1:7400";
+    const [, scheme, login, nodes] = /^(?:(syncsh|https?):\/\/)?(?:(.*)@)?(.*)$/.exec(target!.trim())!;
+    if (login) this.#login = { Authorization: "Basic " + btoa(login) };
+    const protocol = scheme === "https" || (login && scheme !== "http") ? "https" : "http";
+    const listed = nodes!.split(",").map((n) => n.trim()).filter((n) => n);
+    this.#nodes = listed.map((n) => (/^(https?:|\/)/.test(n) ? n : `${protocol}://${n}`).replace(/\/+$/, ""));
+  }
+
+  get current(): string {
+    return this.#nodes[0]!;
+  }
+
+  get count(): number {
+    return this.#nodes.length;
+  }
+
+  /** Milliseconds to give the first node, so that time is left for the others. */
+  firstTry(timeout: number): number {
+    return Math.min(_TRY, timeout / Math.min(this.#nodes.length, 3));
+  }
+
+  /** Sends further requests to the next node, unless another request has already moved on. */
+  leave(node: string) {
+    if (this.#nodes[0] !== node) return;
+    this.#nodes.push(this.#nodes.shift()!);
+    this.#seekAt = now() + _SEEK;
+    this.#seekWait = _SEEK;
+  }
+
+  /** Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one. */
+  #seekNearer() {
+    const began = now(), present = this.#nodes[0]!;
+    if (this.#nodes.length === 1 || began < this.#seekAt) return;
+    this.#seekAt = began + this.#seekWait;
+    this.#seekWait = Math.min(2 * this.#seekWait, _SEEK_MAX);
+    const end = new AbortController(), timer = after(_TRY, () => end.abort());
+    const probe = async (node: string) => {
+      const { ok } = await fetch(`${node}/readyz`, { signal: end.signal });
+      if (node !== present) {
+        if (!ok) return;
+        await sleep(now() - began + _NEAR / 2, end.signal);
+        if (!end.signal.aborted && this.#nodes[0] === present) this.#nodes.unshift(...this.#nodes.splice(this.#nodes.indexOf(node)));
+      }
+      end.abort();
+    };
+    void Promise.allSettled(this.#nodes.map(probe)).then(() => clearTimeout(timer));
+  }
+
+  /**
+   * Yields a response as it arrives, in whole lines. Without a body it is a stream. Throws a _Problem, and further requests
+   * then go to the next node.
+   */
+  async *request(path: string, head: Record<string, string>, body: string | null, attempt: _Attempt): AsyncGenerator<string, void> {
+    const { node, patience, stop } = attempt, end = new AbortController(), decoder = new TextDecoder(), began = now();
+    let { by } = attempt;
+    stop?.addEventListener("abort", () => end.abort(), { signal: end.signal });
+    const within = <T>(ms: number, what: Promise<T>) => {
+      const timer = after(Math.min(ms, by - now()), () => end.abort(new Error("timed out")));
+      return what.finally(() => clearTimeout(timer));
+    };
+    // The node times out first, because it knows better what became of a call.
+    const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * (by - now()), 3_600_000), 1));
+    let problem: _Problem | undefined, silence = patience + Math.min(patience / 4, 1000);
+    try {
+      const headers = { ...this.#login, Prefer: "values=exact, heartbeat=1, order=any", ...head };
+      const init = { method: body === null ? "GET" : "POST", headers, body, signal: end.signal };
+      const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(`${node}/v1/${path}timeout=${timeout}ms`, init));
+      if (!r.ok) {
+        problem = problemOf(r.status, await within(silence, r.text()));
+      } else if (body === null) {
+        by = Infinity;
+        silence = r.headers.get("Preference-Applied")?.split(/, */).includes("heartbeat=1") ? SILENCE : SILENCE_OLD;
+      } else if (now() - began > _NEAR) {
+        this.#seekNearer();
+      }
+      let rest = "";
+      for (const reader = r.ok && r.body?.getReader(); reader; ) {
+        const { value, done } = await within(silence, reader.read());
+        if (done) break;
+        const text = decoder.decode(value, { stream: true }), whole = text.lastIndexOf("\n") + 1;
+        if (whole > 0) yield rest + text.slice(0, whole);
+        rest = (whole > 0 ? "" : rest) + text.slice(whole);
+      }
+      if (rest && body !== null) yield rest;
+    } catch (e) {
+      problem = lost(e);
+    } finally {
+      end.abort();
+    }
+    if (stop?.aborted) return; // that is no error of the node
+    if ((problem || body === null) && !attempt.pinned) this.leave(node); // a node that ends a stream is out of service
+    if (problem) throw problem;
+  }
+
+  /** Returns a whole response. */
+  async post(path: string, attempt: _Attempt): Promise<string> {
+    let text = "";
+    for await (const lines of this.request(path, {}, "", attempt)) text += lines;
+    return text;
+  }
+}

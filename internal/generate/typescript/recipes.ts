@@ -1,0 +1,307 @@
+// Leases: locks and jobs that are renewed in the background, by the rules in docs/GUARANTEES.md.
+import type { Cluster } from "./cluster.js";
+import { after, now, sleep } from "./time.js";
+import { SyncshError } from "./values.js";
+
+export interface HoldOptions {
+  /** Default: a name that is unique to this call. */
+  owner?: string;
+  /** Seconds after which the lock of a dead holder is free. Default: 10. */
+  ttl?: number;
+  /** Seconds to wait in line before rejecting with the code "locked". Default: forever. */
+  wait?: number;
+  /** Ends the wait, and aborts the held lock's signal. */
+  signal?: AbortSignal;
+}
+
+export interface HeldLock {
+  /** The fencing token: pass it to what the lock protects. */
+  token: number;
+  /** Aborts when the lock could not be renewed. */
+  signal: AbortSignal;
+}
+
+export interface ConsumeOptions {
+  /** Seconds after which the job of a dead consumer is delivered again. Default: 30. */
+  seconds?: number;
+  /** Seconds before a failed job is delivered again. Default: 1. */
+  delay?: number;
+  /** Stops the consumer after the current job. */
+  signal?: AbortSignal;
+  /** Gets what `work` throws. Default: console.error. */
+  onError?: (error: unknown, job: ReservedJob) => void;
+}
+
+export interface ReservedJob<T = unknown> {
+  value: T;
+  id: number;
+  /** 1 for the first delivery. */
+  tries: number;
+  receipt: number;
+  /** Aborts when the reservation could not be renewed: the job is then delivered again. */
+  signal: AbortSignal;
+  /** Returns the job to the queue, to be retried after `delay` seconds or the queue's backoff, whichever is longer. */
+  fail(delay?: number): Promise<void>;
+}
+
+const _VALID = 0.9; // of a ttl: the log clock may run 5 % fast, and notifying the holder takes time
+
+function lockLost(detail: string): SyncshError {
+  return new SyncshError({ code: "lock_lost", detail, happened: null, status: 409 });
+}
+
+/** Whether a request that was sent then leaves enough of a lease to start the user's code. */
+function recent(sent: number, ttl: number): boolean {
+  return now() - sent <= ttl * 500;
+}
+
+/** Whether a call that threw this may have taken effect. */
+function mayHaveHappened(e: unknown): boolean {
+  return !(e instanceof SyncshError) || e.happened !== false;
+}
+
+interface _Lease {
+  /** Aborts `lost` if the lease has ended by the clock, which a blocked event loop would hide. Returns the milliseconds left. */
+  check(): number;
+  stop(): void;
+}
+
+/**
+ * Calls renew four times per ttl, counted from when the last successful request was sent: the cluster counts from later.
+ * Aborts `lost` when it returns false, or has not succeeded in time.
+ */
+function keep(sent: number, ttl: number, lost: AbortController, name: string, renew: (timeout: number) => Promise<boolean>): _Lease {
+  const ended = new AbortController(), ms = ttl * 1000;
+  const stop = () => {
+    ended.abort();
+    clearTimeout(timer);
+  };
+  const lose = () => {
+    stop();
+    lost.abort(lockLost(`${name} could not be renewed in time`));
+  };
+  const left = () => sent + _VALID * ms - now();
+  const check = () => {
+    if (!ended.signal.aborted && left() <= 0) lose();
+    return left();
+  };
+  let timer = after(left(), lose);
+  void (async () => {
+    for (let due = sent + ms / 4; ; ) {
+      await sleep(due - now(), ended.signal);
+      if (check() <= 0 || ended.signal.aborted) return;
+      const began = now(), kept = await renew(left()).catch(() => null);
+      if (check() <= 0 || ended.signal.aborted) return;
+      if (kept === false) return lose();
+      due = kept ? began + ms / 4 : now() + ms / 20;
+      if (kept) sent = began;
+      clearTimeout(timer);
+      timer = after(left(), lose);
+    }
+  })();
+  return { check, stop: () => (check(), stop()) };
+}
+
+interface _Wait {
+  path: [string, ...unknown[]];
+  /** Whether a value at the path is worth another attempt. */
+  promising(value: unknown): boolean;
+  interval: number;
+  by: number;
+  /** Whether a node has responded before: then outages are outlasted. */
+  connected: boolean;
+  signal: AbortSignal | undefined;
+}
+
+/** Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted. */
+async function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T | null>): Promise<T | null> {
+  let wake = new AbortController(), changes: ReturnType<Cluster["watch"]> | undefined;
+  const nudge = () => wake.abort();
+  const listen = async (steps: NonNullable<typeof changes>) => {
+    for await (const { value } of steps) if (wait.promising(value ?? null)) nudge();
+  };
+  wait.signal?.addEventListener("abort", nudge);
+  try {
+    while (!wait.signal?.aborted) {
+      wake = new AbortController();
+      try {
+        const result = await attempt();
+        wait.connected = true;
+        if (result !== null || now() >= wait.by) return result;
+      } catch (e) {
+        const transient = e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
+        if (!transient || !wait.connected || now() >= wait.by) throw e;
+        continue;
+      }
+      if (!changes) listen((changes = cluster.watch(...wait.path))).catch(() => {}); // polling remains
+      await sleep(Math.min(wait.interval, wait.by - now()), wake.signal);
+    }
+    return null;
+  } finally {
+    wait.signal?.removeEventListener("abort", nudge);
+    void changes?.return();
+  }
+}
+
+/** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
+export async function holdLock<T>(cluster: Cluster, object: string, name: string, work: (lock: HeldLock) => T, options: HoldOptions = {}): Promise<Awaited<T>> {
+  const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
+  const patience = Math.max(ttl, 5); // for how long a place in line is kept
+  const promising = (value: unknown) => value === null || value === owner;
+  const line: _Wait = { path: [object, "held", name, "owner"], promising, interval: (patience * 1000) / 3, by: now() + wait * 1000, connected: false, signal };
+  let sent = 0, holder: string | null = null, token: number | null = null;
+  let claimed = false; // the cluster may have granted the lock or a place in line
+  const release = () => cluster._call("write", [object, "release", name, owner, token], 1, ttl * 1000).catch(() => null); // or it expires
+
+  /** Returns a token that was confirmed recently, or null. Repeating the call renews the lock. */
+  async function acquire(): Promise<number | null> {
+    for (let slow = 1; !signal?.aborted; slow++) {
+      sent = now();
+      const call = wait === 0 ? ["try_acquire", name, owner, ttl] : ["acquire", name, owner, ttl, patience];
+      const [granted, other] = await cluster._call("write", [object, ...call], 2).catch((e) => {
+        claimed ||= mayHaveHappened(e);
+        throw e;
+      });
+      [holder, claimed] = [other, granted !== null || wait !== 0];
+      if (granted === null || recent(sent, ttl)) return granted;
+      if (slow >= 3 && now() >= line.by) throw lockLost(`acquiring ${name} takes more than half its ttl`);
+    }
+    return null;
+  }
+
+  try {
+    token = await until(cluster, line, acquire);
+  } finally {
+    if (token === null && claimed) await release();
+  }
+  if (token === null) {
+    signal?.throwIfAborted();
+    throw new SyncshError({ code: "locked", detail: `${name} is held by ${holder}`, happened: false, status: 409, value: holder });
+  }
+
+  const lost = new AbortController(), abort = () => lost.abort(signal?.reason);
+  const lease = keep(sent, ttl, lost, name, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout)) === token);
+  signal?.addEventListener("abort", abort);
+  let result: Awaited<T>;
+  try {
+    signal?.throwIfAborted();
+    result = await work({ token, get signal() { return (lease.check(), lost.signal); } });
+  } catch (e) {
+    throw e instanceof Error && e.name === "AbortError" && lost.signal.aborted ? lost.signal.reason : e;
+  } finally {
+    signal?.removeEventListener("abort", abort);
+    lease.stop();
+    if ((await release()) === false) lost.abort(lockLost(`${name} was taken away`));
+  }
+  if (lost.signal.reason instanceof SyncshError) throw lost.signal.reason;
+  return result;
+}
+
+type _Job<T> = { value: T; id: number; tries: number; receipt: number; sent: number };
+
+/** Whether an error is that of a method that the deployed script or the user's permissions lack. */
+function olderQueue(e: unknown): boolean {
+  return e instanceof SyncshError && (e.code === "not_found" || e.code === "denied");
+}
+
+/** Reserves the jobs of a queue. */
+class _Reserver<T> {
+  #cluster: Cluster;
+  #wait: _Wait;
+  #object: string;
+  #seconds: number;
+  #older = false; // the queue has no reserve_once
+  #key = ""; // makes reserve_once return the same job again
+  #idle = false; // the last attempt found no job
+  #claimed = false; // it may have reserved one
+
+  constructor(cluster: Cluster, object: string, seconds: number, signal: AbortSignal | undefined) {
+    this.#cluster = cluster;
+    this.#wait = { path: [object, "ready_count"], promising: (count) => !!count, interval: 5000, by: Infinity, connected: false, signal };
+    this.#object = object;
+    this.#seconds = seconds;
+  }
+
+  /** Waits for a job. Resolves to null when the signal aborts. */
+  async take(): Promise<_Job<T> | null> {
+    this.#key = [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36)).join("");
+    this.#idle = this.#claimed = false;
+    try {
+      const job = await until(this.#cluster, this.#wait, () => this.#attempt());
+      return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
+    } finally {
+      if (this.#claimed && !this.#older) await this.#reserve(this.#seconds * 1000).then((job) => job && this.#giveBack(job), () => {});
+    }
+  }
+
+  /** Returns a job whose reservation was confirmed recently, or null. */
+  async #attempt(): Promise<_Job<T> | null> {
+    if (this.#idle && (await this.#cluster.query(this.#object, "empty", []))) return null; // an idle consumer writes nothing
+    while (!this.#wait.signal?.aborted) {
+      let job;
+      this.#idle = false;
+      try {
+        job = await this.#reserve(Infinity);
+      } catch (e) {
+        this.#claimed ||= mayHaveHappened(e);
+        if (e instanceof SyncshError && e.code === "happened") continue; // the response was lost, and was too large for the cluster to keep
+        if (this.#older || !olderQueue(e)) throw e;
+        this.#older = true;
+        continue;
+      }
+      if (job && this.#older && !recent(job.sent, this.#seconds)) {
+        job.sent = now();
+        if (!(await this.#cluster._call("write", [this.#object, "extend", job.receipt, this.#seconds]))) continue;
+      }
+      this.#claimed = !!job && !recent(job.sent, this.#seconds);
+      this.#idle = !job;
+      if (!this.#claimed) return job;
+    }
+    return null;
+  }
+
+  async #reserve(timeout: number): Promise<_Job<T> | null> {
+    const sent = now(), call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
+    const job = await this.#cluster._call("write", [this.#object, ...call, this.#seconds], 1, timeout);
+    return job && { ...job, sent };
+  }
+
+  /** Returns a job that no code has seen, without using up one of its tries. If that fails, its reservation expires. */
+  async #giveBack(job: _Job<T>): Promise<null> {
+    const call = (method: string, arg: number) => this.#cluster._call("write", [this.#object, method, arg], 1, this.#seconds * 1000);
+    await call("release", job.receipt)
+      .catch((e) => olderQueue(e) && call("fail", job.receipt).then(() => call("revive", job.id))) // if that was its last try
+      .catch(() => {});
+    return null;
+  }
+}
+
+/** Passes the jobs of a queue to `work`, one at a time. The generated class has it as a method, consume. */
+export async function consumeQueue<T>(cluster: Cluster, object: string, work: (job: ReservedJob<T>) => unknown, options: ConsumeOptions = {}): Promise<void> {
+  const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
+  for (let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved; (reserved = await reserver.take()); ) {
+    const { sent, ...fields } = reserved, { id, receipt } = fields, lost = new AbortController();
+    const lease = keep(sent, seconds, lost, `job ${id}`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout));
+    let settled: Promise<void> | undefined;
+    /** Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered again. */
+    const settle = (method: string, ...args: number[]) => {
+      lease.stop();
+      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(() => {}, () => {}));
+    };
+    const fail = async (after = delay) => {
+      if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
+      await settle("fail", after);
+    };
+    const job: ReservedJob<T> = { ...fields, fail, get signal() { return (lease.check(), lost.signal); } };
+    try {
+      await work(job);
+    } catch (error) {
+      try {
+        onError(error, job); // it may fail the job with another delay
+      } finally {
+        await settle("fail", delay);
+      }
+    }
+    await settle("ack");
+  }
+}

@@ -1,0 +1,128 @@
+// The value of a mirror: nested objects, arrays and Maps, changed without affecting those who have read them.
+import type { _Value } from "./values.js";
+
+/** Applies changes copy-on-write: a table is copied at its first change after each share(). */
+export class _Tree {
+  #root: _Value[];
+  #depth: number;
+  #private = new globalThis.WeakSet<object>(); // tables that no reader has
+
+  /** depth: how many keys of a record's path lead to the value. */
+  constructor(value: _Value, depth: number) {
+    this.#root = [value];
+    this.#depth = depth;
+  }
+
+  /** Returns the value, which will never change. */
+  share(): _Value {
+    if (this.#private.has(this.#root[0])) this.#private = new globalThis.WeakSet();
+    return this.#root[0];
+  }
+
+  load(page: { path: _Value[]; keys?: _Value[]; values: _Value[] }) {
+    const path = [1, ...page.path.slice(this.#depth)];
+    let table = this.#reach(path);
+    if (page.keys?.some((key) => typeof key !== "string") && !(table instanceof Map)) table = this.#replace(path, mapOf(table));
+    page.values.forEach((value, i) => (page.keys ? put(table, page.keys[i], value) : table.push(value)));
+  }
+
+  /** Applies the changes of whole calls. */
+  apply(changes: { path: _Value[]; value?: _Value; more?: boolean }[]) {
+    // The Maps that may take another form after the call. Within one, a list may have holes.
+    const reshaped = new Map<object, { path: _Value[]; was: "list" | "sequence" | "other" }>();
+    for (const { path: whole, value = null, more } of changes) {
+      const path = [1, ...whole.slice(this.#depth)], key = path.pop();
+      let table = this.#reach(path);
+      if (path.length === 0) {
+        this.#root = [value];
+      } else {
+        if (!fits(table, key, value)) {
+          const was = Array.isArray(table) ? "list" : "other";
+          reshaped.set((table = this.#replace(path, mapOf(table))), { path, was });
+        } else if (table instanceof Map && (get(table, key) === undefined) !== (value === null) && !reshaped.has(table)) {
+          reshaped.set(table, { path, was: isSequence(table) ? "sequence" : "other" });
+        }
+        put(table, key, value);
+      }
+      if (more) continue;
+      for (const [map, { path, was }] of reshaped) if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, was);
+      reshaped.clear();
+    }
+  }
+
+  #reshape(path: _Value[], map: Map<_Value, _Value>, was: string) {
+    if (was !== "sequence" && (map.size > 0 ? isSequence(map) : was === "list")) { // a Map that had the keys 1 to n keeps its form
+      this.#replace(path, Array.from({ length: map.size }, (_, i) => map.get(i + 1)));
+      return;
+    }
+    for (const key of map.keys()) if (typeof key !== "string") return;
+    this.#replace(path, Object.fromEntries(map));
+  }
+
+  /** Returns the table at a path, made private along with its ancestors; undefined if there is none. */
+  #reach(path: _Value[]): _Value {
+    let table = this.#root;
+    for (const key of path) {
+      let child = get(table, key);
+      if (typeof child !== "object" || child === null || child instanceof Uint8Array) return undefined;
+      if (!this.#private.has(child)) {
+        child = Array.isArray(child) ? child.slice() : child instanceof Map ? new Map(child) : { ...child };
+        this.#private.add(child);
+        put(table, key, child);
+      }
+      table = child;
+    }
+    return table;
+  }
+
+  #replace(path: _Value[], table: object): _Value {
+    put(this.#reach(path.slice(0, -1)), path.at(-1), table);
+    this.#private.add(table);
+    return table;
+  }
+}
+
+/** Whether a table keeps its form when a key is set, or removed with null. */
+function fits(table: _Value, key: _Value, value: _Value): boolean {
+  if (table instanceof Map) return true;
+  if (!Array.isArray(table)) return typeof key === "string";
+  return Number.isInteger(key) && (value === null ? key === table.length : key > 0 && key <= table.length + 1);
+}
+
+function get(table: _Value, key: _Value): _Value {
+  if (table instanceof Map) return table.get(sameKey(table, key));
+  if (Array.isArray(table)) return typeof key === "number" ? table[key - 1] : undefined;
+  return typeof key === "string" && Object.hasOwn(table, key) ? table[key] : undefined;
+}
+
+/** Sets a key that fits, or removes it with null. */
+function put(table: _Value, key: _Value, value: _Value) {
+  if (table instanceof Map) {
+    if (value === null) table.delete(sameKey(table, key));
+    else table.set(sameKey(table, key), value);
+  } else if (Array.isArray(table)) {
+    if (value === null) table.pop();
+    else table[key - 1] = value;
+  } else if (value === null) {
+    delete table[key];
+  } else if (key === "__proto__") {
+    Object.defineProperty(table, key, { value, writable: true, enumerable: true, configurable: true });
+  } else {
+    table[key] = value;
+  }
+}
+
+/** A Map compares byte strings by identity. */
+function sameKey(map: Map<_Value, _Value>, key: _Value): _Value {
+  if (!(key instanceof Uint8Array)) return key;
+  for (const k of map.keys()) if (k instanceof Uint8Array && k.length === key.length && k.every((b, i) => b === key[i])) return k;
+  return key;
+}
+
+function mapOf(table: _Value): Map<_Value, _Value> {
+  return new Map<_Value, _Value>(Array.isArray(table) ? table.map((value, i) => [i + 1, value]) : Object.entries(table));
+}
+
+function isSequence(map: Map<_Value, _Value>): boolean {
+  return map.has(map.size) && !map.has(map.size + 1) && [...map.keys()].every((key) => Number.isInteger(key) && key > 0 && key <= map.size);
+}

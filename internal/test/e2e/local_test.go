@@ -1,0 +1,26 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Programs check mirrors, futures and helpers against a LocalNode, through clients that were
+// generated without a cluster.
+func TestClientsLocalNode(t *testing.T) {
+	needClients(t)
+	c := newCluster(t, 0)
+	dir, commands := c.writeClients("local", "testdata/clients/local.lua", "counter", "queue")
+	copyFile(t, "testdata/clients/local.lua", filepath.Join(dir, "local.lua"))
+	for _, command := range commands {
+		temp := t.TempDir()
+		p := c.startProgram(dir, command, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"), "TMPDIR="+temp)
+		if got := p.hear(); got != "ok" {
+			t.Errorf("%s printed %q", p.name, got)
+		}
+		if left, _ := filepath.Glob(filepath.Join(temp, "syncsh*")); len(left) > 0 {
+			t.Errorf("%s left %v", p.name, left)
+		}
+	}
+}
