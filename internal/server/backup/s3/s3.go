@@ -1,22 +1,17 @@
-// Package s3 stores backups in Amazon S3 or a compatible service. Only the binary imports
-// it, so programs that embed a node don't link an S3 client.
+// Package s3 stores backups in Amazon S3 or a compatible service. A program that embeds a node
+// links it only by importing contrib/s3.
 package s3
 
 import (
-	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
-	"net/url"
-	"os"
+	"net"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/syncsh/syncsh/internal/server/backup"
@@ -36,7 +31,7 @@ type Store struct {
 }
 
 // Open returns the store at s3://BUCKET[/PREFIX], configured by the usual AWS environment
-// variables. It makes no request.
+// variables and files. It makes no request.
 func Open(location string) (*Store, error) {
 	// As in the AWS CLI, the key is taken literally: it has no escapes and no query.
 	bucket, prefix, _ := strings.Cut(strings.TrimPrefix(location, Scheme), "/")
@@ -53,64 +48,18 @@ func Open(location string) (*Store, error) {
 	return &Store{client, bucket, prefix}, err
 }
 
-func newClient() (*minio.Client, error) {
-	endpoint, err := url.Parse(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || strings.Trim(endpoint.Path, "/") != "" {
-		return nil, errors.New("AWS_ENDPOINT_URL must have the form http[s]://HOST[:PORT]")
-	}
-	secure := endpoint.Scheme == "https"
-	transport, err := newTransport(secure)
-	if err != nil {
-		return nil, err
-	}
-	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: findCredentials(), Secure: secure, Transport: transport, MaxRetries: attempts,
-		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), // empty: the bucket is asked
-	})
-	if err != nil {
-		return nil, err
-	}
-	client.SetS3EnableDualstack(isTrue("AWS_USE_DUALSTACK_ENDPOINT"))
-	return client, nil
-}
-
-func newTransport(secure bool) (*http.Transport, error) {
-	transport, err := minio.DefaultTransport(secure)
-	bundle := os.Getenv("AWS_CA_BUNDLE")
-	if err != nil || !secure || bundle == "" {
-		return transport, err
-	}
-	pem, err := os.ReadFile(bundle)
-	if err != nil {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
-	}
-	transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-	if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no PEM certificate", bundle)
-	}
-	return transport, nil
-}
-
-// findCredentials uses the one source that the environment names, so that its errors are
-// reported: a chain would hide them and send anonymous requests.
-func findCredentials() *credentials.Credentials {
-	switch {
-	case os.Getenv("AWS_ACCESS_KEY_ID") != "":
-		return credentials.NewEnvAWS()
-	case os.Getenv("AWS_PROFILE") != "":
-		return credentials.NewFileAWSCredentials("", "")
-	case cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != "":
-		return credentials.NewIAM("")
-	case isTrue("AWS_EC2_METADATA_DISABLED"):
-		return credentials.NewFileAWSCredentials("", "")
-	}
-	return credentials.NewChainCredentials([]credentials.Provider{&credentials.FileAWSCredentials{}, &credentials.IAM{}})
-}
-
-func isTrue(variable string) bool { return strings.EqualFold(os.Getenv(variable), "true") }
-
 // List implements backup.Store. It does not descend into longer prefixes.
-func (s *Store) List(ctx context.Context) (files []backup.File, err error) {
+func (s *Store) List(ctx context.Context) ([]backup.File, error) {
+	for attempt := 1; ; attempt++ {
+		files, err := s.list(ctx)
+		// A bare network error comes from the body of a response, which minio-go does not retry.
+		if _, broken := err.(*net.OpError); !broken || attempt == attempts {
+			return files, err
+		}
+	}
+}
+
+func (s *Store) list(ctx context.Context) (files []backup.File, err error) {
 	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
 		if o.Err != nil {
 			return nil, o.Err
@@ -131,11 +80,18 @@ func (s *Store) Put(ctx context.Context, name string, content *io.SectionReader)
 
 // Open implements backup.Store.
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	body, info, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+	get := func(o minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, error) {
+		body, info, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, o)
+		return body, info, err
+	}
+	body, info, err := get(minio.GetObjectOptions{})
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		err = fs.ErrNotExist
 	}
-	return body, info.Size, err
+	if err != nil {
+		return nil, 0, err
+	}
+	return &download{ReadCloser: body, get: get, info: info}, info.Size, nil
 }
 
 // Delete implements backup.Store.

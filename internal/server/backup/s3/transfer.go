@@ -1,0 +1,89 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// idleTimeout is how long a transfer may make no progress, as in the AWS CLI. Tests shorten it.
+var idleTimeout = time.Minute
+
+// limitIdleTime makes every request of a transport fail once it stalls, in either direction.
+func limitIdleTime(t *http.Transport) {
+	dial, timeout := t.DialContext, idleTimeout
+	t.DisableKeepAlives = true // backups are rare, and a stopped node must leave no goroutine
+	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return idleConn{conn, timeout}, nil
+	}
+}
+
+// idleConn extends both deadlines with every operation: during an upload, a read is already
+// waiting for the response.
+type idleConn struct {
+	net.Conn
+	timeout time.Duration
+}
+
+func (c idleConn) Read(p []byte) (int, error) {
+	c.SetDeadline(time.Now().Add(c.timeout))
+	return c.Conn.Read(p)
+}
+
+func (c idleConn) Write(p []byte) (int, error) {
+	c.SetDeadline(time.Now().Add(c.timeout))
+	return c.Conn.Write(p)
+}
+
+// download reads an object, and resumes after a broken or stalled response. minio-go retries
+// only until the header has arrived.
+type download struct {
+	io.ReadCloser // the current response
+	get           func(minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, error)
+	info          minio.ObjectInfo
+	offset        int64
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	for attempt := 1; ; attempt++ {
+		n, err := d.ReadCloser.Read(p)
+		if d.offset += int64(n); n > 0 || err == nil {
+			return n, nil // the next Read meets the error again
+		}
+		if err == io.EOF || attempt == attempts {
+			return 0, err
+		}
+		if err := d.resume(); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// resume requests the rest of the same version of the object.
+func (d *download) resume() error {
+	d.Close()
+	var o minio.GetObjectOptions
+	o.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+	if d.info.ETag != "" {
+		o.Set("If-Match", `"`+d.info.ETag+`"`)
+	}
+	body, info, err := d.get(o)
+	if err != nil {
+		return err
+	}
+	if info.Size != d.info.Size-d.offset {
+		body.Close()
+		return fmt.Errorf("resuming at byte %d of %d, the server sent %d bytes", d.offset, d.info.Size, info.Size)
+	}
+	d.ReadCloser = body
+	return nil
+}
