@@ -6,6 +6,7 @@
 package restore
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -42,8 +43,9 @@ type Result struct {
 func Backup(file, dir, name, addr string, o Options) (Result, error) {
 	self := newMember(name, addr)
 	r := rebase{Options: o, result: Result{Cluster: newCluster(), Node: self.ID}}
+	restoreOwner := keepOwner(dir)
 	_, err := persist.Restore(file, dir, self, r.result.Cluster, r.persistOptions())
-	return r.result, err
+	return r.result, cmp.Or(err, restoreOwner())
 }
 
 // Recover turns the node of a data directory into the only voter of a new cluster, and returns
@@ -56,7 +58,9 @@ func Recover(dir string, old *persist.Contents, o Options) (replaced string, err
 		self = newMember(old.Identity.Name, member.Addr)
 	}
 	r := rebase{Options: o}
-	return persist.Recover(dir, self, newCluster(), r.persistOptions())
+	restoreOwner := keepOwner(dir)
+	replaced, err = persist.Recover(dir, self, newCluster(), r.persistOptions())
+	return replaced, cmp.Or(err, restoreOwner())
 }
 
 func newMember(name, addr string) raft.Member {
