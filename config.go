@@ -1,12 +1,14 @@
 package syncsh
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/persist"
@@ -59,6 +61,12 @@ type Config struct {
 	SnapshotInterval time.Duration   // and at least this often
 	History          persist.History // how much old log to keep in Dir for `syncsh at`
 
+	// BackupTo is a directory or s3://BUCKET/PREFIX for scheduled backups of the cluster. S3
+	// requires importing github.com/syncsh/syncsh/contrib/s3.
+	BackupTo    string
+	BackupEvery time.Duration // at least 1 s; default 1 h
+	BackupKeep  int           // how many backups to keep; default 24
+
 	// Memory is how many bytes the node may use. The default quota of the state derives from
 	// the least of the voters'; 0 sets no bound.
 	Memory int64
@@ -83,8 +91,12 @@ func (c *Config) service() (service.Config, error) {
 	if err := c.check(); err != nil {
 		return service.Config{}, err
 	}
+	backups, err := c.backups()
+	if err != nil {
+		return service.Config{}, err
+	}
 	scripts, err := c.scripts()
-	return service.Config{Scripts: scripts, Config: node.Config{
+	return service.Config{Scripts: scripts, Backups: backups, Config: node.Config{
 		Name: c.Name, Data: c.Dir, Addr: c.Addr, Advertise: c.Advertise, Join: c.Join, Expect: c.Expect, Single: c.Addr == "",
 		KeyFile: c.KeyFile, Cert: c.Cert, CertKey: c.CertKey, Insecure: c.Insecure,
 		Observer: c.Observer, Priority: c.Priority, LeaseReads: c.LeaseReads, ElectionTimeout: c.ElectionTimeout,
@@ -107,4 +119,22 @@ func (c *Config) check() error {
 		return &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
 	}
 	return nil
+}
+
+// backups returns the backup schedule, which has no Store without BackupTo.
+func (c *Config) backups() (s backup.Schedule, err error) {
+	s.Every, s.Keep = cmp.Or(c.BackupEvery, backup.DefaultEvery), cmp.Or(c.BackupKeep, backup.DefaultKeep)
+	switch {
+	case c.BackupTo == "" && (c.BackupEvery != 0 || c.BackupKeep != 0):
+		return s, &node.ConfigError{Field: "BackupTo", Text: "scheduled backups need a destination"}
+	case s.Every < backup.EveryMin:
+		return s, &node.ConfigError{Field: "BackupEvery", Text: fmt.Sprintf("%v: must be at least %v", s.Every, backup.EveryMin)}
+	case s.Keep < 1:
+		return s, &node.ConfigError{Field: "BackupKeep", Text: fmt.Sprintf("%d: must be at least 1", s.Keep)}
+	case c.BackupTo != "":
+		if s.Store, err = backup.Open(c.BackupTo); err != nil {
+			return s, &node.ConfigError{Field: "BackupTo", Text: err.Error()}
+		}
+	}
+	return s, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/syncsh/syncsh"
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
+	"github.com/syncsh/syncsh/persist"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -136,6 +137,56 @@ func TestScriptsAndRestart(t *testing.T) {
 	}
 }
 
+// awaitStatus polls a node's status until it is accepted.
+func awaitStatus(t *testing.T, c *client.Client, accept func(*client.NodeStatus) bool) *client.NodeStatus {
+	t.Helper()
+	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
+		s, err := c.NodeStatus(t.Context())
+		if err == nil && accept(s) {
+			return s
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%+v, %v", s, err)
+		}
+	}
+}
+
+func dial(t *testing.T, n *syncsh.Node) *client.Client {
+	t.Helper()
+	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{n.Addr()}, Timeout: wiretest.Patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func TestReadyAfterScripts(t *testing.T) {
+	slow := lua("a.lua", `local A = object "a" function A:init() for i = 1, 200000 do self.n = i end end function A.query:get() return 1 end`)
+	c := dial(t, start(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: slow}))
+	awaitStatus(t, c, (*client.NodeStatus).Ready)
+	want(t, "1")(c.Reading(client.Stale).Query(t.Context(), "a", "get"))
+}
+
+func TestFailedScriptRaisesAlarm(t *testing.T) {
+	c := dial(t, start(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: lua("a.lua", `local A = object "a" function A:init() error("no way") end`)}))
+	if s := awaitStatus(t, c, (*client.NodeStatus).Ready); len(s.Alarms) != 1 || s.Alarms[0].Name != "startup_failed" || !strings.Contains(s.Alarms[0].Text, "no way") {
+		t.Fatalf("alarms: %v", s.Alarms)
+	}
+	if _, _, err := c.Deploy(t.Context(), []client.Script{{Name: "a.lua", Source: `object "a"`}}); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, func(s *client.NodeStatus) bool { return len(s.Alarms) == 0 })
+}
+
+func TestBackups(t *testing.T) {
+	c := clientOf(t, start(t, syncsh.Config{Library: []string{"counter"}, BackupTo: t.TempDir(), BackupEvery: time.Second}))
+	s := awaitStatus(t, c, func(s *client.NodeStatus) bool { return s.Backup != nil && s.Backup.Verified })
+	if _, err := persist.CheckSnapshotFile(s.Backup.Location, nil); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestErrorsNameFields(t *testing.T) {
 	for field, cfg := range map[string]syncsh.Config{
 		"Config.Addr: a node that has peers":     {Join: []string{"127.0.0.1:1"}},
@@ -145,6 +196,9 @@ func TestErrorsNameFields(t *testing.T) {
 		"Config.Name":                            {Name: "a b"},
 		"Config.Durability":                      {Durability: "granite"},
 		"Config.Durability: fsync requires":      {Durability: "fsync"},
+		"Config.BackupTo: S3 support is not":     {BackupTo: "s3://backups"},
+		"Config.BackupTo: scheduled":             {BackupKeep: 3},
+		"Config.BackupEvery":                     {BackupTo: "backups", BackupEvery: time.Millisecond},
 		"Config.Memory":                          {Memory: -1},
 		"Config.Scripts: can't read its root":    {Scripts: os.DirFS("missing")},
 		"give Config.KeyFile":                    {Addr: "0.0.0.0:0"},

@@ -92,6 +92,7 @@ type StatusNode struct {
 	Alarms      []Alarm          `json:"alarms,omitempty"`       // all that somebody has to look at
 
 	CatchingUp bool   `json:"catching_up,omitempty"` // it replays its log, or trails the leader's
+	Deploying  bool   `json:"deploying,omitempty"`   // it has yet to deploy its startup files
 	LogMissing string `json:"log_missing,omitempty"` // which file of its data directory is gone
 	Via        string `json:"via,omitempty"`         // the node that relayed its status, if the caller can't reach it
 
@@ -400,7 +401,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Digest: a.Digest, DigestIndex: a.DigestIndex, Alive: true, Diverged: a.Diverged, Version: a.Version,
 		Durability: a.Durability, SnapshotIndex: a.SnapshotIndex, LogFirst: a.LogFirst, LogBytes: a.LogBytes, UptimeSeconds: a.UptimeSeconds,
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
-		CatchingUp: a.CatchingUp, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup,
+		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup,
 		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
 		ElectionTimeoutMs: a.ElectionTimeoutMs,
 	}

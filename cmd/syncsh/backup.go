@@ -81,31 +81,27 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 			return info, "", err
 		}
 	}
-	parent := ""
+	dirs := scratchDirs()
 	if dir, ok := store.(backup.Dir); ok { // the system's directory may be small, or missing
-		parent = string(dir)
-		if err := os.MkdirAll(parent, 0o750); err != nil {
+		dirs = []string{string(dir)}
+		if err := os.MkdirAll(string(dir), 0o750); err != nil {
 			return info, "", usage("%v", err)
 		}
 	}
-	temp, err := os.MkdirTemp(parent, ".syncsh-backup-*")
+	file, err := createScratch(dirs...)
 	if err != nil {
 		return info, "", usage("%v", err)
 	}
-	defer os.RemoveAll(temp) //nolint:errcheck // a temporary directory
-	path, began := filepath.Join(temp, "backup"), time.Now()
-	if info, err = backupTo(ctx, c, path, bar); err != nil {
+	defer os.Remove(file.Name())
+	defer file.Close()
+	began := time.Now()
+	if info, err = receiveBackup(ctx, c, file, bar); err != nil {
 		return info, "", err
 	}
 	status, err := c.NodeStatus(ctx)
 	if err != nil {
 		return info, "", err
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return info, "", err
-	}
-	defer file.Close()
 	name = cmp.Or(name, backup.Name{Time: began, Cluster: status.Cluster, Index: info.Index, Manual: true}.String())
 	bar.Show("backup", -1, "uploading")
 	defer bar.Clear()
@@ -115,16 +111,26 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 	return info, store.Location(name), nil
 }
 
-// backupTo copies a backup to a file next to path, checks it, and gives it its
-// name.
+// backupTo writes a backup next to path, and gives it that name once it is verified.
 func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) (client.BackupInfo, error) {
-	defer bar.Clear()
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return client.BackupInfo{}, usage("%v", err)
 	}
-	tmp := f.Name()
-	defer os.Remove(tmp) //nolint:errcheck // gone when all went well
+	defer os.Remove(f.Name())
+	info, err := receiveBackup(ctx, c, f, bar)
+	if err := cmp.Or(err, f.Close()); err != nil {
+		return info, err
+	}
+	if err := nameNew(f.Name(), path, os.Link); err != nil {
+		return info, err
+	}
+	return info, persist.OSFS().SyncDir(filepath.Dir(path))
+}
+
+// receiveBackup takes a backup into f, syncs it and verifies it.
+func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.Bar) (client.BackupInfo, error) {
+	defer bar.Clear()
 	info, err := c.Backup(ctx, f, func(done, total uint64) {
 		if total == 0 {
 			bar.Show("backup", -1, "the node takes a dump")
@@ -135,23 +141,17 @@ func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) 
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
 	if err != nil {
 		return info, err
 	}
-	meta, err := persist.CheckSnapshotFile(tmp, nil)
+	meta, err := persist.CheckSnapshotFile(f.Name(), nil)
 	if err != nil {
 		return info, fmt.Errorf("what arrived is no good backup: %w", err)
 	}
 	if meta.Sum != info.Sum {
 		return info, fmt.Errorf("what arrived has the sum %x, the node said %x", meta.Sum, info.Sum)
 	}
-	if err := nameNew(tmp, path, os.Link); err != nil {
-		return info, err
-	}
-	return info, persist.OSFS().SyncDir(filepath.Dir(path))
+	return info, nil
 }
 
 // nameNew gives a file its name, if nothing has taken that meanwhile. A link never replaces

@@ -1,26 +1,26 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	_ "github.com/syncsh/syncsh/contrib/s3"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/backup/s3"
-	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -28,13 +28,7 @@ func isURL(location string) bool { return strings.Contains(location, "://") }
 
 // openStore returns the store at a directory or an s3:// prefix.
 func openStore(location string) (backup.Store, error) {
-	switch scheme, _, _ := strings.Cut(location, "://"); {
-	case !isURL(location):
-		return backup.Dir(location), nil
-	case !strings.HasPrefix(location, s3.Scheme):
-		return nil, usage("%s:// is not supported: use a path or s3://BUCKET/PREFIX", scheme)
-	}
-	store, err := s3.Open(location)
+	store, err := backup.Open(location)
 	if err != nil {
 		return nil, usage("%v", err)
 	}
@@ -69,8 +63,8 @@ type foundBackup struct {
 type backupChooser func(store backup.Store, files []backup.File) (name string, err error)
 
 // findBackup resolves a directory of backups or an S3 prefix to one backup, and downloads
-// from S3 into tempDir. Other paths are returned as they are.
-func findBackup(ctx context.Context, arg, tempDir string, choose backupChooser, bar *tty.Bar) (found foundBackup, err error) {
+// from S3 into one of tempDirs. Other paths are returned as they are.
+func findBackup(ctx context.Context, arg string, tempDirs []string, choose backupChooser, bar *tty.Bar) (found foundBackup, err error) {
 	found = foundBackup{arg, arg, func() {}}
 	if !isURL(arg) {
 		if files, _ := backup.Dir(arg).List(ctx); !slices.ContainsFunc(files, ofDataDirectory) {
@@ -100,7 +94,7 @@ func findBackup(ctx context.Context, arg, tempDir string, choose backupChooser, 
 			}
 		}
 		found.location = store.Location(name)
-		if found.path, err = download(ctx, store, name, tempDir, bar); err != nil {
+		if found.path, err = download(ctx, store, name, tempDirs, bar); err != nil {
 			return storeError(ctx, fmt.Errorf("read %s: %w", found.location, err))
 		}
 		found.remove = func() { os.Remove(found.path) } //nolint:errcheck // a temporary file
@@ -121,25 +115,47 @@ func newestBackup(store backup.Store, files []backup.File) (string, error) {
 	return name, nil
 }
 
-// backupToRestore is newestBackup, but does not guess between unrelated clusters. Nodes that are
-// restarted after losing their disks bootstrap an empty cluster, whose backups are the newest.
+// backupToRestore is newestBackup, but does not guess between rival clusters.
 func backupToRestore(store backup.Store, files []backup.File) (string, error) {
 	newest, _ := backup.Newest(files)
-	if furthest := backup.Furthest(files, newest); furthest != "" {
-		return "", usage("the newest backup is of a cluster that started empty; name the backup to restore: the last of the earlier cluster, %s, or the newest, %s",
-			store.Location(furthest), store.Location(newest))
+	rivals := backup.Rivals(files, newest)
+	if rivals == nil {
+		return newestBackup(store, files)
 	}
-	return newestBackup(store, files)
+	w := tabwriter.NewWriter(tty.Stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
+	for _, n := range rivals {
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", n.Cluster, n.Time.Format(time.RFC3339), n.Index, store.Location(n.String()))
+	}
+	w.Flush()
+	return "", usage("%s has backups of %d clusters; name the backup to restore", store.Location(""), len(rivals))
 }
 
-// download copies a file from a store to a temporary file in dir.
-func download(ctx context.Context, store backup.Store, name, dir string, bar *tty.Bar) (path string, err error) {
+// createScratch creates a temporary file in the first of dirs that is writable. In the
+// container image that is only the data directory.
+func createScratch(dirs ...string) (*os.File, error) {
+	var failed error
+	for _, dir := range dirs {
+		f, err := os.CreateTemp(dir, persist.ScratchPattern)
+		if err == nil {
+			return f, nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, fmt.Errorf("no directory for a temporary file, set TMPDIR: %w", failed)
+}
+
+// scratchDirs are the places for a backup on its way to or from S3.
+func scratchDirs() []string { return []string{os.TempDir(), os.Getenv("SYNCSH_DATA")} }
+
+// download copies a file from a store to a temporary file in one of dirs.
+func download(ctx context.Context, store backup.Store, name string, dirs []string, bar *tty.Bar) (path string, err error) {
 	r, size, err := store.Open(ctx, name)
 	if err != nil {
 		return "", err
 	}
 	defer r.Close()
-	f, err := os.CreateTemp(dir, ".syncsh-download-*")
+	f, err := createScratch(dirs...)
 	if err != nil {
 		return "", err
 	}
@@ -176,8 +192,8 @@ type scheduleFlags struct {
 
 func (f *scheduleFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&f.to, "backup-to", "", "back up the cluster automatically to this directory or s3://BUCKET/PREFIX")
-	fs.DurationVar(&f.schedule.Every, "backup-every", time.Hour, "interval of automatic backups; skipped when nothing has changed")
-	fs.IntVar(&f.schedule.Keep, "backup-keep", 24, "number of automatic backups to keep")
+	fs.DurationVar(&f.schedule.Every, "backup-every", backup.DefaultEvery, "interval of automatic backups; skipped when nothing has changed")
+	fs.IntVar(&f.schedule.Keep, "backup-keep", backup.DefaultKeep, "number of automatic backups to keep")
 }
 
 // check validates the flags without touching the destination: if that is unavailable, the
@@ -186,7 +202,7 @@ func (f *scheduleFlags) check(fs *pflag.FlagSet) (err error) {
 	switch {
 	case f.to == "" && (fs.Changed("backup-to") || fs.Changed("backup-every") || fs.Changed("backup-keep")):
 		return usage("automatic backups need a destination: --backup-to DIR or s3://BUCKET/PREFIX")
-	case f.schedule.Every < time.Second:
+	case f.schedule.Every < backup.EveryMin:
 		return usage("--backup-every %v: must be at least 1s", f.schedule.Every)
 	case f.schedule.Keep < 1:
 		return usage("--backup-keep %d: must be at least 1", f.schedule.Keep)
@@ -194,23 +210,4 @@ func (f *scheduleFlags) check(fs *pflag.FlagSet) (err error) {
 		f.schedule.Store, err = openStore(f.to)
 	}
 	return err
-}
-
-// run follows the schedule, if there is one, until ctx ends.
-func (f *scheduleFlags) run(ctx context.Context, n *node.Node, log *slog.Logger) {
-	if f.to != "" {
-		f.schedule.Log = log.With("node", n.Name())
-		f.schedule.Run(ctx, n)
-	}
-}
-
-// downloadDir picks where restore puts a download: next to the data directory, which has
-// room for it, or else the system's temporary directory ("").
-func downloadDir(data string) string {
-	parent := filepath.Dir(filepath.Clean(data))
-	probe, err := os.MkdirTemp(parent, ".syncsh-*")
-	if err != nil || os.Remove(probe) != nil {
-		return ""
-	}
-	return parent
 }

@@ -42,7 +42,7 @@ func newNode() *cobra.Command {
 		Long: `Runs a cluster node. On SIGTERM or SIGINT it transfers leadership, closes the log
 and exits with 0. The given scripts are deployed once the cluster has a leader,
 if they are new or edited. A script that a later deploy has replaced is skipped
-with a warning.
+with a warning. The node is not ready until then, and a failure raises an alarm.
 
 Every flag has an environment variable: SYNCSH_NAME, SYNCSH_ADDR and so on.
 
@@ -183,7 +183,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	memory.KeepHeapFloor()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	f.conf.Scripts = given
+	f.conf.Scripts, f.conf.Backups = given, f.backups.schedule
 	underFaults(&f.conf.Config)
 	var n *service.Service
 	err = startUnlocked(ctx, lockWaitMax,
@@ -195,7 +195,6 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	if err != nil {
 		return startError(damageError(err))
 	}
-	go f.backups.run(ctx, n.Node(), f.conf.Logger)
 	f.advise()
 	if f.conf.Data == "" {
 		f.conf.Logger.Warn("no --data: everything is in memory and lost when this node stops")
@@ -207,7 +206,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	}
 	go func() {
 		select {
-		case <-n.Node().Ready():
+		case <-n.Ready():
 			tell("READY=1")
 		case <-n.Done():
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,9 @@ func newRestore() *cobra.Command {
 missing. The result is a new cluster with a new id, and this node is its only
 voter. Start it with 'syncsh node', then let other nodes join it with empty
 directories. Given a directory of backups or s3://BUCKET/PREFIX, it restores the
-newest backup there, unless that is of a later cluster that started empty.
+newest backup there. If the choice between several clusters is not obvious, it
+lists the last backup of each instead. Under sudo, the files get the owner of
+DIR, or of its parent if DIR is missing.
 
 Everything after the backup is lost. Log indexes, and with them fencing tokens,
 skip ahead of any that the old cluster can have issued. Sessions end, and event
@@ -53,7 +56,9 @@ stored are not changed.`,
 			}
 			bar := newBar(json)
 			defer bar.Clear()
-			found, err := findBackup(cmd.Context(), args[0], downloadDir(data), backupToRestore, bar)
+			// The data directory's file system has room for a download; the system's may not.
+			tempDirs := []string{filepath.Dir(filepath.Clean(data)), data, os.TempDir()}
+			found, err := findBackup(cmd.Context(), args[0], tempDirs, backupToRestore, bar)
 			if err != nil {
 				return err
 			}

@@ -22,6 +22,10 @@ import (
 // waitPause is how often --wait looks: a status asks every member.
 const waitPause = 100 * time.Millisecond
 
+// joinSeconds is how long --wait gives a node with startup files to find the leader. One that
+// stays partitioned must not hold up the wait.
+const joinSeconds = 10
+
 func newStatus() *cobra.Command {
 	var watch, ready bool
 	var wait time.Duration
@@ -41,10 +45,11 @@ Exits with 3 if no node responds. An ALARM needs an operator's attention: a full
 disk, a diverged state, or a member that contradicts the others. It is shown while
 the condition lasts, or for an hour after it last occurred.
 
---wait waits until the cluster is no longer unhealthy and, with --tolerates N,
-could survive the failure of N more voters. A voter that is still catching up does
-not count. No node has to be up when the wait begins. On success it shows the
-cluster and exits with 0; on timeout it reports what is missing and exits with 3.
+--wait waits until the cluster is no longer unhealthy, its nodes have deployed
+their startup files and, with --tolerates N, it could survive the failure of N
+more voters. A voter that is still catching up does not count. No node has to be
+up when the wait begins. On success it shows the cluster and exits with 0; on
+timeout it reports what is missing and exits with 3.
 
 --ready checks only the connected node, as GET /readyz does. It exits with 0 if
 that node is ready for clients and with 1 if not. Use it for readiness probes.`,
@@ -181,6 +186,9 @@ func lacking(s *client.Status, tolerates int) string {
 	for _, n := range s.Nodes {
 		if n.Name == s.Leader && n.CatchingUp {
 			return "the leader " + n.Name + " is catching up"
+		}
+		if n.Deploying && (n.Leader == s.Leader || n.UptimeSeconds < joinSeconds) {
+			return n.Name + " is deploying its startup files"
 		}
 	}
 	if s.Tolerates < tolerates {

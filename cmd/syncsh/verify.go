@@ -37,7 +37,7 @@ digest with that of a running node in 'syncsh status'.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bar := newBar(json)
 			defer bar.Clear()
-			found, err := findBackup(cmd.Context(), args[0], "", newestBackup, bar)
+			found, err := findBackup(cmd.Context(), args[0], scratchDirs(), newestBackup, bar)
 			if err != nil {
 				return err
 			}

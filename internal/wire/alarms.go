@@ -25,6 +25,7 @@ var (
 	AlarmRemoved         = alarm("removed", "stop it; to come back it needs an empty data directory")
 	AlarmSecondRun       = alarm("second_run", "stop one of the two; another node needs a name and a data directory of its own")
 	AlarmSnapshotFailed  = alarm("snapshot_failed", "check the space and permissions of its data directory: the log grows until a snapshot succeeds")
+	AlarmStartupFailed   = alarm("startup_failed", "correct the file, then 'syncsh deploy' it or restart the node")
 	AlarmStateQuota      = alarm("state_quota", "delete data, raise the setting state_bytes, or give all voters more memory; 'syncsh status' names the largest objects")
 	AlarmUndecided       = alarm("undecided", "start the voters that are down; if that does not decide it, remove one of those that differ")
 	AlarmUnknownKey      = alarm("unknown_key", "copy the key file to all nodes and administrators; if it is none of them, check who can reach the port")

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,16 +82,12 @@ func expired(files []File, verified Name, keep int) (doomed []string) {
 // the user has named, it is the time of its last modification.
 func Newest(files []File) (name string, clusters int) {
 	var candidates []File
-	latest := map[string]Name{}
 	for _, f := range files {
-		if n, ok := parseName(f.Name); ok {
-			if l, seen := latest[n.Cluster]; !seen || compare(n, l) > 0 {
-				latest[n.Cluster] = n
-			}
-		} else if strings.HasSuffix(f.Name, Suffix) && !strings.HasPrefix(f.Name, ".") {
+		if _, ok := parseName(f.Name); !ok && strings.HasSuffix(f.Name, Suffix) && !strings.HasPrefix(f.Name, ".") {
 			candidates = append(candidates, f)
 		}
 	}
+	latest := lastOfEachCluster(files)
 	for _, n := range latest {
 		candidates = append(candidates, File{n.String(), n.Time})
 	}
@@ -101,22 +98,37 @@ func Newest(files []File) (name string, clusters int) {
 	return newest.Name, len(latest)
 }
 
-// Furthest returns the backup with the highest log index if it belongs to another cluster than
-// newest and is ahead of it, and "" otherwise. A restored cluster continues above the index of
-// its source, so the cluster of newest did not then descend from that one: it started empty.
-func Furthest(files []File, newest string) string {
-	from, ok := parseName(newest)
+// Rivals returns the last backup of each cluster, newest first, unless the backup named newest
+// is the obvious one to restore. It is obvious if its cluster can have succeeded all others:
+// a restored cluster begins after its source has ended, and at a higher index. A cluster that
+// was bootstrapped empty by mistake, or ran beside production as a drill, fails that test.
+func Rivals(files []File, newest string) []Name {
+	chosen, ok := parseName(newest)
 	if !ok {
-		return ""
+		return nil
 	}
-	furthest := from
+	began := chosen.Time
 	for _, f := range files {
-		if n, ok := parseName(f.Name); ok && n.Index > from.Index && compare(n, furthest) > 0 {
-			furthest = n
+		if n, ok := parseName(f.Name); ok && n.Cluster == chosen.Cluster && n.Time.Before(began) {
+			began = n.Time
 		}
 	}
-	if furthest.Cluster == from.Cluster {
-		return ""
+	last := lastOfEachCluster(files)
+	if !slices.ContainsFunc(last, func(n Name) bool {
+		return n.Cluster != chosen.Cluster && (n.Index > chosen.Index || n.Time.After(began))
+	}) {
+		return nil
 	}
-	return furthest.String()
+	return last
+}
+
+// lastOfEachCluster returns the backup with each cluster's highest index, newest first.
+func lastOfEachCluster(files []File) []Name {
+	last := map[string]Name{}
+	for _, f := range files {
+		if n, ok := parseName(f.Name); ok && compare(n, last[n.Cluster]) > 0 {
+			last[n.Cluster] = n
+		}
+	}
+	return slices.SortedFunc(maps.Values(last), func(a, b Name) int { return cmp.Compare(b.String(), a.String()) })
 }

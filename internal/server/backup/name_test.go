@@ -59,3 +59,24 @@ func TestNewest(t *testing.T) {
 		}
 	}
 }
+
+func TestRivals(t *testing.T) {
+	for name, c := range map[string]struct {
+		backups []Name // the first is the newest
+		rivals  int
+	}{
+		"one cluster":         {[]Name{named(ours, 2, 20), named(ours, 1, 10)}, 0},
+		"restored":            {[]Name{named(theirs, 3, 9001), named(theirs, 2, 9000), named(ours, 1, 10)}, 0},
+		"bootstrapped empty":  {[]Name{named(theirs, 2, 3), named(ours, 1, 10)}, 2},
+		"after a drill":       {[]Name{named(ours, 3, 20), named(theirs, 2, 9000), named(ours, 1, 10)}, 2},
+		"a drill that lasted": {[]Name{named(theirs, 4, 9001), named(ours, 3, 20), named(theirs, 2, 9000)}, 2},
+	} {
+		var files []File
+		for _, n := range c.backups {
+			files = append(files, File{Name: n.String()})
+		}
+		if got := Rivals(files, files[0].Name); len(got) != c.rivals || got != nil && got[0] != c.backups[0] {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

@@ -11,6 +11,13 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
+// Defaults and limits of a Schedule.
+const (
+	DefaultEvery = time.Hour
+	DefaultKeep  = 24
+	EveryMin     = time.Second // the resolution of a backup's name
+)
+
 const (
 	// pollMax is how often at least a node checks whether a backup is due.
 	pollMax = 30 * time.Second

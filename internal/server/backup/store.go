@@ -4,7 +4,7 @@
 // A backup is a snapshot file. Its name records when it was taken, by which cluster and at
 // which log index, so a store needs no catalog and may be shared by several clusters.
 //
-// The S3 store is a package of its own, which only the binary imports.
+// The S3 store is a package of its own, linked only into programs that import contrib/s3.
 package backup
 
 import (
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -31,6 +32,22 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 	// Location is the path or URL of a file, as the commands accept it.
 	Location(name string) string
+}
+
+// OpenS3 is set by package contrib/s3.
+var OpenS3 = func(string) (Store, error) {
+	return nil, errors.New(`S3 support is not linked in: import _ "github.com/syncsh/syncsh/contrib/s3"`)
+}
+
+// Open returns the store at a directory or an s3:// prefix, without accessing it.
+func Open(location string) (Store, error) {
+	switch scheme, _, isURL := strings.Cut(location, "://"); {
+	case !isURL:
+		return Dir(location), nil
+	case scheme != "s3":
+		return nil, fmt.Errorf("%s:// is not supported: use a path or s3://BUCKET/PREFIX", scheme)
+	}
+	return OpenS3(location)
 }
 
 // File is an entry of a Store.

@@ -64,6 +64,8 @@ type Config struct {
 	Logger *slog.Logger // default: discard
 	Names  *OptionNames // default: FlagNames
 
+	// Deploying keeps the node from reporting that it is ready until StartupDone is called.
+	Deploying bool
 	// Single makes a cluster of one without gossip.
 	Single bool
 	// Link, if set, says whether traffic with a peer may pass: syncsh dev and

@@ -100,6 +100,8 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 		return "it is catching up"
 	case l.replica.AwaitsVote():
 		return "it replaces a voter and does not vote yet"
+	case s.Deploying:
+		return "it is deploying its startup files"
 	}
 	return ""
 }
@@ -107,6 +109,7 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 // addHealth completes a status with what is watched here.
 func (l *loop) addHealth(s *wire.NodeStatus) {
 	s.CatchingUp = !l.progress.caughtUp
+	s.Deploying = l.cfg.Deploying && !l.deployed.Load()
 	s.LagSeconds = l.progress.lag.Seconds()
 	if err := l.files.missing; err != nil {
 		s.LogMissing, s.DiskFull = err.Error(), ""

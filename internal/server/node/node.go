@@ -76,6 +76,7 @@ type Node struct {
 	cancel        context.CancelFunc
 	group         sync.WaitGroup
 	ready         chan struct{}
+	deployed      atomic.Bool // see Config.Deploying
 	stopping      atomic.Bool
 	clock         atomic.Int64 // the replica's, for deadlines
 	lags          atomic.Bool  // see Lags

@@ -1,5 +1,6 @@
-// Package service runs a complete node: the member itself, its HTTP server and the deploy of
-// its startup scripts. `syncsh node`, the REPL and package syncsh all start nodes through it.
+// Package service runs a complete node: the member itself, its HTTP server, the deploy of its
+// startup scripts and its backup schedule. `syncsh node`, the REPL and package syncsh all start
+// nodes through it.
 package service
 
 import (
@@ -9,21 +10,18 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/web"
 	"github.com/syncsh/syncsh/persist"
 )
 
-const (
-	deployRetry   = time.Second            // after an attempt that found no leader
-	statusTimeout = 100 * time.Millisecond // for the reason in an error of Client
-)
+// statusTimeout bounds the request for the reason in an error of Client.
+const statusTimeout = 100 * time.Millisecond
 
 // ErrStopped is returned by Client when the node has stopped.
 var ErrStopped = errors.New("the node has stopped")
@@ -34,6 +32,8 @@ type Config struct {
 	node.Config
 	// Scripts are deployed once the cluster is ready. The caller has checked them.
 	Scripts []client.Script
+	// Backups is the backup schedule, if it has a Store.
+	Backups backup.Schedule
 }
 
 // defaultName prefers the stored name: in a container the host name changes with every run.
@@ -56,6 +56,7 @@ type Service struct {
 	stop sync.Once
 	done chan struct{}
 
+	ready     chan struct{}
 	deployed  chan struct{} // closed when the scripts are deployed, or have failed to be
 	deployErr error
 
@@ -71,11 +72,12 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 		cfg.Name = cfg.defaultName()
 	}
 	cfg.Logger, cfg.Names = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Names, node.FlagNames)
+	cfg.Deploying = len(cfg.Scripts) > 0
 	n, err := node.StartContext(ctx, cfg.Config)
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), deployed: make(chan struct{})}
+	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), ready: make(chan struct{}), deployed: make(chan struct{})}
 	go s.run()
 	return s, nil
 }
@@ -91,12 +93,11 @@ func (s *Service) run() {
 	server := web.OfNode(s.node, s.cfg.Logger)
 	server.Build = s.cfg.Build
 	tasks.Go(func() { server.Serve(s.node.Web()) }) // it ends with the node
-	tasks.Go(func() {
-		defer close(s.deployed)
-		if s.deployErr = s.deploy(ctx); s.deployErr != nil && ctx.Err() == nil {
-			s.cfg.Logger.Error("deploy of the scripts given", "err", s.deployErr)
-		}
-	})
+	tasks.Go(func() { s.runStartup(ctx) })
+	if schedule := s.cfg.Backups; schedule.Store != nil {
+		schedule.Log = s.cfg.Logger.With("node", s.node.Name())
+		tasks.Go(func() { schedule.Run(ctx, s.node) })
+	}
 
 	<-s.node.Done()
 	cancel()
@@ -104,41 +105,6 @@ func (s *Service) run() {
 	defer s.mu.Unlock()
 	if s.closed = true; s.client != nil {
 		s.client.Close()
-	}
-}
-
-// deploy waits for the cluster and offers it the scripts until it accepts or rejects them.
-func (s *Service) deploy(ctx context.Context) error {
-	select {
-	case <-s.node.Ready():
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if len(s.cfg.Scripts) == 0 {
-		return nil
-	}
-	c, err := s.dial(ctx, "deploy at start")
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	report := func(line string) {
-		if text, warns := strings.CutPrefix(line, command.Warning); warns {
-			s.cfg.Logger.Warn(text)
-		} else {
-			s.cfg.Logger.Info("deployed", "what", line)
-		}
-	}
-	for {
-		err := c.DeployAtStart(ctx, s.node.Name(), s.cfg.Scripts, report)
-		if client.CodeOf(err).Retry() == command.Never {
-			return err
-		}
-		select {
-		case <-time.After(deployRetry):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
 }
 
@@ -190,6 +156,9 @@ func (s *Service) waitsFor() string {
 	}
 	return "the cluster is not ready"
 }
+
+// Ready is closed when the node first serves clients, with its scripts deployed or an alarm raised.
+func (s *Service) Ready() <-chan struct{} { return s.ready }
 
 // Node returns the member that the service runs.
 func (s *Service) Node() *node.Node { return s.node }

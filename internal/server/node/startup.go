@@ -1,0 +1,15 @@
+package node
+
+import "github.com/syncsh/syncsh/internal/wire"
+
+// StartupDone ends the wait that Config.Deploying began.
+func (n *Node) StartupDone() { n.deployed.Store(true) }
+
+// StartupFailed raises the alarm startup_failed, or clears it if err is nil.
+func (n *Node) StartupFailed(err error) {
+	if err == nil {
+		n.clearAlarm(wire.AlarmStartupFailed)
+		return
+	}
+	n.setAlarm(wire.AlarmStartupFailed, "its startup files were not deployed: "+err.Error())
+}

@@ -1,0 +1,135 @@
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// deployRetry is the pause after a failed attempt, and between checks for a corrected script.
+const deployRetry = time.Second
+
+// runStartup deploys the startup scripts once the node has joined a cluster. Until then the
+// node is not ready. A failure raises an alarm instead: the node can serve all other objects.
+func (s *Service) runStartup(ctx context.Context) {
+	c, err := s.deploy(ctx)
+	if c != nil {
+		defer c.Close()
+	}
+	var before []client.Script
+	if c != nil && ctx.Err() == nil {
+		s.node.StartupFailed(err)
+		// The linearizable read also brings this node's state up to the deploy.
+		if d, _, err := c.DescribeSince(ctx, client.Linearizable, 0); err == nil {
+			before = s.deployedOf(d)
+		}
+	}
+	if ctx.Err() == nil {
+		s.markReady()
+	}
+	s.deployErr = err
+	close(s.deployed)
+	if c != nil && err != nil {
+		s.awaitCorrection(ctx, c, before)
+	}
+}
+
+// deploy offers the scripts until the cluster accepts or rejects them. The caller closes the
+// client, which is nil if nothing was offered.
+func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
+	select {
+	case <-s.node.Ready():
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if len(s.cfg.Scripts) == 0 {
+		return nil, nil
+	}
+	c, err := s.dial(ctx, "deploy at start")
+	if err != nil {
+		return nil, err
+	}
+	for {
+		err := s.offer(ctx, c)
+		switch client.CodeOf(err).Retry() {
+		case command.Never:
+			return c, err
+		case command.Anywhere: // a full disk may last, and reads still work
+			s.node.StartupFailed(err)
+			s.markReady()
+		}
+		if !pause(ctx, deployRetry) {
+			return c, ctx.Err()
+		}
+	}
+}
+
+// offer makes one attempt. At machine version 1 it lasts until every member runs a newer
+// build, so readiness must not wait for it: that would stall a rolling upgrade.
+func (s *Service) offer(ctx context.Context, c *client.Client) error {
+	old := func() bool {
+		status, err := c.NodeStatus(ctx)
+		return err == nil && status.Machine < command.Startup.Since()
+	}
+	if old() { // a new cluster starts at version 1 too, but has no scripts before it is raised
+		if d, _, err := c.DescribeSince(ctx, client.Linearizable, 0); err == nil && len(d.Scripts) > 0 && old() {
+			s.markReady()
+		}
+	}
+	return c.DeployAtStart(ctx, s.node.Name(), s.cfg.Scripts, func(line string) {
+		if text, warns := strings.CutPrefix(line, command.Warning); warns {
+			s.cfg.Logger.Warn(text)
+		} else {
+			s.cfg.Logger.Info("deployed", "what", line)
+		}
+		if old() {
+			s.markReady()
+		}
+	})
+}
+
+// awaitCorrection clears the alarm once a deploy has changed one of the startup scripts.
+// Offering them again could undo that deploy.
+func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before []client.Script) {
+	for known := uint64(0); pause(ctx, deployRetry); {
+		d, index, err := c.DescribeSince(ctx, client.Stale, known)
+		if err != nil || d == nil {
+			continue
+		}
+		if known = index; !slices.Equal(s.deployedOf(d), before) {
+			s.node.StartupFailed(nil)
+			return
+		}
+	}
+}
+
+// deployedOf returns the deployed scripts that have the name of a startup script.
+func (s *Service) deployedOf(d *client.Description) []client.Script {
+	return slices.DeleteFunc(slices.Clone(d.Scripts), func(have client.Script) bool {
+		return !slices.ContainsFunc(s.cfg.Scripts, func(own client.Script) bool { return own.Name == have.Name })
+	})
+}
+
+// markReady may be called repeatedly, but only by runStartup's goroutine.
+func (s *Service) markReady() {
+	select {
+	case <-s.ready:
+	default:
+		s.node.StartupDone()
+		close(s.ready)
+	}
+}
+
+// pause reports whether d has passed before ctx ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
