@@ -2,7 +2,7 @@
 name: syncsh
 
 x-node: &node
-  image: syncsh
+  # No image name: services that share one race to tag it. The build cache is shared anyway.
   build:
     context: ../..
     dockerfile: contrib/docker/Dockerfile

@@ -29,8 +29,10 @@ metadata:
 spec:
   serviceName: syncsh
   replicas: 3
-  podManagementPolicy: Parallel # one alone would wait for the others for ever
-  minReadySeconds: 10
+  podManagementPolicy: Parallel # a pod is not ready until a quorum is up
+  # With Parallel, a rolling update stops a pod even while another is unready. rollout.sh
+  # evicts them instead, which respects the disruption budget.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: syncsh}
   template:
@@ -56,6 +58,8 @@ spec:
         - name: syncsh
           image: syncsh:latest
           imagePullPolicy: IfNotPresent
+          envFrom:
+            - secretRef: {name: syncsh-backup, optional: true} # SYNCSH_BACKUP_TO and the AWS variables
           env:
             - name: SYNCSH_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -74,7 +78,7 @@ spec:
             - {name: syncsh, containerPort: 7400, protocol: TCP}
             - {name: gossip, containerPort: 7400, protocol: UDP}
           # Both probes judge this pod, not the cluster, and need no credentials. Ready: it
-          # follows a leader and has caught up, so a rolling update may stop the next pod.
+          # follows a leader and has caught up, so the next pod may be evicted.
           # Live: it listens; a restart does not help a node that has no leader.
           readinessProbe:
             httpGet: {path: /readyz, port: syncsh}

@@ -1,0 +1,32 @@
+#!/bin/sh
+# Replaces the outdated pods of the StatefulSet syncsh, and waits until all pods are ready.
+# It only requests evictions, which the disruption budget refuses while another pod is unready,
+# so it is safe to interrupt or run twice. Arguments, such as --namespace, go to kubectl.
+set -eu
+
+state='{.metadata.generation},{.status.observedGeneration},{.status.updateRevision},{.spec.replicas},{.metadata.namespace}'
+pods='{range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.labels.controller-revision-hash} {.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}'
+last=
+while :; do
+	current=$(kubectl "$@" get statefulset syncsh -o jsonpath="$state")
+	IFS=, read -r generation observed wanted replicas namespace <<-END
+		$current
+	END
+	list=$(kubectl "$@" get pods -l app.kubernetes.io/name=syncsh -o jsonpath="$pods")
+	updated=0 refusal=
+	while read -r name uid revision ready && [ -n "$name" ] && [ "$generation" = "$observed" ]; do
+		if [ "$revision" = "$wanted" ]; then
+			[ "$ready" != True ] || updated=$((updated + 1))
+			continue
+		fi
+		eviction='{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "'$name'"}, "deleteOptions": {"preconditions": {"uid": "'$uid'"}}}'
+		response=$(echo "$eviction" | kubectl "$@" create --raw "/api/v1/namespaces/$namespace/pods/$name/eviction" -f - 2>&1) || refusal="; $response"
+	done <<-END
+		$list
+	END
+	progress="$updated of $replicas pods are up to date and ready$refusal"
+	[ "$progress" = "$last" ] || echo "$progress"
+	last=$progress
+	[ "$updated" != "$replicas" ] || exit 0
+	sleep 2
+done

@@ -1,0 +1,195 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/backup/s3/s3test"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+const (
+	apiToken = "test"
+	manifest = "contrib/kubernetes/syncsh.yaml"
+)
+
+// kube is a control plane on loopback. Its cluster runs syncsh commands against the pods.
+type kube struct {
+	*cluster
+	kubelet *kubelet
+}
+
+func startKubernetes(t *testing.T) *kube {
+	k, addrs := &kube{cluster: &cluster{t: t, dir: t.TempDir()}}, wiretest.Addrs(t, 4)
+	port := func(i int) string { _, p, _ := net.SplitHostPort(addrs[i]); return p }
+	start := func(command string) {
+		words := strings.Fields(strings.ReplaceAll(command, "DIR", k.dir))
+		p := &process{}
+		p.Name, p.Binary, p.Args = words[0], words[0], words[1:]
+		p.start(t)
+		k.nodes = append(k.nodes, p)
+		t.Cleanup(func() { p.Kill() })
+	}
+	api, etcd := "https://"+addrs[0], "http://"+addrs[1]
+	output(t, k.dir, nil, "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=test -addext subjectAltName=IP:127.0.0.1")...)
+	noError(t, os.WriteFile(k.dir+"/tokens", []byte(apiToken+",admin,1,system:masters\n"), 0o600))
+	noError(t, os.WriteFile(k.dir+"/config", fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
+		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": %q}}],
+		"clusters": [{"name": "c", "cluster": {"server": %q, "certificate-authority": "tls.crt"}}]}`, apiToken, api), 0o600))
+	k.env = []string{"KUBECONFIG=" + k.dir + "/config", "KUBECACHEDIR=" + k.dir + "/cache"}
+
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(contents(t, k.dir+"/tls.crt")))
+	k.kubelet = &kubelet{api: api, image: readImage(t), dir: t.TempDir(), port: port(3),
+		http: &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
+	k.env = append(k.env, "SYNCSH_CONNECT="+k.kubelet.addr(0), "SYNCSH_TIMEOUT="+patience.String())
+
+	start("etcd --data-dir DIR/etcd --unsafe-no-fsync --listen-client-urls " + etcd + " --advertise-client-urls " + etcd + " --listen-peer-urls http://" + addrs[2])
+	start("kube-apiserver --etcd-servers " + etcd + " --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none --secure-port " + port(0) +
+		" --tls-cert-file DIR/tls.crt --tls-private-key-file DIR/tls.key --token-auth-file DIR/tokens --service-cluster-ip-range 10.96.0.0/24" +
+		" --service-account-issuer " + api + " --service-account-key-file DIR/tls.key --service-account-signing-key-file DIR/tls.key" +
+		" --disable-admission-plugins ServiceAccount,StorageObjectInUseProtection")
+	k.await("the API server", func() bool { return k.kubelet.request("GET", "", "", new(pod)) == nil })
+	start("kube-controller-manager --kubeconfig DIR/config --controllers statefulset,disruption,job,garbagecollector --leader-elect=false --secure-port 0")
+
+	ctx, stop := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	var log strings.Builder
+	running.Go(func() {
+		k.kubelet.run(ctx, func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
+	})
+	t.Cleanup(func() {
+		stop()
+		if running.Wait(); t.Failed() {
+			t.Log(nodetest.Tail(log.String(), 100))
+		}
+	})
+	return k
+}
+
+func (k *kube) await(what string, ok func() bool) {
+	k.t.Helper()
+	nodetest.Await(k.t, k.nodes, k.status, what, ok)
+}
+
+func (k *kube) status() *client.Status {
+	return nodetest.Status(k.command("status", "--json", "--timeout", "2s"))
+}
+
+// sh runs shell commands in the checkout.
+func (k *kube) sh(script string) string {
+	k.t.Helper()
+	return output(k.t, sourceRoot, k.env, "timeout", fmt.Sprint(patience.Seconds()), "sh", "-ec", script)
+}
+
+// pods returns one field of every pod.
+func (k *kube) pods(field string) []string {
+	k.t.Helper()
+	return strings.Fields(k.sh("kubectl get pods -o jsonpath='{.items[*]." + field + "}'"))
+}
+
+func (k *kube) awaitReady(want string) {
+	k.t.Helper()
+	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
+}
+
+// stuckRollout runs rollout.sh until it prints progress and an eviction is refused.
+func (k *kube) stuckRollout(progress string, stuck func() bool) {
+	k.t.Helper()
+	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
+	noError(k.t, p.Start())
+	defer p.Kill()
+	p.AwaitLine(k.t, progress+" pods are up to date and ready; Error from server (TooManyRequests)")
+	k.await("the rollout to get stuck", stuck)
+}
+
+func TestPlatformKubernetes(t *testing.T) {
+	platform(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl", "chroot", "weed")
+	const backups, allReady = "s3://" + s3test.Bucket + "/shop", "True True True"
+	aws := s3test.Start(t)
+	k := startKubernetes(t)
+	k.syncsh("keygen", k.dir+"/cluster.key")
+	k.key, k.env = k.dir+"/cluster.key", append(k.env, aws...)
+	count := 0
+	works := func(step string) {
+		t.Helper()
+		k.awaitReady(allReady)
+		k.syncsh("status", "--wait", patience.String(), "--tolerates", "1")
+		if count++; k.syncsh("call", "counter", "inc") != fmt.Sprint(count) {
+			t.Fatalf("%s: the counter is not %d", step, count)
+		}
+		t.Log(step, "works")
+	}
+
+	k.sh(fmt.Sprintf(`cd %q
+		kubectl create secret tls syncsh-tls --cert=tls.crt --key=tls.key
+		kubectl create secret generic syncsh-key --from-file=cluster.key
+		kubectl create secret generic syncsh-backup --from-literal=SYNCSH_BACKUP_TO=%s --from-literal=%s`, k.dir, backups, strings.Join(aws, " --from-literal=")))
+	// Earlier releases shipped the default strategy, which the manifest must be able to replace.
+	k.sh("grep -v updateStrategy " + manifest + " | kubectl apply -f -; kubectl apply --validate=strict -f " + manifest)
+	k.awaitReady(allReady)
+	k.syncsh("deploy", "counter")
+	works("bootstrap")
+
+	k.sh("kubectl scale statefulset syncsh --replicas=0")
+	k.awaitReady("")
+	k.sh("kubectl scale statefulset syncsh --replicas=3")
+	works("a cold start")
+
+	before := k.pods("metadata.uid")
+	k.kubelet.unready.Store("syncsh-1", true)
+	k.await("the budget to be used up", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "0" })
+	k.sh("kubectl set image statefulset/syncsh syncsh=syncsh:next")
+	k.stuckRollout("0 of 3", func() bool { return !slices.Contains(k.pods("metadata.uid"), before[1]) })
+	if now := k.pods("metadata.uid"); !slices.Contains(now, before[0]) || !slices.Contains(now, before[2]) {
+		t.Fatal("a ready pod was stopped while another was unready")
+	}
+	k.kubelet.unready.Clear()
+	k.sh("contrib/kubernetes/rollout.sh")
+	if images := k.pods("spec.containers[0].image"); !slices.Equal(images, slices.Repeat([]string{"syncsh:next"}, 3)) {
+		t.Fatalf("after the rollout: %v", images)
+	}
+	works("an update with one pod unready")
+
+	before = k.pods("metadata.uid")
+	k.await("the budget to recover", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "1" })
+	k.sh("kubectl set image statefulset/syncsh syncsh=" + brokenImage)
+	k.stuckRollout("0 of 3", func() bool { return slices.Contains(k.pods("spec.containers[0].image"), brokenImage) })
+	k.sh("kubectl rollout undo statefulset/syncsh; contrib/kubernetes/rollout.sh")
+	if now := k.pods("metadata.uid"); !slices.Equal(now[1:], before[1:]) {
+		t.Fatal("a bad image or its undo stopped a second pod")
+	}
+	works("undoing a bad image")
+
+	for range 2 {
+		k.sh("kubectl scale statefulset syncsh --replicas=4")
+		k.awaitReady(allReady + " True")
+		k.syncsh("member", "remove", "syncsh-3")
+		k.sh("kubectl scale statefulset syncsh --replicas=3; kubectl delete pvc data-syncsh-3")
+		works("scaling up and down")
+	}
+
+	k.syncsh("backup", backups)
+	lost := k.status().Cluster
+	_, steps, _ := strings.Cut(contents(t, filepath.Join(sourceRoot, "contrib/README.md")), "### Restore on Kubernetes")
+	_, steps, _ = strings.Cut(steps, "\n\n    ")
+	steps, _, _ = strings.Cut(steps, "\n\n")
+	k.sh(steps)
+	if works("the README's restore"); k.status().Cluster == lost {
+		t.Error("the old cluster is still running")
+	}
+}

@@ -1,0 +1,267 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bufio"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/server/backup/s3/s3test"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+var platforms = flag.Bool("platforms", false, "run the deployments in contrib/ and the binaries for other platforms")
+
+const sourceRoot = "../../.."
+
+// platform begins a test of make platforms.
+func platform(t *testing.T, tools ...string) {
+	t.Helper()
+	if !*platforms {
+		t.Skip("run by make platforms")
+	}
+	if os.Geteuid() != 0 && (slices.Contains(tools, "chroot") || slices.Contains(tools, "unshare")) {
+		t.Skipf("%s skipped: it requires root", t.Name())
+	}
+	need(t, tools...)
+}
+
+func need(t *testing.T, tools ...string) {
+	t.Helper()
+	for _, tool := range tools {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("%s skipped: %s is not installed", t.Name(), tool)
+		}
+	}
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func crossBuild(t *testing.T, file, target string) string {
+	file = filepath.Join(t.TempDir(), file)
+	output(t, sourceRoot, []string{target, "CGO_ENABLED=0"}, "go", "build", "-buildvcs=false", "-o", file, "./cmd/syncsh")
+	return file
+}
+
+// image is what the Dockerfile's last stage says.
+type image struct {
+	user             string
+	env, cmd, health []string
+}
+
+func readImage(t *testing.T) (im image) {
+	_, stage, _ := strings.Cut(contents(t, sourceRoot+"/contrib/docker/Dockerfile"), "FROM scratch")
+	for line := range strings.Lines(stage) {
+		switch word, rest, _ := strings.Cut(strings.TrimSpace(line), " "); word {
+		case "USER":
+			im.user = rest
+		case "ENV":
+			im.env = strings.Fields(rest)
+		case "CMD":
+			noError(t, json.Unmarshal([]byte(rest), &im.cmd))
+		case "HEALTHCHECK":
+			noError(t, json.Unmarshal([]byte(rest[strings.Index(rest, "["):]), &im.health))
+		}
+	}
+	return im
+}
+
+// unpack makes the image's file system in root. Its user can write only to /data.
+func (im image) unpack(root string) error {
+	const script = `umask 022 && mkdir -p "$0/bin" "$0/etc" && install -m 755 "$1" "$0/bin/syncsh" && install -d -m 700 "$0/data" && chown "$2" "$0/data"`
+	if out, err := exec.Command("sh", "-c", script, root, binary, im.user).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// process runs syncsh in root with no other variables than the image's and env.
+func (im image) process(root string, env []string, args ...string) *nodetest.Process {
+	chroot, _ := exec.LookPath("chroot")
+	return &nodetest.Process{Name: filepath.Base(root), Binary: "env",
+		Args: slices.Concat([]string{"-i"}, im.env, env, []string{chroot, "--userspec=" + im.user, root, "syncsh"}, args)}
+}
+
+func TestPlatformImage(t *testing.T) {
+	platform(t, "chroot", "weed")
+	im, addr := readImage(t), wiretest.Addrs(t, 1)[0]
+	env := append(s3test.Start(t), "SYNCSH_ADDR="+addr, "SYNCSH_CONNECT="+addr, "SYNCSH_EXPECT=1", "SYNCSH_NAME=n1", "SYNCSH_TIMEOUT=1m")
+	var root string
+	run := func(args ...string) string {
+		t.Helper()
+		return output(t, ".", nil, "env", im.process(root, env, args...).Args...)
+	}
+	const backups = "s3://" + s3test.Bucket + "/shop"
+	for _, life := range []string{"first", "restored"} {
+		root = filepath.Join(t.TempDir(), life)
+		noError(t, im.unpack(root))
+		if life == "restored" {
+			run("verify", backups)
+			noError(t, os.WriteFile(root+"/data/.syncsh-1.tmp", []byte("an interrupted download"), 0o600))
+			run("restore", backups)
+		}
+		node := im.process(root, env, append(im.cmd, "counter")...)
+		noError(t, node.Start())
+		defer node.Kill()
+		run("status", "--wait", patience.String())
+		run(strings.Fields(strings.ReplaceAll(strings.Join(im.health[1:], " "), "127.0.0.1:7400", addr))...)
+		if got, want := run("call", "counter", "inc"), map[string]string{"first": "1", "restored": "2"}[life]; got != want {
+			t.Errorf("%s: the counter is %s", life, got)
+		}
+		run("backup", backups)
+		if left, _ := filepath.Glob(root + "/data/.syncsh-*"); len(left) > 0 || node.Stop(t) != 0 {
+			t.Errorf("%s: left %v\n%s", life, left, node.Log())
+		}
+	}
+}
+
+func TestPlatformCompose(t *testing.T) {
+	platform(t, "docker-compose")
+	images := strings.Fields(output(t, sourceRoot+"/contrib/docker", nil, "docker-compose", "config", "--images"))
+	if len(slices.Compact(slices.Sorted(slices.Values(images)))) != 3 {
+		t.Errorf("the services race to tag %v", images)
+	}
+}
+
+func TestPlatformSystemd(t *testing.T) {
+	platform(t, "systemd-analyze")
+	dir := t.TempDir()
+	unit := strings.Replace(contents(t, sourceRoot+"/contrib/systemd/syncsh.service"), "ExecStart=syncsh", "ExecStart="+binary, 1)
+	noError(t, os.WriteFile(dir+"/syncsh.service", []byte(unit), 0o644))
+	noError(t, os.Mkdir(dir+"/multi-user.target.wants", 0o755))
+	noError(t, os.Symlink("../syncsh.service", dir+"/multi-user.target.wants/syncsh.service"))
+	verify := func(level string) string {
+		cmd := exec.Command("systemd-analyze", "verify", "--man=no", "multi-user.target", "syncsh.service")
+		cmd.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL="+level)
+		out, _ := cmd.CombinedOutput() // the host's own units may have faults
+		return string(out)
+	}
+	if out := verify("warning"); strings.Contains(out, "syncsh") {
+		t.Error(out)
+	}
+	_, dump, _ := strings.Cut(verify("debug"), "-> Unit syncsh.service:")
+	for dependency, want := range map[string]bool{
+		"WantedBy: multi-user.target": true, "Before: multi-user.target": false,
+		"After: basic.target": true, "Conflicts: shutdown.target": true, "Before: shutdown.target": true,
+	} {
+		if strings.Contains(dump, dependency) != want {
+			t.Errorf("%s: want %v in\n%s", dependency, want, regexp.MustCompile(`(?m)^.*\.target .*\n`).FindAllString(dump, -1))
+		}
+	}
+}
+
+func TestPlatformArm64(t *testing.T) {
+	platform(t, "qemu-aarch64-static")
+	c := newCluster(t, 3)
+	arm, script := c.nodes[2], filepath.Join(c.dir, "f.lua")
+	arm.Binary, arm.Args = "qemu-aarch64-static", slices.Insert(arm.Args, 0, crossBuild(t, "syncsh", "GOARCH=arm64"))
+	noError(t, os.WriteFile(script, []byte(`local F = object "f"
+		function F.replicated:mix(x) self[#self + 1] = {x * 0.1 + 0.7, math.exp(x / 7) ^ 1.3, math.sin(x * 1e9), random(), ("%d %.17g"):format(x, x / 3)} end`), 0o644))
+	c.env = []string{"SYNCSH_CONNECT=" + c.connect(), "SYNCSH_TIMEOUT=" + patience.String()}
+	c.startAll()
+	c.awaitHealthy(3)
+	c.syncsh("deploy", script)
+	for _, leader := range []string{"n1", arm.Name} {
+		c.await(leader+" to lead", func() bool {
+			c.command("transfer", leader).Run()
+			s := c.status()
+			return s != nil && s.Leader == leader
+		})
+		c.syncsh("eval", "for i = 1, 100 do f:mix(i) end")
+		c.awaitEqual(3)
+	}
+	c.syncsh("snapshot", "-c", arm.addr)
+	if s := c.awaitEqual(3); s.Nodes[2].Arch != "linux/arm64" || arm.Stop(t) != 0 {
+		t.Errorf("%+v\n%s", s.Nodes[2], arm.Log())
+	}
+	c.syncsh("verify", arm.data) // this host reads what the other wrote
+}
+
+func TestPlatformWindows(t *testing.T) {
+	platform(t, "wine", "wineserver", "x86_64-w64-mingw32-ld", "unshare")
+	dir := filepath.Dir(crossBuild(t, "syncsh.exe", "GOOS=windows"))
+	env := []string{"WINEPREFIX=" + dir + "/wine", "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml=", "TMPDIR=" + dir}
+	command := func(name string, args ...string) *exec.Cmd {
+		cmd := exec.Command(name, args...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
+		return cmd
+	}
+	defer command("wineserver", "-k").Run() // the server of this prefix
+	output(t, dir, env, "sh", "-c", "wine wineboot -i >/dev/null 2>&1 && wineserver -w")
+	const dll = "wine/drive_c/windows/system32/bcryptprimitives.dll" // Go needs it, and Wine 8 lacks it
+	if _, err := os.Stat(filepath.Join(dir, dll)); err != nil {
+		noError(t, os.WriteFile(dir+"/prng.def", []byte("LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng=advapi32.SystemFunction036\n"), 0o644))
+		output(t, dir, nil, "x86_64-w64-mingw32-ld", "--shared", "-e", "0", "-o", dll, "prng.def")
+	}
+	const puts = `for i = 1, %d do kv:set("k", ("x"):rep(%d)) end` + "\n"
+
+	t.Run("full disk", func(t *testing.T) {
+		repl := command("unshare", "--mount", "sh", "-c", "mkdir small && mount -t tmpfs -o size=4m none small && wine syncsh.exe --data small/d kv; wineserver -w")
+		repl.Stdin = strings.NewReader("print(pcall(function() " + strings.TrimSpace(fmt.Sprintf(puts, 40, 100_000)) + " end))\n#kv:get('k')\n")
+		if out, _ := repl.CombinedOutput(); !regexp.MustCompile(`(?s)false.*space.*\n100000`).Match(out) {
+			t.Errorf("want a refused call and a read:\n%s", out)
+		}
+	})
+
+	t.Run("segment in use", func(t *testing.T) {
+		repl := command("wine", "syncsh.exe", "--data", "d", "kv")
+		in, err := repl.StdinPipe()
+		noError(t, err)
+		out, err := repl.StdoutPipe()
+		noError(t, err)
+		repl.Stderr = os.Stderr
+		noError(t, repl.Start())
+		lines := bufio.NewScanner(out)
+		run := func(input string) {
+			t.Helper()
+			io.WriteString(in, input+"print('finished')\n")
+			for lines.Scan() {
+				if strings.Contains(lines.Text(), "finished") {
+					return
+				}
+			}
+			t.Fatal("the REPL has ended")
+		}
+		run(fmt.Sprintf(puts, 30, 60_000))
+
+		// The holder has the segment as its input, and keeps running while this listener is silent.
+		silent, err := net.Listen("tcp", "127.0.0.1:0")
+		noError(t, err)
+		defer silent.Close()
+		holder := command("wine", "cmd", "/c", `syncsh.exe status --wait 10m -c `+silent.Addr().String()+` < d\000001.wal`)
+		noError(t, holder.Start())
+		go func() { holder.Wait(); silent.Close() }()
+		conn, err := silent.Accept()
+		noError(t, err)
+		defer conn.Close()
+
+		run(strings.Repeat(fmt.Sprintf(puts, 50, 60_000)+".snapshot\n", 4) + "kv:set('k', 'kept')\n")
+		in.Close()
+		noError(t, repl.Wait())
+		if _, err := os.Stat(dir + "/d/000001.wal"); err != nil {
+			t.Errorf("the segment was not held: %v", err)
+		}
+		again := command("wine", "syncsh.exe", "--data", "d")
+		again.Stdin = strings.NewReader("kv:get('k')\n")
+		if out, err := again.CombinedOutput(); err != nil || !strings.Contains(string(out), "kept") {
+			t.Errorf("after a restart: %v\n%s", err, out)
+		}
+	})
+}
