@@ -47,7 +47,7 @@ archives:
 nfpms:
   - formats: [deb]
     file_name_template: "{{ .ConventionalFileName }}"
-    maintainer: The syncsh maintainers
+    maintainer: "{{ .Env.MAINTAINER }}"
     homepage: https://github.com/syncsh/syncsh
     license: Apache-2.0
     section: database
@@ -60,7 +60,9 @@ nfpms:
       - {src: bin/share/bash-completion/completions/syncsh, dst: /usr/share/bash-completion/completions/syncsh}
       - {src: bin/share/zsh/site-functions/_syncsh, dst: /usr/share/zsh/vendor-completions/_syncsh}
       - {src: bin/share/fish/vendor_completions.d/syncsh.fish, dst: /usr/share/fish/vendor_completions.d/syncsh.fish}
-      - {src: LICENSE, dst: /usr/share/doc/syncsh/copyright}
+      - {src: contrib/debian/copyright, dst: /usr/share/doc/syncsh/copyright}
+      - {src: bin/changelog.gz, dst: /usr/share/doc/syncsh/changelog.gz}
+      - {src: contrib/debian/lintian-overrides, dst: /usr/share/lintian/overrides/syncsh}
       - {src: contrib/systemd/syncsh.service, dst: /lib/systemd/system/syncsh.service}
       - {src: contrib/systemd/syncsh.sysusers, dst: /usr/lib/sysusers.d/syncsh.conf}
       - {src: contrib/systemd/node.env, dst: /etc/syncsh/node.env, type: config|noreplace}

@@ -1,6 +1,6 @@
 # Installation and release packages. Included by the Makefile.
 
-.PHONY: share install uninstall dist distcheck
+.PHONY: share install uninstall dist distcheck platforms
 
 PREFIX  ?= /usr/local
 INSTALL ?= install
@@ -18,7 +18,10 @@ GORELEASER ?= $(or $(shell command -v goreleaser),$(GO) run github.com/gorelease
 PACKAGE_VERSION = $(shell (git describe --tags --match 'v[0-9]*' 2>/dev/null || echo v0.0.0-$$(git rev-list --count HEAD)-g$$(git rev-parse --short HEAD)) \
 	| sed -E 's/^v//; s/-([0-9]+)-g/+\1.g/')
 
-share distcheck: export CGO_ENABLED := 0
+# Debian requires a contact address: by default that of the last commit.
+MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
+
+share distcheck platforms: export CGO_ENABLED := 0
 
 # Man pages and shell completions, laid out as under /usr/share.
 share: build man
@@ -41,10 +44,16 @@ uninstall: ## remove what make install installed
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
 dist: share ## write archives, Debian packages and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
-	TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
+	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md at https://github.com/syncsh/syncsh.\n\n -- %s  %s\n' \
+		$(PACKAGE_VERSION) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
+	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
 		$(GORELEASER) release --snapshot --clean --parallelism 1 --timeout 60m
 
 distcheck: ## on Linux: test each way to install, and type-check the other platforms
 	@$(MAKE) --no-print-directory dist TARGETS=linux_$$($(GO) env GOARCH)
 	$(GO) test -count=1 ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
 	$(GO) test -count=1 ./internal/test/arch -run '^TestTargets$$' -targets '$(TARGETS)'
+
+platforms: ## on Linux, as root: Kubernetes, the image's layout, systemd, Compose, arm64 and Windows; ONLY=Windows picks one
+	@$(GO) test -count=1 -v -timeout 60m -parallel 1 ./internal/test/e2e -run '^TestPlatform$(ONLY)' -platforms | awk \
+		'/^(--- )?FAIL|^panic/ {failed = 1} !/^(=== |--- SKIP)/ {print; fflush()} /^ok/ {ok = 1} END {exit failed || !ok}'

@@ -47,6 +47,11 @@ func TestInstall(t *testing.T) {
 		firstSession(t, filepath.Join(root, "usr/bin"))
 	})
 
+	t.Run("lintian", func(t *testing.T) {
+		need(t, "lintian")
+		output(t, t.TempDir(), nil, "lintian", "--fail-on", "error", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"))
+	})
+
 	t.Run("archive", func(t *testing.T) {
 		root := t.TempDir()
 		output(t, root, nil, "tar", "--strip-components=1", "-xzf", artifact(t, "syncsh_*_linux_"+runtime.GOARCH+".tar.gz"))
