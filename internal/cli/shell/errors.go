@@ -114,7 +114,10 @@ func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 		return nil, false
 	}
 	code, _ := command.ParseCode(lua.LVAsString(t.RawGetString("code")))
-	return &command.Error{Code: code, Message: lua.LVAsString(t.RawGetString("message")), Traceback: lua.LVAsString(t.RawGetString("traceback"))}, true
+	return &command.Error{
+		Code: code, Message: lua.LVAsString(t.RawGetString("message")),
+		Traceback: lua.LVAsString(t.RawGetString("traceback")), Index: uint64(lua.LVAsNumber(t.RawGetString("index"))),
+	}, true
 }
 
 // errorMetatable is that of error objects.

@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -22,10 +23,13 @@ const nameExplain = "\x00explain"
 
 var errNoCall = &UsageError{".explain needs one call of a method, such as .explain counter:inc(5)"}
 
+var asUser = regexp.MustCompile(`(?s)^as\s+([\w.-]+)\s+(.*)`)
+
 // explainTextMax bounds a value in a line of an explanation; --json has it whole.
 const explainTextMax = 200
 
-// Explain prints what a call, written as object:method(args), would do.
+// Explain prints what a call, written as object:method(args), would do. After "as USER" it is
+// that user's call.
 func (s *Session) Explain(ctx context.Context, name, src string) error {
 	proto, err := s.compileExplain(src, name)
 	if err != nil {
@@ -37,8 +41,12 @@ func (s *Session) Explain(ctx context.Context, name, src string) error {
 	})
 }
 
-// compileExplain compiles object:method(args) to explain(object, "method", args).
+// compileExplain compiles object:method(args) to explain(object, "method", "user", args).
 func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
+	user := &ast.StringExpr{}
+	if m := asUser.FindStringSubmatch(src); m != nil {
+		user.Value, src = m[1], m[2]
+	}
 	ret := parseExpression(src)
 	if ret == nil {
 		return nil, errNoCall
@@ -48,9 +56,9 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 		return nil, errNoCall
 	}
 	fn, method := &ast.IdentExpr{Value: nameExplain}, &ast.StringExpr{Value: call.Method}
-	call.Func, call.Args = fn, append([]ast.Expr{call.Receiver, method}, call.Args...)
+	call.Func, call.Args = fn, append([]ast.Expr{call.Receiver, method, user}, call.Args...)
 	call.Receiver, call.Method = nil, ""
-	for _, n := range []ast.PositionHolder{fn, method} {
+	for _, n := range []ast.PositionHolder{fn, method, user} {
 		n.SetLine(call.Line())
 		n.SetLastLine(call.LastLine())
 	}
@@ -58,7 +66,7 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 	return s.compileInScope([]ast.Stmt{ret}, tokens, name, true)
 }
 
-// luaExplain is explain(object, method, ...): it asks what the call would do and
+// luaExplain is explain(object, method, user, ...): it asks what the call would do and
 // prints that.
 func (s *Session) luaExplain(l *lua.LState) int {
 	p := proxyIn(l.Get(1))
@@ -72,10 +80,14 @@ func (s *Session) luaExplain(l *lua.LState) int {
 	}
 	var encoded []byte
 	if err == nil {
-		encoded, err = appendArgs(nil, Args(l, 3))
+		encoded, err = appendArgs(nil, Args(l, 4))
 	}
 	s.must(l, err)
-	r, err := s.request(l, wire.OpQuery, s.mode(), command.AppendExplain(nil, object, method, encoded))
+	query := command.AppendExplain(nil, object, method, encoded)
+	if user := l.CheckString(3); user != "" {
+		query = command.AppendExplainAs(nil, user, object, method, encoded)
+	}
+	r, err := s.request(l, wire.OpQuery, s.mode(), query)
 	s.must(l, err)
 	x, err := explained(r)
 	if err != nil {

@@ -23,6 +23,8 @@ func TestExplainShows(t *testing.T) {
 	for _, k := range []struct{ line, want, fault string }{
 		{line: "counter:inc(2 + 3)", want: "changes  counter.value  0 -> 5\nnothing was changed\n"},
 		{line: "counter:inc({})", want: "changes  none\nnothing was changed\n"},
+		{line: "as anna counter:inc(2)", want: "changes  counter.value  0 -> 2\nnothing was changed\n"},
+		{line: "as " + strings.Repeat("a", 65) + " counter:inc()", fault: "want 1 to 64 letters"},
 		{line: "", fault: errNoCall.Text},
 		{line: "counter", fault: errNoCall.Text},
 		{line: "counter.value", fault: errNoCall.Text},
