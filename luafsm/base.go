@@ -206,6 +206,9 @@ func baseNext(L *lua.LState) int {
 	t := checkTable(L, 1)
 	x.key(L.Get(2))
 	x.must(x.Steps(iterSteps))
+	if kind := L.Get(2).Type(); kind > lua.LTString && !x.limits.has(quirkRemovedKeys) && (t.Store() != x.store || t.InState()) {
+		x.raise(state.ErrNext) // a table that version 2 stored may still know the key
+	}
 	k, v, ok, err := t.Next(x.view, L.Get(2))
 	x.must(err)
 	if !ok {

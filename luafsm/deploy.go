@@ -86,7 +86,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	}
 	u := upgrade{m: m, p: p, roots: m.roots.clone(), scripts: scripts}
 	if err := u.run(next); err != nil {
-		return nil, err
+		return nil, u.explainBlocked(err)
 	}
 	if n := m.unpark(p, u.roots); n > 0 {
 		u.line("timers that waited for their method will fire now (%d)", n)
@@ -101,14 +101,16 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 		m.recordDeploy(p, scripts, by)
 	}
 	m.keepEvents(p.x)
-	if err := m.store.Commit(); err != nil {
+	if err := m.store.Commit(); err == errInstructions && !m.limits.has(quirkStaleRemedy) {
+		return nil, &failure{command.CodeBudget, p.x.advise(err.Error())}
+	} else if err != nil {
 		return nil, err
 	}
 	m.current.open = false
 	m.code, m.roots, m.shared = next, u.roots, false
 	m.install(p)
 	for _, o := range u.finished {
-		m.announce(o)
+		m.announce(o.name)
 	}
 	return u.lines, nil
 }
@@ -229,6 +231,8 @@ func (u *upgrade) run(next *code) error {
 			return &failure{command.CodeBadArgument, fmt.Sprintf("%s:%d:1: object %s exists with the methods of %s; drop it first", d.script, d.line, name, o.class)}
 		}
 	}
+	names := u.affected()
+	u.closeStepwise(names)
 	u.p.x.roots = u.roots
 	for _, o := range created {
 		d := u.p.class(o)
@@ -237,7 +241,6 @@ func (u *upgrade) run(next *code) error {
 			return err
 		}
 	}
-	names := u.affected()
 	for _, name := range names {
 		if err := u.migrate(u.roots.named(name)); err != nil {
 			return err
@@ -284,7 +287,7 @@ func (u *upgrade) line(format string, args ...any) {
 // migrate raises the version of an object that there was before.
 func (u *upgrade) migrate(o *object) error {
 	d := u.p.class(o)
-	if o.migrating {
+	if u.m.Migrating(o.name) {
 		return u.resume(o, d)
 	}
 	if d == nil {
@@ -447,6 +450,7 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	if o.migrating {
 		m.putMigration(name, nil)
 		m.unpark(m.prog, m.roots)
+		m.wakeMigrations()
 	}
 	if next != m.code && !m.limits.has(quirkNoLineage) {
 		sure(m.store.Section(sectionLineage).SetString(m.prog.defs[name].script, lua.LNil))
@@ -469,6 +473,9 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	m.code = next
 	if m.ownRoots().remove(name); large {
 		m.roots.compact()
+	}
+	if o.migrating { // so the commit was hidden from watches
+		m.announce(name)
 	}
 	m.install(p)
 	return m.appendLines(b, nil)

@@ -40,7 +40,8 @@
 //     files, history.go keeps what a deploy replaced, and stepwise.go runs migrations in steps.
 //   - Sessions: sessions.go makes a retried command take effect once, chosen.go handles ids
 //     that clients choose, and streak.go batches the writes of consecutive calls.
-//   - Timers: timers.go sets and fires them, and failed.go keeps those that failed.
+//   - Timers: timers.go sets and fires them, and failed.go keeps those that failed. waits.go
+//     retries timers and migration steps that were blocked by a migration or the quota.
 //   - Readers: version.go has versions, snapshots and queries, of which describe.go, page.go
 //     and explain.go implement some. watch.go and events.go feed subscribers.
 //   - Offline tools: rehearse.go and compare.go examine history; rebase.go and resetclock.go

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -38,7 +39,8 @@ type exec struct {
 	credit   int               // bytes of a query that lend must grant before they are in bytes
 	lend     func(n int) error // see Querier.Lend
 	remedy   string            // for running out of steps
-	stepping bool              // a step of a migration runs: see stepwise.go
+	stepping string            // the object whose migration step runs: see stepwise.go
+	blocker  string            // what the failed call has to wait for: see waits.go
 
 	steps       int                        // left; below 0 the call is over
 	bytes       int                        // left
@@ -110,7 +112,8 @@ func (x *exec) start(m mode, steps int) {
 	x.mode, x.steps, x.bytes = m, steps, x.limits.callBytes
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
-	x.events, x.reserve, x.credit, x.remedy = x.events[:0], 0, 0, remedyCall
+	x.events, x.reserve, x.credit, x.remedy, x.blocker = x.events[:0], 0, 0, remedyCall, ""
+	x.replaced = slices.Delete(x.replaced, 0, len(x.replaced)) // it would retain deleted tables
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes = 0, 0, 0, 0
 	luacode.Forget(x.L)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -13,9 +12,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A timer whose call fails moves to one of two sections, under its id. A parked one lacks
-// only its method, or an object that is being migrated: it still counts as a timer, is never evicted, and fires when that
-// is back. A failed one waits for an operator.
+// A timer whose call fails moves to one of two sections, under its id. A parked one lacks its
+// method or waits for something (see waits.go): it still counts as a timer, is never evicted,
+// and is retried automatically. A failed one waits for an operator.
 //
 // A third section lists the timers of each object, pending or not, so that dropping an
 // object takes as long as it has timers.
@@ -80,6 +79,9 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 		}
 		if t, ok := state.TableOf(v); ok {
 			noteOwner(store, lim, textOf(t, nil, "object"), id, lua.LNil)
+			if waits := textOf(t, nil, "waits"); waits != "" {
+				sure(store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LNil))
+			}
 			return t, section
 		}
 	}
@@ -110,34 +112,31 @@ func (m *Machine) listOwners() {
 
 // dropTimers removes all timers of an object.
 func (m *Machine) dropTimers(object string) {
-	owners, prefix := m.store.Section(sectionTimerOwners), object+" "
-	for r := owners.Range(nil, lua.LString(prefix), false); ; {
-		k, _, ok := r.Next()
-		digits, own := strings.CutPrefix(k.String(), prefix)
-		if !ok || !own {
-			return
-		}
-		id, _ := strconv.ParseInt(digits, 10, 64)
-		removeTimer(m.store, m.limits, id)
-	}
+	eachListed(m.store.Section(sectionTimerOwners), object, func(id int64) { removeTimer(m.store, m.limits, id) })
 }
 
-// keepFailed keeps a timer that has fired in vain.
-func (m *Machine) keepFailed(id, due int64, t *state.Table, message string, missing bool) {
+// keepFailed keeps a timer whose call has failed, and what it waits for, if anything.
+func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits string, park bool) {
 	section := m.store.Section(sectionFailed)
-	if missing {
+	if park {
 		section = m.store.Section(sectionParked)
 	}
 	// What a version without the bound has kept is not evicted at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
-	if !missing && section.Count(nil) >= failedTimersMax {
+	if !park && section.Count(nil) >= failedTimersMax {
 		m.evictFailed()
 	}
 	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))),
 		section.Set(lua.LNumber(id), t.UserData()))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
+	if waits != "" {
+		sure(t.SetString("waits", lua.LString(waits)), m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LTrue))
+	}
 	m.commit()
+	if waits == waitRoom {
+		m.awaitRoom()
+	}
 	for range failedTimersMax {
 		if m.limits.has(quirkFixedBounds) || m.sizeOf(sectionFailed) <= most {
 			break
@@ -162,18 +161,28 @@ func (m *Machine) evictFailed() {
 // in their original order.
 func (m *Machine) rearm(id int64) {
 	t, _ := removeTimer(m.store, m.limits, id)
-	key, timers := timeKey(numberOf(t, nil, "due"), id), m.store.Section(sectionTimers)
-	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil),
+	if t == nil { // in a malformed dump
+		return
+	}
+	due := numberOf(t, nil, "due")
+	if !m.limits.has(quirkRetryUnchecked) {
+		due = min(due, m.clock) // an earlier release reset the clock without moving failed timers
+	}
+	key, timers := timeKey(due, id), m.store.Section(sectionTimers)
+	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil), t.SetString("waits", lua.LNil),
 		timers.SetString(key, t.UserData()), timers.Set(lua.LNumber(id), lua.LString(key)))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 }
 
-// unpark rearms the parked timers whose methods a new program has.
+// unpark rearms the parked timers whose methods a program has, and returns how many had lacked
+// them. Those that wait for something else park again if they must.
 func (m *Machine) unpark(p *program, r *roots) (n int) {
 	eachTimer(m.store.Section(sectionParked), nil, func(id int64, t *state.Table) bool {
 		if o := r.ownerOf(t); o != nil && p.x.hasReplicated(o, textOf(t, nil, "method")) {
+			if textOf(t, nil, "waits") == "" {
+				n++
+			}
 			m.rearm(id)
-			n++
 		}
 		return true
 	})
@@ -231,6 +240,9 @@ func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64
 		return true
 	}
 	m.begin()
+	if m.current.ceiling = 0; action == command.RetryTimers && !m.limits.has(quirkRetryUnchecked) {
+		m.current.ceiling = m.ceiling()
+	}
 	for _, name := range []string{sectionFailed, sectionParked} {
 		section := m.store.Section(name)
 		if only == 0 {
@@ -242,7 +254,10 @@ func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64
 	if only != 0 && n == 0 {
 		return m.refuse(b, command.CodeNotFound, "no failed timer %d", only)
 	}
-	m.commit()
+	if err := m.store.Commit(); err != nil {
+		return m.refuseFailure(b, err)
+	}
+	m.current.open = false
 	return codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 1), int64(n))
 }
 

@@ -145,6 +145,9 @@ func (m *Machine) rollback() {
 func (m *Machine) install(p *program) {
 	m.prog, m.described = p, max(uint64(m.index), m.current.index)
 	p.x.roots = m.roots
+	if !m.limits.has(quirkStaleRemedy) {
+		p.x.remedy = remedyCall // as after a restore
+	}
 	p.x.fold() // loading scripts again is nobody's charge
 }
 
@@ -437,6 +440,7 @@ func (m *Machine) begins(x *exec, steps int) {
 	x.start(modeReplicated, steps)
 	x.index, x.clock, x.seed, x.caller, x.user = m.current.index, m.clock, m.current.seed, m.current.caller, m.current.user
 	m.begin()
+	m.store.KeepRemovedKeys = m.limits.has(quirkRemovedKeys)
 	m.store.Fresh, m.current.ceiling = x.fresh, max(m.ceiling(), m.current.fired)
 }
 

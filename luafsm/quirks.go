@@ -48,6 +48,26 @@ const (
 
 // Quirks of version 2.
 const (
+	// The migration steps of one tick all draw the same random numbers.
+	quirkSharedStepSeed quirk = 3
+	// A migration step may use other objects that are being migrated, and a deploy's init and
+	// ordinary migrate may use those whose steps it is about to begin.
+	quirkStepsSeeMigrating quirk = 3
+	// The first tick of an entry runs a migration step, even if timers are overdue.
+	quirkStepsFirst quirk = 3
+	// Timers that wait for a migration fire when all migrations have ended. A timer or step
+	// that fails on the quota needs an operator.
+	quirkNoWaits quirk = 3
+	// Only a deploy of its own script resumes a halted migration.
+	quirkHaltedStays quirk = 3
+	// Retrying failed timers ignores the quota, and keeps due times that lie in the future.
+	quirkRetryUnchecked quirk = 3
+	// next accepts a table or function that was a key of a table before that was stored,
+	// until the node restarts.
+	quirkRemovedKeys quirk = 3
+	// A deploy that runs out of instructions while committing names a remedy that depends on
+	// what the node ran before.
+	quirkStaleRemedy quirk = 3
 	// A script that replaces a deployed one counts twice against the limit of scripts.
 	quirkReplacedScriptsCount quirk = 3
 	// Sessions, events, failed timers and the memory of a call have bounds that don't follow

@@ -30,7 +30,7 @@ const (
 )
 
 // countedSections are those that count against the quota.
-var countedSections = []string{sectionObjects, sectionMeta, sectionTimers, sectionParked, sectionTimerOwners}
+var countedSections = []string{sectionObjects, sectionMeta, sectionTimers, sectionParked, sectionTimerOwners, sectionTimerWaits}
 
 // Usage is how much of its quota a state takes, in the bytes of state.Store.Size.
 // It is equal on all replicas.
@@ -108,6 +108,7 @@ func (m *Machine) admit() error {
 	if ceiling == 0 || m.store.Size() <= ceiling || m.used() <= ceiling {
 		return nil
 	}
+	m.prog.x.blocker = waitRoom
 	return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the state would grow to %d bytes, the limit is %d; delete data or raise the setting %s",
 		m.used(), m.limits.quota(), settingQuota)}
 }

@@ -31,7 +31,9 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	}
 	m.moveTimers(byMs, moved)
 	m.clock = toMs
-	sure(m.store.Section(sectionMachine).SetString("clock", lua.LNumber(toMs)))
+	machine := m.store.Section(sectionMachine)
+	sure(machine.SetString("clock", lua.LNumber(toMs)), machine.SetString(keySteppedTimer, lua.LNil))
+	moveClock(machine, keyRoomSince, byMs)
 	m.commit()
 }
 
@@ -52,7 +54,14 @@ func moveTimes(t *state.Table, path []string, seconds float64, moved map[float64
 	})
 }
 
-// moveTimers changes when every pending timer is due.
+// moveClock adds to a field of the machine's own data that holds a log clock, if it is there.
+func moveClock(t *state.Table, field string, byMs int64) {
+	if t.GetString(nil, field) != lua.LNil {
+		sure(t.SetString(field, lua.LNumber(max(numberOf(t, nil, field)+byMs, 0))))
+	}
+}
+
+// moveTimers changes when every timer is due, including failed and parked ones.
 func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 	type timer struct {
 		due, id int64
@@ -70,11 +79,16 @@ func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 	for _, t := range all {
 		key := timeKey(max(t.due+byMs, 0), t.id)
 		sure(timers.SetString(timeKey(t.due, t.id), lua.LNil), timers.SetString(key, t.value), timers.Set(lua.LNumber(t.id), lua.LString(key)))
-		if fields, ok := state.TableOf(t.value); ok {
-			if set := timerSet(fields); len(moved[set.Object]) > 0 {
-				sure(fields.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
+	}
+	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
+		eachTimer(m.store.Section(section), nil, func(_ int64, t *state.Table) bool {
+			moveClock(t, "due", byMs)
+			moveClock(t, "failed", byMs)
+			if set := timerSet(t); len(moved[set.Object]) > 0 {
+				sure(t.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
 			}
-		}
+			return true
+		})
 	}
 }
 

@@ -142,8 +142,8 @@ var globalMeta = func() *lua.LTable {
 			return luastd.Push(L, lua.LNil)
 		}
 		if o := x.roots.named(name); o != nil {
-			if o.migrating && !x.stepping {
-				x.raise(o.unavailable())
+			if o.migrating {
+				x.useMigrating(o)
 			}
 			return luastd.Push(L, o.table.UserData())
 		}

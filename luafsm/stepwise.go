@@ -4,22 +4,29 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
+	"github.com/zeebo/xxh3"
 )
 
 // A definition with the option stepwise has its migrate called again and again, each time with
 // the cursor that it returned last, until it returns nothing. The deploy runs the first step;
 // ticks run the others, one per log entry, so that other objects are served in between. The
 // cursor is in the state, so any leader continues. Meanwhile the object is unavailable to
-// everything but migrations. A step that fails is rolled back, and the migration halts there
-// until a deploy of its script resumes it.
+// everything but its own steps; the step of another object that uses it waits until it has
+// finished. A step that fails is rolled back, and the migration halts there until a deploy
+// resumes it.
 const (
 	sectionMigrating = "migrating" // object -> migration
 	sectionHalted    = "halted"    // the same, of those whose step has failed
+
+	// keySteppedTimer, in the machine's section, is the greatest time key that a timer could
+	// have had if it was due at the last step.
+	keySteppedTimer = "stepped_timer"
 )
 
 const (
@@ -35,6 +42,7 @@ type migration struct {
 	from, steps int64
 	cursor      string // msgpack; empty before the first step and after the last
 	err         string
+	waits       string // what the last attempt at a step was blocked by: see waits.go
 }
 
 func readMigration(section *state.Table, view *state.Version, object string) (g migration, ok bool) {
@@ -45,7 +53,7 @@ func readMigration(section *state.Table, view *state.Version, object string) (g 
 	if !ok {
 		return g, false
 	}
-	return migration{numberOf(t, view, "from"), numberOf(t, view, "steps"), textOf(t, view, "cursor"), textOf(t, view, "error")}, true
+	return migration{numberOf(t, view, "from"), numberOf(t, view, "steps"), textOf(t, view, "cursor"), textOf(t, view, "error"), textOf(t, view, "waits")}, true
 }
 
 // putMigration records an object's progress; nil ends it.
@@ -59,6 +67,9 @@ func (m *Machine) putMigration(object string, g *migration) {
 	}
 	t := m.store.NewTable(0, 4)
 	sure(t.SetString("from", lua.LNumber(g.from)), t.SetString("steps", lua.LNumber(g.steps)), t.SetString("cursor", lua.LString(g.cursor)))
+	if g.waits != "" {
+		sure(t.SetString("waits", lua.LString(g.waits)))
+	}
 	if g.err == "" {
 		sure(running.SetString(object, t.UserData()))
 	} else {
@@ -70,6 +81,21 @@ func (m *Machine) putMigration(object string, g *migration) {
 // must propose ticks, and those whose migration has halted.
 func (m *Machine) Migrations() (running, halted int) {
 	return m.store.Section(sectionMigrating).Count(nil), m.store.Section(sectionHalted).Count(nil)
+}
+
+// Migrating reports whether an object's stepwise migration is running or has halted.
+func (m *Machine) Migrating(object string) bool {
+	o := m.roots.named(object)
+	return o != nil && o.migrating
+}
+
+// useMigrating raises an error unless the running code may use o, which is being migrated.
+func (x *exec) useMigrating(o *object) {
+	if x.stepping == o.name || x.stepping != "" && x.limits.has(quirkStepsSeeMigrating) {
+		return
+	}
+	x.blocker = o.name
+	x.raise(o.unavailable())
 }
 
 // unavailable is the error for any use of an object that is being migrated.
@@ -90,8 +116,8 @@ func (p *program) step(o *object, g *migration) error {
 	if d == nil || d.migrate == nil { // in a malformed dump
 		return &failure{command.CodeNotFound, o.name + " has no function migrate"}
 	}
-	x.mode, x.object, x.stepping = modeReplicated, o.name, true
-	defer func() { x.stepping = false }()
+	x.mode, x.object, x.stepping = modeReplicated, o.name, o.name
+	defer func() { x.stepping = "" }()
 	var next []byte
 	err := x.run(func() {
 		var cursor lua.LValue = lua.LNil
@@ -120,22 +146,47 @@ func (p *program) step(o *object, g *migration) error {
 	return nil
 }
 
+// closeStepwise makes the objects that the deploy will migrate in steps unavailable before any
+// init or migrate runs: their new methods must not meet their old state.
+func (u *upgrade) closeStepwise(names []string) {
+	if u.m.limits.has(quirkStepsSeeMigrating) {
+		return
+	}
+	for _, name := range names {
+		o := u.roots.named(name)
+		if d := u.p.class(o); d != nil && d.stepwise && d.migrate != nil && d.version > o.version {
+			u.roots.put(o.withMigrating(true))
+		}
+	}
+}
+
+// explainBlocked rewords the error of a deploy that used an object whose migration it would
+// begin. Clients retry after overloaded, which can't help here.
+func (u *upgrade) explainBlocked(err error) error {
+	blocker := u.p.x.blocker
+	if blocker == "" || u.m.Migrating(blocker) {
+		return err
+	}
+	return &failure{command.CodeBadArgument, fmt.Sprintf("%s uses %s in init or migrate, but this deploy migrates %[2]s in steps; deploy %[2]s first, and %[1]s when that migration has finished",
+		u.p.x.object, blocker)}
+}
+
 // beginSteps starts or resumes the stepwise migration of an object within a deploy. The
 // object that the script names takes a step at once, so that the dry run tests the code; its
 // instances wait for ticks.
 func (u *upgrade) beginSteps(o *object, g migration) error {
+	resumed := g.err != ""
 	g.err = ""
 	if o.name == u.p.class(o).name {
 		if err := u.p.x.portion(u.m.limits.instructions, remedyCall, func() error { return u.p.step(o, &g) }); err != nil {
 			return err
 		}
-		if g.cursor == "" && !o.migrating {
-			return nil
-		}
 		if g.cursor == "" {
-			u.m.putMigration(o.name, nil)
 			u.roots.put(o.withMigrating(false))
-			u.finished = append(u.finished, o)
+			if resumed {
+				u.m.putMigration(o.name, nil)
+				u.finished = append(u.finished, o)
+			}
 			return nil
 		}
 	}
@@ -145,17 +196,40 @@ func (u *upgrade) beginSteps(o *object, g migration) error {
 	return nil
 }
 
-// resume checks what a deploy does to an object that is being migrated. If the deploy has its
-// script, a halted migration goes on.
+// resume checks what a deploy does to an object that is being migrated, and resumes a halted
+// migration. The fix may be in any script, but only a deploy of the object's own is rejected if
+// the step fails again, and only a deploy of that or of its modules reports the outcome.
 func (u *upgrade) resume(o *object, d *definition) error {
 	if d == nil || d.version != o.version || !d.stepwise || d.migrate == nil {
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s is being migrated to version %d: until that has finished its script must keep that version, stepwise and migrate; or drop %[1]s",
 			o.name, o.version)}
 	}
-	if g, halted := readMigration(u.m.store.Section(sectionHalted), nil, o.name); halted && u.deploys(d.script) {
+	g, halted := readMigration(u.m.store.Section(sectionHalted), nil, o.name)
+	switch {
+	case !halted:
+	case u.deploys(d.script) && g.waits == "":
 		u.later = append(u.later, func() error { return u.beginSteps(o, g) })
+	case !u.m.limits.has(quirkHaltedStays):
+		u.m.retryMigration(o.name, g)
+		u.lineAbout(o, "retrying its halted migration")
+		code := map[string]bool{}
+		u.p.modules.addRequired(code, d.script)
+		if slices.ContainsFunc(u.scripts, func(s command.Script) bool { return code[s.Name] }) {
+			u.stepwise++
+		}
 	}
 	return nil
+}
+
+// retryMigration hands a halted migration back to ticks.
+func (m *Machine) retryMigration(object string, g migration) {
+	g.err, g.waits = "", ""
+	m.putMigration(object, &g)
+}
+
+// precedesStep reports whether the timer with a time key was due when the last step ran.
+func (m *Machine) precedesStep(key string) bool {
+	return key <= textOf(m.store.Section(sectionMachine), nil, keySteppedTimer)
 }
 
 // migrateTick runs the next step, if there is one and this entry has not run any.
@@ -165,23 +239,48 @@ func (m *Machine) migrateTick() bool {
 		return false
 	}
 	for used := 0; used < m.limits.instructions/tickBudgetPart && running.Count(nil) > 0 && !m.prog.broken; used += objectSteps {
-		r := running.Range(nil, lua.LNil, false)
-		name, _, _ := r.Next()
-		finished := m.migrateStep(name)
+		finished := m.migrateStep(m.nextMigration())
 		if used += m.limits.instructions - m.prog.x.steps; !finished {
 			break
 		}
 	}
 	m.begin()
 	sure(machine.SetString("stepped", lua.LNumber(m.index)))
-	if running.Count(nil) == 0 {
+	if !m.limits.has(quirkStepsFirst) {
+		sure(machine.SetString(keySteppedTimer, lua.LString(timeKey(m.clock, numberOf(machine, nil, "timer")))))
+	}
+	if running.Count(nil) == 0 && m.limits.has(quirkNoWaits) {
 		m.unpark(m.prog, m.roots)
 	}
 	m.commit()
 	return true
 }
 
-// migrateStep runs one step of an object's migration, and reports whether none is left to run.
+// nextMigration returns the object to step: the first by name, or the one that it waits for.
+func (m *Machine) nextMigration() lua.LValue {
+	r := m.store.Section(sectionMigrating).Range(nil, lua.LNil, false)
+	first, _, _ := r.Next()
+	if chain := m.waitChain(first.String()); len(chain) > 0 {
+		return lua.LString(chain[len(chain)-1])
+	}
+	return first
+}
+
+// waitChain returns an object, the one that it waits for, and so on, as far as their migrations
+// are running.
+func (m *Machine) waitChain(object string) (chain []string) {
+	for !slices.Contains(chain, object) {
+		g, running := readMigration(m.store.Section(sectionMigrating), nil, object)
+		if !running {
+			break
+		}
+		chain, object = append(chain, object), g.waits
+	}
+	return chain
+}
+
+// migrateStep runs one step of an object's migration, and reports whether the tick may continue
+// with another object.
 func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	running, x := m.store.Section(sectionMigrating), m.prog.x
 	g, ok := readMigration(running, nil, key.String())
@@ -192,6 +291,10 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 		m.commit()
 		return true
 	}
+	if !m.limits.has(quirkSharedStepSeed) {
+		x.seed += xxh3.HashString(o.name) // the steps of a tick share its seed and index
+	}
+	g.waits = ""
 	next := g
 	err := m.prog.step(o, &next)
 	if err == nil {
@@ -200,35 +303,54 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	}
 	if err != nil {
 		m.rollback()
-		g.err = cmp.Or(clipError(err.Error()), "an error without a message")
+		g.waits = m.blocker()
+		g.err = clipError(m.haltReason(o.name, g.waits, err))
 		next = g
 	}
 	m.begin()
 	if over = err == nil && next.cursor == ""; over {
 		m.putMigration(o.name, nil)
+		m.wakeTimers(o.name)
 	} else {
 		m.putMigration(o.name, &next)
 	}
 	m.commit()
+	if next.waits == waitRoom {
+		m.awaitRoom()
+	}
 	if over {
 		m.ownRoots().put(o.withMigrating(false))
-		m.announce(o)
+		m.announce(o.name)
 	}
 	return over || err != nil
 }
 
-// announce reports a migrated object, as a whole, to those who watch it.
-func (m *Machine) announce(o *object) {
-	if m.watches != nil && !m.current.dry && m.watches.Wants(o.name) {
-		m.watches.Changed([]lua.LValue{lua.LString(o.name)}, o.table.UserData())
+// haltReason returns why a failed step halts its migration; empty if it only has to wait for a
+// migration that can finish.
+func (m *Machine) haltReason(object, blocker string, err error) string {
+	if blocker == "" || blocker == waitRoom {
+		return cmp.Or(clipError(err.Error()), "an error without a message")
+	}
+	if g, halted := readMigration(m.store.Section(sectionHalted), nil, blocker); halted {
+		return fmt.Sprintf("it uses %s, whose migration has halted: %s", blocker, g.err)
+	}
+	if chain := m.waitChain(blocker); len(chain) == 0 || slices.Contains(chain, object) {
+		return fmt.Sprintf("the migrations of %s and %s wait for each other", object, blocker)
+	}
+	return ""
+}
+
+// announce reports to watches an object as a whole, or its drop, once its migration has ended.
+func (m *Machine) announce(object string) {
+	if m.watches != nil && !m.current.dry && m.watches.Wants(object) {
+		m.watches.Changed([]lua.LValue{lua.LString(object)}, m.store.Root().GetString(nil, object))
 	}
 }
 
 // isMigrating reports whether an object's state may be half migrated, also while a deploy is
 // being committed.
 func (m *Machine) isMigrating(name string) bool {
-	o := m.roots.named(name)
-	return o != nil && o.migrating || m.store.Section(sectionMigrating).GetString(nil, name) != lua.LNil
+	return m.Migrating(name) || m.store.Section(sectionMigrating).GetString(nil, name) != lua.LNil
 }
 
 // migrationList answers a ListMigrations query.

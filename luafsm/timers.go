@@ -47,11 +47,14 @@ func firstText(t *state.Table) (string, lua.LValue) {
 	return string(s), v
 }
 
-// NextTimer is when the next replicated timer is due, in milliseconds of the
-// log clock. ok is false when none waits.
+// NextTimer returns the log clock, in milliseconds, at which a tick is next needed: for a timer,
+// or to retry what failed on the quota. ok is false if none is.
 func (m *Machine) NextTimer() (clockMs int64, ok bool) {
 	key, _ := firstText(m.store.Section(sectionTimers))
 	due, _, ok := readTimeKey(key)
+	if retry, waiting := m.roomRetry(); waiting && (!ok || retry < due) {
+		return retry, true
+	}
 	return due, ok
 }
 
@@ -161,14 +164,16 @@ func cancel(L *lua.LState) int {
 	return luastd.Push(L, lua.LBool(t != nil && section != sectionFailed))
 }
 
-// tick runs a step of a migration, or else fires the timer that is due first.
-// Each has a tick of its own, and with it
-// a log index and the budget of a call.
+// tick runs a step of a migration or fires the timer that is due first. Each has a tick of its
+// own, and with it a log index and the budget of a call. Timers that were due at the last step
+// fire before the next one, and later timers after it, so neither starves the other.
 func (m *Machine) tick(b []byte) []byte {
+	m.wakeForRoom()
 	fired := 0
 	key, v := firstText(m.store.Section(sectionTimers))
 	due, id, ok := readTimeKey(key)
-	if t, isTable := state.TableOf(v); !m.migrateTick() && ok && isTable && due <= m.clock {
+	t, isTable := state.TableOf(v)
+	if ready := ok && isTable && due <= m.clock; ready && m.precedesStep(key) || !m.migrateTick() && ready {
 		m.prog.x.fold()
 		m.fire(key, due, id, t)
 		fired++
@@ -195,6 +200,9 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if o == nil {
 		return
 	}
+	if m.prog.x.blocker = ""; o.migrating {
+		m.prog.x.blocker = o.name
+	}
 	var result []byte
 	cmd := command.AppendCall(nil, 0, 0, set.Object, set.Method, set.Args)
 	outer := m.dec
@@ -214,12 +222,12 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if err != nil || res.Code == command.CodeOK {
 		return
 	}
-	if res.Code == command.CodeOverloaded { // it fires again when the migration has finished
-		m.keepFailed(id, due, t, res.Message, true)
-		return
-	}
+	waits, migrating := m.blocker(), res.Code == command.CodeOverloaded
 	if !m.limits.has(quirkTimersLost) {
-		m.keepFailed(id, due, t, res.Message, !m.prog.x.hasReplicated(o, set.Method))
+		m.keepFailed(id, due, t, res.Message, waits, waits != "" || migrating || !m.prog.x.hasReplicated(o, set.Method))
+	}
+	if migrating {
+		return
 	}
 	switch {
 	case m.opts.TimerFailed != nil:

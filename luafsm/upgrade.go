@@ -65,10 +65,13 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	if err := m.store.Section(sectionMachine).SetString("version", lua.LNumber(to)); err != nil {
 		return m.refuse(b, command.CodeScript, "%v", err)
 	}
-	unlisted := m.limits.has(quirkTimersLost)
+	unlisted, noWaits := m.limits.has(quirkTimersLost), m.limits.has(quirkNoWaits)
 	*m.limits, m.code, p.x.limits = readLimits(m.store), next, m.limits
 	if unlisted {
 		m.listOwners()
+	}
+	if noWaits && !m.limits.has(quirkNoWaits) {
+		m.unpark(p, m.roots) // those that wait for a migration park again, and record which
 	}
 	m.commit()
 	m.install(p)

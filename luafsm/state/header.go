@@ -47,7 +47,7 @@ type extra struct {
 }
 
 // refs orders keys that have no order of their own. A removed key keeps its
-// place until the table is gone, which is soon: it is never in a state.
+// place until the table is gone or enters the state.
 type refs struct {
 	place map[lua.LValue]int
 	list  []lua.LValue

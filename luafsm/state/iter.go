@@ -13,7 +13,7 @@ func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok boo
 	after, i := noKey, 0
 	if k != nil && k != lua.LNil {
 		if after, i, err = t.keyOf(k); err != nil || after.n == 0 {
-			return nil, nil, false, errNext
+			return nil, nil, false, ErrNext
 		}
 	}
 	n := c.len()

@@ -131,7 +131,7 @@ func TestRefKeys(t *testing.T) {
 	if tb.Get(nil, a) != lua.LNil || tb.Get(nil, c) != lua.LTrue {
 		t.Error("values")
 	}
-	if _, _, _, err := tb.Next(nil, s.NewTable(0, 0).UserData()); err != errNext {
+	if _, _, _, err := tb.Next(nil, s.NewTable(0, 0).UserData()); err != ErrNext {
 		t.Error(err)
 	}
 }

@@ -35,6 +35,10 @@ type Store struct {
 	// call; its error ends the Commit. nil is never asked.
 	Admit func() error
 
+	// KeepRemovedKeys lets a table that enters the state remember the tables and
+	// functions that were once its keys, as machine versions 1 and 2 do.
+	KeepRemovedKeys bool
+
 	sections []root // sorted by name; replaced, never changed in place
 	sum      total
 

@@ -20,8 +20,9 @@ var (
 	errMetatable = errors.New("tables with a metatable can't be replicated")
 	// ErrNoCall is returned by writes to a table in the state outside of
 	// Begin and Commit.
-	ErrNoCall   = errors.New("replicated state can't be changed here")
-	errNext     = errors.New("invalid key to 'next'")
+	ErrNoCall = errors.New("replicated state can't be changed here")
+	// ErrNext is returned by Next for a key that has no position in the table.
+	ErrNext     = errors.New("invalid key to 'next'")
 	errPosition = errors.New("position out of bounds")
 )
 

@@ -403,6 +403,9 @@ func (s *Store) adopt(t *Table) {
 	s.touch(t)
 	t.inState = true
 	t.trim()
+	if e := t.rare(); e.refs != nil && !s.KeepRemovedKeys {
+		e.refs = nil // all of them were removed, and a dump doesn't have them
+	}
 	t.at(nil).eachValue(func(k key, v lua.LValue) bool {
 		if sub, ok := TableOf(v); ok {
 			r := s.touch(sub)

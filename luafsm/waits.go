@@ -1,0 +1,114 @@
+package luafsm
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A timer or a migration step can fail for a reason that passes: it uses an object that is
+// being migrated, or the state quota is full. It then records what it waits for, the object's
+// name or waitRoom, and is retried without an operator when that is available.
+const (
+	sectionTimerWaits = "timer_waits" // ownerKey(what it waits for, id) -> true, for parked timers
+	waitRoom          = "*"           // not an object name
+
+	// Keys of the machine's section, present while something waits for room.
+	keyRoomSince = "room_since" // log clock of the first failure
+	keyRoomLeast = "room_least" // the least room that a failure has left
+
+	// roomRetryMs is the least time between retries. Each parked timer adds a millisecond, so
+	// that retries take a small share of the applier however many timers wait.
+	roomRetryMs = 1000
+)
+
+// blocker returns what the call that has just failed waits for; empty if it failed by itself.
+func (m *Machine) blocker() string {
+	if m.limits.has(quirkNoWaits) {
+		return ""
+	}
+	return m.prog.x.blocker
+}
+
+// eachListed visits the timer ids that a section lists under ownerKey(name, id). visit may
+// change the section.
+func eachListed(section *state.Table, name string, visit func(id int64)) {
+	prefix := name + " "
+	for r := section.Range(nil, lua.LString(prefix), false); ; {
+		k, _, ok := r.Next()
+		digits, listed := strings.CutPrefix(k.String(), prefix)
+		if !ok || !listed {
+			return
+		}
+		id, _ := strconv.ParseInt(digits, 10, 64)
+		visit(id)
+	}
+}
+
+// wakeTimers rearms the timers that wait for an object or for room.
+func (m *Machine) wakeTimers(what string) {
+	eachListed(m.store.Section(sectionTimerWaits), what, m.rearm)
+}
+
+// wakeMigrations resumes the migrations that halted while waiting, not for an error of their
+// own. Those that are still blocked halt again.
+func (m *Machine) wakeMigrations() {
+	halted := m.store.Section(sectionHalted)
+	for r := halted.Range(nil, lua.LNil, false); ; {
+		name, _, ok := r.Next()
+		if !ok {
+			return
+		}
+		if g, _ := readMigration(halted, nil, name.String()); g.waits != "" {
+			m.retryMigration(name.String(), g)
+		}
+	}
+}
+
+// room is the number of bytes that the quota still allows; negative if it is exceeded.
+func (m *Machine) room() int64 {
+	if quota := m.limits.quota(); quota > 0 {
+		return quota - m.used()
+	}
+	return quotaMax
+}
+
+// awaitRoom records that something has just failed on the quota. It runs its own transaction,
+// because sizes include a write only after its commit.
+func (m *Machine) awaitRoom() {
+	machine, room := m.store.Section(sectionMachine), lua.LNumber(m.room())
+	m.begin()
+	if least, waiting := machine.GetString(nil, keyRoomLeast).(lua.LNumber); waiting {
+		room = min(room, least)
+	} else {
+		sure(machine.SetString(keyRoomSince, lua.LNumber(m.clock)))
+	}
+	sure(machine.SetString(keyRoomLeast, room))
+	m.commit()
+}
+
+// roomRetry returns when a tick should retry what waits for room. ok is false until there is
+// more room than at a failure, so a cluster whose quota stays full stays idle.
+func (m *Machine) roomRetry() (clockMs int64, ok bool) {
+	machine := m.store.Section(sectionMachine)
+	least, waiting := machine.GetString(nil, keyRoomLeast).(lua.LNumber)
+	if !waiting || lua.LNumber(m.room()) <= least {
+		return 0, false
+	}
+	return numberOf(machine, nil, keyRoomSince) + roomRetryMs + int64(m.store.Section(sectionParked).Count(nil)), true
+}
+
+// wakeForRoom retries what waits for room, if that is due.
+func (m *Machine) wakeForRoom() {
+	if due, ok := m.roomRetry(); !ok || due > m.clock {
+		return
+	}
+	machine := m.store.Section(sectionMachine)
+	m.begin()
+	sure(machine.SetString(keyRoomSince, lua.LNil), machine.SetString(keyRoomLeast, lua.LNil))
+	m.wakeTimers(waitRoom)
+	m.wakeMigrations()
+	m.commit()
+}
