@@ -1,7 +1,11 @@
 package luafsm
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/syncsh/syncsh/internal/command"
+	lua "github.com/yuin/gopher-lua"
 )
 
 // Outcome is what came of a command.
@@ -49,6 +53,51 @@ func (m *Machine) Rehearse(scripts []command.Script, each Rehearsed) error {
 // Fits says whether the scripts of Rehearse can run on the state as it is: they make no
 // object, and change the version of none, which would run its migrate.
 func (m *Machine) Fits() bool { return m.rehearsal != nil && m.rehearsal.prog != nil }
+
+// Modules returns the deployed modules that scripts require, directly or through others, except
+// for those among the scripts.
+func (m *Machine) Modules(scripts []command.Script) (modules []command.Script) {
+	required := map[string]bool{}
+	for _, s := range scripts {
+		m.prog.modules.addRequired(required, s.Name)
+	}
+	for _, s := range scripts {
+		delete(required, s.Name)
+	}
+	for _, s := range m.code.scripts {
+		if required[s.Name] && !m.prog.definesObjects(s.Name) {
+			modules = append(modules, s)
+		}
+	}
+	return modules
+}
+
+// FinishMigrations runs stepwise migrations to their end outside of the log, on a machine that
+// rehearses scripts. It returns the error of stop, which is called before each step, or that of
+// a halted migration of one of the scripts.
+func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) error {
+	const stepMs = 20 // a leader's tick: steps may wait for the clock
+	defer func(clock int64) { m.clock = clock }(m.clock)
+	for running := m.store.Section(sectionMigrating); running.Count(nil) > 0; m.repair() {
+		if err := stop(); err != nil {
+			return err
+		}
+		m.clock, m.current.seed = m.clock+stepMs, m.current.seed+1
+		m.migrateStep(m.nextMigration())
+	}
+	var err error
+	halted := m.store.Section(sectionHalted)
+	halted.Each(nil, func(name, _ lua.LValue) bool {
+		if o := m.roots.named(name.String()); o != nil {
+			d := m.prog.class(o)
+			if g, _ := readMigration(halted, nil, o.name); d != nil && slices.ContainsFunc(scripts, func(s command.Script) bool { return s.Name == d.script }) {
+				err = &command.Error{Code: command.CodeScript, Message: fmt.Sprintf("%s; the migration of %s would halt at step %d", g.err, o.name, g.steps+1)}
+			}
+		}
+		return err == nil
+	})
+	return err
+}
 
 // load makes the program of the scripts beside those in force, if it fits.
 func (r *rehearsal) load(m *Machine) {

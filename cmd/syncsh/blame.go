@@ -103,7 +103,11 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 			b.Path, b.Value, what = where, &plain, "  "+where+" = "+text
 		}
 		list = append(list, b)
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", c.Index, logTime(c.Clock), who(b.LogCommand), b.Text, what)
+		sender := who(b.LogCommand)
+		if c.Migrated && b.Kind == "tick" {
+			sender = "migration"
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", c.Index, logTime(c.Clock), sender, b.Text, what)
 	}
 	if asJSON {
 		err = printJSON(list)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -30,7 +31,8 @@ Scripts that create an object, or raise its version and so run its migrate, can'
 run on the original state. They get their own state, which evolves from the
 deploy onward, and only results and errors are compared.
 
-Exits with 1 if a call that originally succeeded now fails.
+Exits with 1 if a call that originally succeeded now fails, or if no call could
+be compared.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -80,6 +82,9 @@ Exits with 1 if a call that originally succeeded now fails.
 			} else {
 				err = buffered(func(w io.Writer) error { return writeRehearsal(w, r) })
 			}
+			if err == nil && r.Calls() == 0 {
+				return errors.New("no call was compared, so the scripts are untested; choose a period with calls that they can run")
+			}
 			return failUnless(!failsNow(r), err)
 		})
 	}
@@ -99,13 +104,11 @@ func failsNow(r *past.Rehearsal) bool {
 
 // writeRehearsal prints a rehearsal for people.
 func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
-	calls := uint64(0)
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
 	differ := false
 	for _, m := range r.Methods {
-		calls += m.Calls
 		fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
 		for _, d := range m.Differences {
 			differ = true
@@ -123,8 +126,8 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 			}
 		}
 	}
-	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(calls), "call"), r.From, r.To)
-	if !differ {
+	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
+	if !differ && r.Calls() > 0 {
 		fmt.Fprint(w, ": none differs")
 	}
 	if r.Untried > 0 {

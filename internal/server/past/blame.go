@@ -21,6 +21,8 @@ type Changed struct {
 	// or made a value that is too large to be told: then there is neither.
 	Path, Value []byte
 	Many        bool
+	// Migrated reports that the command ended a stepwise migration, whose changes all count as its own.
+	Migrated bool
 
 	entry raft.Entry // that has the command
 }
@@ -41,17 +43,23 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 
 // changes is Blame without the commands, and perhaps more than n.
 func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to raft.Index, n int) (found []Changed, err error) {
-	var next *luafsm.Digest // at the beginning of the interval behind
+	var next *luafsm.Digest // at the beginning of the following interval
 	for to > 0 && len(found) < n {
-		m, err := p.start(to - 1)
+		m, err := p.startWhole(to-1, object)
 		if err != nil {
 			return found, err
 		}
 		from, began := m.Index(), m.Digest()
 		var here []Changed
 		m.WatchPlace(object, path)
+		migrating := m.Migrating(object)
 		err = p.play(ctx, m, to, func(e raft.Entry) error {
-			if here = append(here, changesIn(e, m)...); len(here) > 2*n { // the last ones count
+			changes := changesIn(e, m)
+			if migrating && len(changes) > 0 {
+				changes[0].Migrated = true
+			}
+			migrating = m.Migrating(object)
+			if here = append(here, changes...); len(here) > 2*n { // the last ones count
 				here = slices.Delete(here, 0, len(here)-n)
 			}
 			return nil
@@ -67,6 +75,32 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		next, to = &began, from
 	}
 	return found, nil
+}
+
+// startWhole is start, but passes over snapshots taken during a stepwise migration of the
+// object, which lack the values from before it. It stops where the log has a gap.
+func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error) {
+	m, err := p.start(at)
+	for err == nil && m.Migrating(object) {
+		earlier, lost := p.start(m.Index() - 1)
+		if lost != nil || !p.continuous(earlier.Index(), m.Index()) {
+			break
+		}
+		m = earlier
+	}
+	return m, err
+}
+
+// continuous reports whether the log has every entry after from, up to to.
+func (p *Past) continuous(from, to raft.Index) bool {
+	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
+		if from >= to || e.First() != from+1 {
+			return errEnough
+		}
+		from = e.Index
+		return nil
+	})
+	return ignore(err, errEnough) == nil && from >= to
 }
 
 // changesIn are the commands of an entry that changed what is watched.

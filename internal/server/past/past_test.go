@@ -442,3 +442,84 @@ func TestDoubts(t *testing.T) {
 		t.Errorf("rehearsal: %v %v", err, p.Doubts)
 	}
 }
+
+func accounts(version int, migrate string) command.Script {
+	return command.Script{Name: "acc.lua", Source: fmt.Sprintf(`local A = object("acc", {version = %d, stepwise = true})
+function A:init() self.data = {ann = 7, bob = 1} end
+function A:migrate(_, i) i = i or 1 %s return i < 4 and i + 1 or nil end
+function A.replicated:add(n) self.data.bob = self.data.bob + n return self.data.bob end`, version, migrate)}
+}
+
+func (w *member) finishMigrations() {
+	for running, _ := w.m.Migrations(); running > 0; running, _ = w.m.Migrations() {
+		w.commit(command.AppendTick(nil))
+	}
+}
+
+func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newMember(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	created := w.deploy(accounts(1, ""))
+	w.deploy(accounts(2, "if i == 1 then self.data.ann = 700 end"))
+	w.snapshot()
+	w.commit(command.AppendTick(nil))
+	w.snapshot()
+	w.finishMigrations()
+	p, last := open(t, "n1", fs), uint64(w.m.Index())
+	if got := blamed(t, p, "acc", "ann", 9); !slices.Equal(got, []uint64{last, created}) {
+		t.Errorf("the changed value: %v", got)
+	}
+	if got := blamed(t, p, "acc", "bob", 9); !slices.Equal(got, []uint64{created}) {
+		t.Errorf("the unchanged value: %v", got)
+	}
+	if found, err := p.Blame(context.Background(), "acc", nil, last, 9); err != nil || !found[0].Migrated || found[1].Migrated {
+		t.Errorf("%+v, %v", found, err)
+	}
+}
+
+// The history has a stepwise migration of its own, which postponed a call.
+func TestRehearsalInSteps(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newMember(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(accounts(1, ""))
+	w.commit(call("acc", "add", 1))
+	w.deploy(accounts(2, ""))
+	during := w.commit(call("acc", "add", 1))
+	w.finishMigrations()
+	last := w.commit(call("acc", "add", 1))
+	p := open(t, "n1", fs)
+	for _, c := range []struct {
+		version              int
+		from, calls, untried uint64
+	}{{3, 0, 2, 1}, {3, during, 1, 0}, {2, 0, 1, 2}} {
+		r, err := p.Rehearse(context.Background(), []command.Script{accounts(c.version, "")}, c.from, last)
+		if err != nil || r.Calls() != c.calls || r.Untried != c.untried || len(r.Methods[0].Differences) > 0 {
+			t.Errorf("%+v: %+v, %v", c, r, err)
+		}
+	}
+	if r, err := p.Rehearse(context.Background(), []command.Script{accounts(2, "")}, 0, last-1); err != nil || r.Calls() != 0 {
+		t.Errorf("with only the migration's ticks: %+v, %v", r, err)
+	}
+	if _, err := p.Rehearse(context.Background(), []command.Script{accounts(3, `assert(i < 3, "a bug")`)}, 0, last); err == nil || !strings.Contains(err.Error(), "a bug; the migration of acc would halt at step 3") {
+		t.Errorf("a later step that fails: %v", err)
+	}
+}
+
+// A script will run with today's modules, not with those of the recorded calls.
+func TestRehearsalUsesPresentModules(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newMember(t, "n1", fs)
+	script := func(function string) command.Script {
+		return command.Script{Name: "c.lua", Source: `local m, C = require("m"), object "c" function C.replicated:get() return m.` + function + `() end`}
+	}
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(script("old"), command.Script{Name: "m.lua", Source: `return {old = function() return 1 end}`})
+	w.commit(call("c", "get"))
+	last := w.deploy(command.Script{Name: "m.lua", Source: `local function f() return 1 end return {old = f, new = f}`})
+	r, err := open(t, "n1", fs).Rehearse(context.Background(), []command.Script{script("new")}, 0, last)
+	if err != nil || r.Calls() != 1 || len(r.Methods[0].Differences) > 0 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

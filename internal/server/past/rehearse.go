@@ -20,9 +20,17 @@ type Rehearsal struct {
 	// Migrates says that the scripts have changed the state by a migrate first: what
 	// they ran on is that state as they have gone on with it, and is not compared.
 	Migrates bool
-	Untried  uint64    // calls from when the objects were not there yet, or of another version
+	Untried  uint64    // calls from when the scripts could not run, or an object was being migrated
 	Report   []string  // of the deploy, as it would be at the end
 	Methods  []*Method // by name
+}
+
+// Calls is the number of calls that were compared.
+func (r *Rehearsal) Calls() (n uint64) {
+	for _, m := range r.Methods {
+		n += m.Calls
+	}
+	return n
 }
 
 // Method is what a rehearsal found of one.
@@ -61,41 +69,46 @@ type Difference struct {
 	Was, Is []byte // encoded results
 }
 
-// Rehearse plays what is between two indexes and runs each call with scripts too. They
-// are first deployed on trial behind the last one: an error is that of the deploy.
+// Rehearse replays the calls between two indexes and runs each with scripts too, and with the
+// modules that these require as they are at the end. The scripts are first deployed on the state
+// at the end; an error is that of this deploy or its migrations.
 func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to uint64) (*Rehearsal, error) {
 	end, err := p.At(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	r := &Rehearsal{From: min(uint64(p.entryEnd(from)), to), To: to}
-	deploy := command.AppendDeploy(nil, 0, 0, scripts)
-	if r.Report, err = reportOf(end.DryRun(deploy, end.Clock(), nil)); err != nil {
+	if r.Report, err = tryDeploy(end, scripts); err != nil {
 		return nil, err
 	}
 	if err := end.Rehearse(scripts, nil); err != nil {
 		return nil, err
 	}
 	r.Migrates = !end.Fits()
+	if err := deployWhole(ctx, end, scripts); err != nil {
+		return nil, err
+	}
+	scripts = slices.Concat(scripts, end.Modules(scripts))
 	m, err := p.At(ctx, r.From)
 	if err != nil {
 		return nil, err
 	}
 	p.expect(to - r.From)
 	methods := map[string]*Method{}
-	if r.Migrates {
-		err = p.beside(ctx, m, scripts, raft.Index(to), methods)
-	} else {
-		err = m.Rehearse(scripts, func(index uint64, cmd []byte, tried *luafsm.Outcome, was luafsm.Outcome) {
-			if tried == nil {
-				r.Untried++
-				return
-			}
-			methodOf(methods, cmd).add(index, m.Clock(), cmd, *tried, was, true)
-		})
-		if err == nil {
-			err = p.play(ctx, m, raft.Index(to), p.checked(m))
+	compare := func(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
+		c, _ := command.Decode(cmd)
+		switch {
+		case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (r.Migrates || now.State == was.State)):
+		case now == nil || postponed(*now) || postponed(was):
+			r.Untried++
+		default:
+			methodOf(methods, c).add(index, m.Clock(), cmd, *now, was, !r.Migrates)
 		}
+	}
+	if r.Migrates {
+		err = p.beside(ctx, m, scripts, raft.Index(to), compare)
+	} else if err = m.Rehearse(scripts, compare); err == nil {
+		err = p.play(ctx, m, raft.Index(to), p.checked(m))
 	}
 	for _, method := range methods {
 		slices.SortFunc(method.Differences, func(a, b *Difference) int {
@@ -105,6 +118,31 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	}
 	slices.SortFunc(r.Methods, func(a, b *Method) int { return strings.Compare(a.Name, b.Name) })
 	return r, err
+}
+
+// fired reports whether a tick fired a timer.
+func fired(tick luafsm.Outcome) bool {
+	r := codec.NewReader(decode(tick.Result).Values)
+	return r.Len() > 0 && r.Uint() > 0
+}
+
+// postponed reports whether a call was turned away because of a stepwise migration.
+func postponed(call luafsm.Outcome) bool { return decode(call.Result).Code == command.CodeOverloaded }
+
+// tryDeploy returns the report of a dry run of a deploy.
+func tryDeploy(m *luafsm.Machine, scripts []command.Script) (report []string, err error) {
+	return reportOf(m.DryRun(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), nil))
+}
+
+// deployWhole deploys scripts and runs their stepwise migrations to the end, for which the
+// recorded log has no ticks.
+func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (err error) {
+	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
+	results := luafsm.Results{Each: func(_ int, result []byte) { err = decode(result).Err() }}
+	if m.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results); err != nil {
+		return err
+	}
+	return m.FinishMigrations(scripts, ctx.Err)
 }
 
 // entryEnd is the end of the entry that an index lies in.
@@ -119,58 +157,91 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	return end
 }
 
-// beside plays a second machine on which the scripts are deployed, with their migrate,
-// and which goes its own way from there.
-func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, methods map[string]*Method) error {
+// deployedCopy returns a copy of m with the scripts deployed, or nil if they can't be deployed
+// on its state.
+func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*luafsm.Machine, error) {
+	if _, err := tryDeploy(m, scripts); err != nil {
+		return nil, nil
+	}
 	var dump bytes.Buffer
 	v := m.Publish()
 	err := v.Dump(&dump)
 	v.Release()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	second, err := luafsm.Restore(&dump, luafsm.Options{Memo: p.memo})
 	if err != nil {
+		return nil, err
+	}
+	if deployWhole(ctx, second, scripts) != nil {
+		return nil, ctx.Err()
+	}
+	return second, nil
+}
+
+// beside replays the log on m and on a copy with the scripts deployed, whose state evolves on
+// its own. The copy is made as soon as the deploy works: early history may lack the machine
+// version or the objects that the scripts need.
+func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) error {
+	second, err := p.deployedCopy(ctx, m, scripts)
+	if err != nil {
 		return err
 	}
-	refused := error(nil)
-	results := luafsm.Results{Each: func(_ int, result []byte) { refused = decode(result).Err() }}
-	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
-	if second.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results); refused != nil {
-		return refused
-	}
-	results.Each = nothing
-	type outcome struct {
-		index uint64
-		was   luafsm.Outcome
-	}
-	var real []outcome // of the entry
-	m.Observe(func(index uint64, _ []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
-		was.Result = bytes.Clone(was.Result)
-		real = append(real, outcome{index, was})
-	})
-	second.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
-		if i := slices.IndexFunc(real, func(o outcome) bool { return o.index == index }); i >= 0 {
-			methodOf(methods, cmd).add(index, m.Clock(), cmd, now, real[i].was, false)
-			real = real[i+1:]
+	real := map[uint64]luafsm.Outcome{} // of the entry, by index
+	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
+		if was.Result = bytes.Clone(was.Result); second == nil || postponed(was) {
+			compare(index, cmd, nil, was)
 		}
+		real[index] = was
 	})
-	check := p.checked(m)
-	return p.play(ctx, m, to, func(e raft.Entry) error {
-		second.Apply(redeployed(e, scripts), &results)
-		real = real[:0]
-		return cmp.Or(second.Err(), check(e))
+	migrating, _ := m.Migrations()
+	stepped := migrating > 0 // then ticks no longer fire the same timers on both machines
+	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
+		if c, _ := command.Decode(cmd); !stepped || c.Kind != command.Tick {
+			compare(index, cmd, &now, real[index])
+		}
+	}
+	check, results := p.checked(m), luafsm.Results{Each: nothing}
+	return p.play(ctx, m, to, func(e raft.Entry) (err error) {
+		defer clear(real)
+		before := migrating
+		migrating, _ = m.Migrations()
+		stepped = stepped || migrating > 0
+		if second != nil {
+			second.Observe(compareSecond)
+			second.Apply(redeployed(e, scripts, real), &results)
+			err = second.Err()
+		} else if before > 0 && migrating == 0 || changesCode(e) {
+			second, err = p.deployedCopy(ctx, m, scripts)
+		}
+		return cmp.Or(err, check(e))
 	})
 }
 
-// redeployed is an entry whose deploys of scripts of the same names bring the new ones.
-func redeployed(e raft.Entry, scripts []command.Script) raft.Entry {
+// changesCode reports whether an entry has a command after which a rejected deploy may work.
+func changesCode(e raft.Entry) bool {
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	for _, cmd := range batch.Commands() {
+		if c, _ := command.Decode(cmd); c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.Drop || c.Kind == command.Setting {
+			return true
+		}
+	}
+	return false
+}
+
+// redeployed returns an entry whose deploys bring the new scripts in place of those of the same
+// names. It lacks the calls that were postponed: their retries follow.
+func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
 		return e
 	}
 	commands := make([][]byte, batch.Count)
 	for i, cmd := range batch.Commands() {
+		if was, ok := real[uint64(e.First())+uint64(i)]; ok && postponed(was) {
+			continue
+		}
 		if c, err := command.Decode(cmd); err == nil && c.Kind.Deploys() {
 			for at, was := range c.Scripts {
 				if k := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == was.Name }); k >= 0 {
@@ -200,9 +271,9 @@ func reportOf(result []byte) (report []string, err error) {
 }
 
 // methodOf is what is known of the method that a command calls.
-func methodOf(methods map[string]*Method, cmd []byte) *Method {
+func methodOf(methods map[string]*Method, c command.Command) *Method {
 	name := "timers"
-	if c, _ := command.Decode(cmd); c.Kind == command.Call {
+	if c.Kind == command.Call {
 		name = c.Object + ":" + c.Method
 	}
 	m := methods[name]
