@@ -101,6 +101,9 @@ func (c *Client) Do(op Op, mode Mode, timeout time.Duration, payload []byte, don
 
 func (c *Client) do(r request, timeout time.Duration) {
 	payload := r.payload
+	if r.mode == wire.Renewal {
+		r.mode, r.renews = Linearizable, true
+	}
 	if timeout <= 0 {
 		timeout = c.cfg.Timeout
 	}
@@ -268,7 +271,7 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 			k.cancelIfLeft(i)
 			next = min(next, now+int64(cancelEvery))
 		}
-		if r.sess == nil && r.tryEnd <= now && r.tryEnd < r.deadline {
+		if r.sess == nil && !r.renews && r.tryEnd <= now && r.tryEnd < r.deadline {
 			// A read that takes long would take as long elsewhere, and to begin it again
 			// would be in vain. So it only leaves a node that says nothing at all.
 			long, r.tryEnd = true, min(now+int64(tryMin), r.deadline)
@@ -285,7 +288,7 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 		overdue = true
 		k.slots[i] = abandoned
 		k.abandoned++
-		if r.sess != nil {
+		if r.sess != nil || r.renews {
 			if r.maybe = true; c.retry(r) {
 				c.rotate = c.rotate || c.cur == k
 				continue

@@ -150,6 +150,9 @@ func (c *Client) beginTry(r *request) time.Duration {
 	}
 	network := tryRoundTrips*c.roundTrip() + time.Duration(len(r.payload))*tryPerByte
 	try := max((time.Duration(r.timeoutMs)*time.Millisecond+r.spent)/tryPart, tryMin+network)
+	if r.renews {
+		try = tryMin + network
+	}
 	if left < try+try/2 {
 		try = max(left, time.Millisecond)
 	}

@@ -312,14 +312,21 @@ function Registry:announce(service, id, data, ttl, on_lost)
     return token
   end
   guards.obtain(ttl, register)
-  local beat = every(ttl / 4, function()
-    local responded, back = pcall(function()
-      return (handle.replaced or not registry:refresh(service, id, ttl, claim)) and not over and register()
-    end)
-    if responded and back and not over and on_lost then
+  local returning = false
+  local function come_back()
+    local responded, token = pcall(function() return not over and register() end)
+    returning = false
+    if responded and token and not over and on_lost then
       on_lost(handle)
     end
-  end)
+  end
+  local beat = every(ttl / 4, function()
+    local responded, kept = pcall(function() return not handle.replaced and registry:refresh(service, id, ttl, claim) end)
+    if responded and not kept and not returning then
+      returning = true
+      after(0, come_back)                    -- its calls are not renewals
+    end
+  end, {renewal = true})
   function handle:update(new)
     data = new
     if not over then

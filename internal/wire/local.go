@@ -1,5 +1,9 @@
 package wire
 
+// Renewal is the mode with which the shell tells its client that an OpPropose is idempotent
+// and must not wait for earlier calls. It never leaves the process.
+const Renewal Mode = 0xff
+
 // Local is implemented by the connection to a node in the same process.
 type Local interface {
 	// ReadStale runs a query in mode Stale on the caller's goroutine and returns the encoded

@@ -4,7 +4,7 @@
 -- clock may run fast, so only part of the ttl is trusted.
 local guards = {}
 
-local trusted, slow_most = 0.9, 3
+local trusted, slow_most, renewal = 0.9, 3, {renewal = true}
 
 -- Calls request(), whose first result grants or renews a lease, until it is refused or
 -- responds within half the ttl. Returns when that request was sent, or nil if all were too
@@ -39,8 +39,8 @@ function guards.keep(ttl, sent, renew, on_lost)
   local deadline, beat ---@type syncsh.Timer, syncsh.Timer
 
   -- now() is a wall clock: the bounds keep a step from delaying the timer much.
-  local function after_sent(seconds, f)
-    return after(math.max(0, math.min(seconds, sent + seconds - now())), f) --[[@as syncsh.Timer]]
+  local function after_sent(seconds, f, options)
+    return after(math.max(0, math.min(seconds, sent + seconds - now())), f, options) --[[@as syncsh.Timer]]
   end
   function guard.lost()
     lost = lost or not stopped and now() >= sent + trusted * ttl
@@ -61,22 +61,26 @@ function guards.keep(ttl, sent, renew, on_lost)
   end
   -- Each attempt is a task of its own, so it does not wait for an earlier one's response.
   local function attempt()
-    if guard.lost() then
-      return lose()
-    end
     attempts = attempts + 1
-    beat = after(ttl / 4, attempt)
+    beat = after(ttl / 4, attempt, renewal)
     local number, began = attempts, now()
-    local responded, kept = pcall(renew)
-    if guard.lost() or responded and not kept then
-      lose()
-    elseif responded and not stopped and number > confirmed then
+    local responded, kept = pcall(function() return not guard.lost() and renew() end)
+    if stopped then
+      return
+    elseif guard.lost() or responded and not kept then
+      lost = true
+      deadline:stop()
+      deadline = after_sent(0, lose)         -- the calls of on_lost are not renewals
+    elseif not responded and number == attempts then
+      beat:stop()
+      beat = after(ttl / 20, attempt, renewal)
+    elseif responded and number > confirmed then
       confirmed, sent = number, began
       deadline:stop()
       deadline = after_sent(trusted * ttl, lose)
     end
   end
-  deadline, beat = after_sent(trusted * ttl, lose), after_sent(ttl / 4, attempt)
+  deadline, beat = after_sent(trusted * ttl, lose), after_sent(ttl / 4, attempt, renewal)
   return guard
 end
 

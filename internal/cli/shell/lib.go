@@ -233,7 +233,11 @@ func (t *timer) stop() {
 
 func (s *Session) luaTimer(l *lua.LState, repeat bool) int {
 	d, fn := Seconds(l, 1), l.CheckFunction(2)
+	options, ok := l.Get(3).(*lua.LTable)
+	renewal := ok && lua.LVAsBool(options.RawGetString("renewal"))
 	t := s.newTimer("timer", d, repeat, func(k *task) error {
+		k.renewal = renewal
+		defer func() { k.renewal = false }()
 		_, err := Call(k.thread, fn)
 		return err
 	})

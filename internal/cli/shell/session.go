@@ -453,6 +453,9 @@ func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []b
 	if op == wire.OpPropose && s.Timing.Load() {
 		mode = wire.Timed
 	}
+	if op == wire.OpPropose && s.sched.current.renewal && s.conf.World == nil {
+		mode = wire.Renewal
+	}
 	if op == wire.OpQuery && mode != wire.Stale {
 		if err := s.afterChanges(); err != nil {
 			return command.Result{}, err

@@ -47,6 +47,7 @@ type task struct {
 	waits   uint64 // waits so far
 	resume  func() // ends the wait
 	ended   bool
+	renewal bool      // its calls renew a lease; see wire.Renewal
 	times   callTimes // of the calls it has made, while they are measured
 	// looked is how long it took to learn of the objects: the call that needed it has so
 	// much less time.

@@ -20,7 +20,7 @@ function now() end
 
 --- In replicated code: calls a replicated method of the same object with these arguments,
 --- through the log, and returns the timer's id. At clients: calls a function.
----@overload fun(seconds: number, f: function): syncsh.Timer
+---@overload fun(seconds: number, f: function, options?: {renewal: boolean}): syncsh.Timer
 ---@param seconds number
 ---@param method string
 ---@param ... any
@@ -100,8 +100,9 @@ function sleep(seconds) end
 
 ---@param seconds number
 ---@param f function
+---@param options? {renewal: boolean} renewal: its calls wait for no others, and may execute twice
 ---@return syncsh.Timer
-function every(seconds, f) end
+function every(seconds, f, options) end
 
 --- Waits for a call that was made without waiting, such as `counter.async:inc()`.
 ---@param call syncsh.Call

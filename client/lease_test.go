@@ -1,0 +1,49 @@
+package client
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// The session's window is full of calls that get no response, and neither does the renewal's
+// first attempt.
+func TestRenewalWaitsForNothing(t *testing.T) {
+	var m machine
+	var attempts atomic.Int32
+	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		if r.Op == wire.OpStatus {
+			return answerStatus(b, r, nil)
+		}
+		if opens(r) {
+			return wire.AppendReply(b, r.ID, m.run(r.Payload))
+		}
+		if h, _, _ := command.Split(r.Payload); !h.In && attempts.Add(1) > 1 {
+			return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, nil))
+		}
+		return b
+	}}
+	addr, err := n.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Stop()
+	c, err := Dial(t.Context(), Config{Addrs: []string{addr}, Timeout: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	call, _ := EncodeCall("lock", "prolong")
+	for range command.SessionWindow + 1 {
+		c.Do(OpPropose, Linearizable, 0, call, func(Result, error) {})
+	}
+	ended := make(chan error, 1)
+	c.Do(OpPropose, wire.Renewal, wiretest.Patience, call, func(_ Result, err error) { ended <- err })
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
