@@ -311,6 +311,9 @@ type Alarm = wire.Alarm
 //	}
 type Usage = wire.Usage
 
+// HolderUsage is one part of a node's memory budget.
+type HolderUsage = wire.HolderUsage
+
 // BackupStatus describes the newest scheduled backup.
 //
 //	type BackupStatus struct {

@@ -56,8 +56,8 @@ type Holder struct {
 
 // Memory is how the machine uses memory, and what it lets one call use.
 type Memory struct {
-	Holders                 []Holder
-	CallBytes, MessageBytes int64 // the settings
+	Holders                 []Holder // first what the quota counts
+	CallBytes, MessageBytes int64    // the settings
 }
 
 // Memory describes the present state.
@@ -76,9 +76,9 @@ func (m *Machine) Memory() Memory {
 // Size is the counted size of the whole state.
 func (m *Machine) Size() int64 { return m.store.Size() }
 
-// Retained estimates the memory that only published versions need. It first frees what
-// released versions have left in up to sweep tables.
-func (m *Machine) Retained(sweep int) int64 {
-	m.store.Sweep(sweep)
-	return m.store.Retained()
-}
+// Retained estimates the memory that only published versions need.
+func (m *Machine) Retained() int64 { return m.store.Retained() }
+
+// Sweep frees what released versions have left in up to so many tables, and reports whether
+// there are more.
+func (m *Machine) Sweep(tables int) bool { return m.store.Sweep(tables) }

@@ -50,12 +50,16 @@ type MemFS struct {
 	fault Fault
 	space int64 // bytes left, if limited
 	full  bool  // whether space counts
+
+	volatile bool // see NewVolatileFS
 }
 
 type memDir struct {
 	names   map[string]*memNode // as seen
 	durable map[string]*memNode // after a crash that loses everything
 	changes []dirChange         // since the last SyncDir
+
+	volatile bool // it has only names
 }
 
 // dirChange takes a name away from a node, gives it one, or both at once.
@@ -68,6 +72,8 @@ type memNode struct {
 	data    []byte // as seen
 	durable []byte
 	writes  []memWrite // since the last Sync
+
+	blocks blocks // instead of all that, in a volatile file system
 }
 
 // memWrite is an unsynced write, or, with data nil, an unsynced Truncate.
@@ -332,7 +338,7 @@ func (m *MemFS) node(op, path string) (*memNode, error) {
 func (m *MemFS) mkdir(path string) *memDir {
 	d := m.dirs[path]
 	if d == nil {
-		d = &memDir{names: map[string]*memNode{}, durable: map[string]*memNode{}}
+		d = &memDir{names: map[string]*memNode{}, durable: map[string]*memNode{}, volatile: m.volatile}
 		m.dirs[path] = d
 	}
 	return d
@@ -357,7 +363,7 @@ func (m *MemFS) Open(path string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &memFile{m: m, n: n, path: path, epoch: m.epoch}, nil
+	return m.open(n, path), nil
 }
 
 // Create implements FS.
@@ -376,12 +382,13 @@ func (m *MemFS) Create(path string) (File, error) {
 	}
 	n := &memNode{}
 	d.change(dirChange{to: name, node: n})
-	return &memFile{m: m, n: n, path: path, epoch: m.epoch}, nil
+	return m.open(n, path), nil
 }
 
 func (d *memDir) change(c dirChange) {
-	c.apply(d.names)
-	d.changes = append(d.changes, c)
+	if c.apply(d.names); !d.volatile {
+		d.changes = append(d.changes, c)
+	}
 }
 
 // ModTime implements FS: there is no clock here.
@@ -504,6 +511,13 @@ func (l *memLock) Close() error {
 		delete(l.m.locks, l.path)
 	}
 	return nil
+}
+
+func (m *MemFS) open(n *memNode, path string) File {
+	if m.volatile {
+		return &n.blocks
+	}
+	return &memFile{m: m, n: n, path: path, epoch: m.epoch}
 }
 
 // memFile is an open file of a MemFS.

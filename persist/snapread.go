@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -267,6 +268,14 @@ func (d *Dir) ReceiveSnapshot(meta raft.SnapshotMeta) (*SnapshotReceiver, error)
 
 // Open reads what came, before Finish names it.
 func (r *SnapshotReceiver) Open() (*SnapshotReader, error) { return r.d.openSnapshot(r.tmp) }
+
+// Verify makes what came durable and checks it as Finish does, without naming it.
+func (r *SnapshotReceiver) Verify() error {
+	if r.done {
+		return errClosed
+	}
+	return cmp.Or(r.err, r.f.Sync(), r.d.verify(r.tmp, r.meta))
+}
 
 // WriteAt stores a chunk. errOffset, and nothing changed, when it does not begin
 // where the last one ended or goes past the announced size. After any other error

@@ -417,6 +417,29 @@ func (d *Dir) prune() {
 	d.trimHistory(old)
 }
 
+// SnapshotBytes is the size of the complete snapshots that are known to be good.
+func (d *Dir) SnapshotBytes() (n uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, m := range d.snapshots {
+		n += m.Bytes
+	}
+	return n
+}
+
+// DropSnapshots removes those snapshots. It is for a directory that nothing restarts from.
+func (d *Dir) DropSnapshots() (err error) {
+	d.publishing.Lock()
+	defer d.publishing.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, m := range d.snapshots {
+		err = cmp.Or(err, d.fs.Remove(d.file(snapshotName(m))))
+	}
+	d.snapshots = nil
+	return err
+}
+
 // olderSnapshot is the index of the one that a start takes if the newest is damaged; 0
 // when there is none, and the log from its beginning does it.
 func (d *Dir) olderSnapshot() raft.Index {

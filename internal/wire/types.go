@@ -234,6 +234,8 @@ type NodeStatus struct {
 
 	State *Usage `msgpack:"state,omitempty" json:"state,omitempty"` // nil: the node has none yet, or is too old to report it
 
+	Memory []HolderUsage `msgpack:"memory,omitempty" json:"memory,omitempty"` // its memory budget
+
 	Backup *BackupStatus `msgpack:"backup,omitempty" json:"backup,omitempty"` // if it has a backup schedule
 
 	Calls *Calls `msgpack:"calls,omitempty" json:"calls,omitempty"` // if asked for

@@ -102,7 +102,7 @@ func TestPeersAreBounded(t *testing.T) {
 		return len(n.inbox.in.calls) == 0
 	})
 	conn := dialAs(t, n, &Node{id: 77, cfg: Config{Name: "liar"}})
-	frames := 2 * n.inbox.bytesMax >> 20
+	frames := 2 * (n.inbox.bytesMax>>20 + 1)
 	sent := make(chan error)
 	go func() {
 		m := raft.Message{Kind: raft.MsgAppend, From: 77, To: n.ID(), Term: 1, LogIndex: 1, LogTerm: 1,

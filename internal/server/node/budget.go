@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // A Holder counts the bytes of one part of the node's memory budget. Add and Load change and
@@ -50,13 +52,14 @@ func (h *Holder) Admits(n int) bool {
 // holders are the parts of replica.Budget that the node counts itself.
 type holders struct {
 	budget    replica.Budget
-	arriving  Holder // Requests
-	unfetched Holder // Responses
-	watching  Holder // Watches
-	querying  Holder // Queries
-	retained  Holder // Versions
-	peering   Holder // Peers
-	entering  Holder // messages of peers that are arriving
+	arriving  Holder                        // Requests
+	unfetched Holder                        // Responses
+	watching  Holder                        // Watches
+	querying  Holder                        // Queries
+	retained  Holder                        // Versions
+	peering   Holder                        // Peers
+	machine   atomic.Pointer[luafsm.Memory] // as the applier reported it last
+	entering  Holder                        // messages of peers that are arriving
 }
 
 // Requests counts the requests that are arriving, and the bodies of HTTP requests in progress.
@@ -90,4 +93,46 @@ func (h *holders) setBudget(b replica.Budget) {
 	h.retained.limit.Store(b.Versions)
 	h.peering.limit.Store(b.Peers)
 	h.entering.limit.Store(enteringBytesMax)
+}
+
+// account runs on the applier's goroutine. It publishes what the machine holds, and adapts the
+// limits that depend on it.
+func (h *holders) account(a *replica.Applier) {
+	m, b := a.Memory(), &h.budget
+	h.machine.Store(&m)
+	// Whatever the settings allow one request must fit.
+	message := m.MessageBytes + m.MessageBytes/4
+	h.arriving.limit.Store(max(b.Requests, message, requestsBytesMin))
+	h.unfetched.limit.Store(max(b.Responses, message))
+	h.querying.limit.Store(max(b.Queries, m.CallBytes))
+	// Old versions may use what the state has left of its quota.
+	state := m.Holders[0]
+	h.retained.limit.Store(b.Versions + max(min(state.Limit, b.State)-state.Bytes, 0))
+}
+
+// memory lists the holders for the status.
+func (l *loop) memory(logBytes uint64) (list []wire.HolderUsage) {
+	if m := l.machine.Load(); m != nil {
+		for _, h := range m.Holders {
+			list = append(list, wire.HolderUsage(h))
+		}
+	}
+	add := func(name string, h *Holder) {
+		list = append(list, wire.HolderUsage{Name: name, Bytes: h.Load(), Limit: h.Limit(), Shed: h.shed.Load()})
+	}
+	add("versions", &l.retained)
+	add("queries", &l.querying)
+	add("requests", &l.arriving)
+	add("responses", &l.unfetched)
+	add("watches", &l.watching)
+	add("peers", &l.peering)
+	b := &l.budget
+	list = append(list,
+		wire.HolderUsage{Name: "queues", Bytes: int64(l.replica.QueuedBytes()) + l.readers.bytes.Load(), Limit: b.Queues},
+		wire.HolderUsage{Name: "log", Bytes: int64(logBytes), Limit: b.Log},
+		wire.HolderUsage{Name: "connections", Bytes: l.clients.Load() * connectionBytes, Limit: b.Connections})
+	if b.Snapshots > 0 {
+		list = append(list, wire.HolderUsage{Name: "snapshots", Bytes: int64(l.dir.SnapshotBytes()), Limit: b.Snapshots})
+	}
+	return list
 }

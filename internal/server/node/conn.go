@@ -213,6 +213,22 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 	}
 }
 
+// congested reports whether the client has to read its responses before it gets a query run.
+// That leaves half of the budget to the results of calls, which can't be computed again.
+func (c *clientConn) congested() bool {
+	all := &c.node.unfetched
+	if all.Load() < all.Limit()/2 {
+		return false
+	}
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	if c.out.waiting() <= largeBytes {
+		return false
+	}
+	all.Shed()
+	return true
+}
+
 // tooMuchWaits takes the place of an answer that there is no room for.
 var tooMuchWaits = command.AppendError(nil, 0, command.CodeTimeout,
 	"the response was dropped: too many responses are waiting for clients to read them; outcome unknown", "", nil)

@@ -197,9 +197,11 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 // Queries that wait for a reader are bounded by their bytes; who is refused hears of
 // it, and a client that leaves gives back what it had.
 func TestQueryBytesAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{})
+	n, _ := solo(t, Config{Memory: 1 << 30})
 	flood := rawDial(t, n)
-	const size, queries = 4 << 20, 3 * readBytesMax / (4 << 20)
+	const queries = 20
+	readBytesMax := int64(n.budget.Queue())
+	size := readBytesMax / 8
 	args := codec.AppendStringBytes(codec.AppendArrayLen(nil, 1), make([]byte, size))
 	var refused atomic.Int64
 	go func() {
@@ -323,6 +325,7 @@ func TestBackupAsksAreBounded(t *testing.T) {
 // without harm to its connection, and the others return their memory.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{Memory: 512 << 20})
+	awaitQuota(t, n)
 	status := func(size int64) []byte {
 		return requestFrame(wire.Request{ID: 7, Op: wire.OpStatus, Mode: wire.Stale, Payload: make([]byte, size)})
 	}

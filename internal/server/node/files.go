@@ -51,7 +51,7 @@ func (l *loop) watchFiles() error {
 		return nil
 	}
 	if _, err := l.dir.ReadNote(persist.IdentityFile); err != nil {
-		rescue, err := persist.Open("rescue", persist.Options{FS: persist.NewMemFS()})
+		rescue, err := persist.Open("rescue", persist.Options{FS: persist.NewVolatileFS()})
 		l.rescue.dir.Store(rescue)
 		return err
 	}

@@ -16,6 +16,8 @@ const (
 	// read until the loop has taken those: a client that asks without end would have
 	// the loop work them off by ten thousands, and all others refused.
 	inboxOwnMax = 4096
+	// inboxOwnShare likewise keeps one connection to a fraction of the bytes.
+	inboxOwnShare = 8
 	// peerInputBytes is what a peer's message takes besides its frame.
 	peerInputBytes = 512
 )
@@ -152,12 +154,14 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 // wait see count.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
+		bytes := 0
 		for taken < len(burst) && in.waiting.Takes(len(burst[taken].req.Payload), inboxRequestsMax, b.bytesMax) {
 			in.waiting.Add(len(burst[taken].req.Payload))
+			bytes += len(burst[taken].req.Payload)
 			taken++
 		}
 		in.requests = append(in.requests, burst[:taken]...)
-		wait = b.count(own, taken, inboxOwnMax)
+		wait = b.count(own, max(taken, bytes/(b.bytesMax/inboxOwnShare/inboxOwnMax)), inboxOwnMax)
 	})
 	return taken, wait
 }

@@ -46,7 +46,7 @@ var errRenewed = errors.New("the connection is renewed")
 func (l *lane) send(m wire.PeerMessage) bool {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
-	ok := l.version >= m.Since() && len(l.out.buf) < peerBytesMax
+	ok := l.version >= m.Since() && l.peer.node.laneHasRoom(len(l.out.buf))
 	if ok {
 		var mark int
 		l.out.buf, mark = wire.BeginFrame(l.out.buf)

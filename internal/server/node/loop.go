@@ -342,6 +342,7 @@ func (l *loop) everyTick() error {
 	}
 	l.watchProgress()
 	l.checkConditions()
+	l.countPeers()
 	if full := l.replica.Full() != nil; full != l.isFull || l.ticks%spaceTicks == 0 {
 		l.watchSpace()
 	}

@@ -17,6 +17,8 @@ const (
 	// peerBytesMax bounds what waits for a peer that does not read; beyond it
 	// messages are dropped, which raft repairs.
 	peerBytesMax = 64 << 20
+	// peerBytesMin may wait even if other peers have used up the budget.
+	peerBytesMin = 256 << 10
 	redialMin    = 20 * time.Millisecond
 	redialMax    = time.Second
 )
@@ -56,6 +58,29 @@ func (p *peer) send(m wire.PeerMessage) bool {
 		return p.bulk.send(m)
 	}
 	return p.control.send(m)
+}
+
+// laneHasRoom reports whether a lane on which so many bytes wait takes another message.
+func (n *Node) laneHasRoom(waiting int) bool {
+	all := &n.peering
+	if waiting < peerBytesMin || int64(waiting) < min(all.Limit()/2, peerBytesMax) && all.Load() < all.Limit() {
+		return true
+	}
+	all.Shed()
+	return false
+}
+
+// countPeers runs on every tick, and adds up what is on its way from and to other members.
+func (l *loop) countPeers() {
+	bytes := l.entering.Load()
+	for _, p := range l.peers {
+		for _, out := range []*outbox{&p.control.out, &p.bulk.out} {
+			out.mu.Lock()
+			bytes += int64(out.waiting())
+			out.mu.Unlock()
+		}
+	}
+	l.peering.Store(bytes)
 }
 
 // flush lets queued messages leave; see outbox.flush.

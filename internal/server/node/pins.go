@@ -1,10 +1,16 @@
 package node
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 )
 
 // pins are the versions of the state that are kept between requests. Each keeps in memory
@@ -12,6 +18,15 @@ import (
 type pins struct {
 	mu   sync.Mutex
 	open []*pin
+
+	horizon atomic.Uint64 // queries of a version before this index are ended
+
+	// The applier's:
+	applier *replica.Applier
+	dump    struct { // the snapshot that was begun last, if done is not nil
+		index raft.Index
+		done  chan struct{}
+	}
 }
 
 // A pin keeps a version until it is closed or evicted. Any goroutine may use it.
@@ -42,13 +57,78 @@ func (p *pin) use() *luafsm.Version {
 
 // close releases the version. It may be called more than once.
 func (p *pin) close() {
-	ps := p.of
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if p.version != nil {
+	p.of.mu.Lock()
+	defer p.of.mu.Unlock()
+	p.closeLocked()
+}
+
+func (p *pin) closeLocked() {
+	if ps := p.of; p.version != nil {
 		p.version.Release()
 		p.version = nil
 		i := slices.Index(ps.open, p)
 		ps.open = slices.Delete(ps.open, i, i+1)
+	}
+}
+
+// evictOldest closes the pin with the oldest version, if that is not after an index.
+func (ps *pins) evictOldest(upTo raft.Index) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if len(ps.open) == 0 {
+		return false
+	}
+	p := slices.MinFunc(ps.open, func(a, b *pin) int { return cmp.Compare(a.version.Index(), b.version.Index()) })
+	if p.version.Index() > upTo {
+		return false
+	}
+	p.closeLocked()
+	return true
+}
+
+// errOutdated ends a query whose version the node has no memory to keep.
+var errOutdated = &command.Error{Code: command.CodeOverloaded, Message: "too much data has changed since the query began; retry, or read less at a time"}
+
+// outdated reports whether the queries of a version have to end.
+func (n *Node) outdated(index raft.Index) bool {
+	if uint64(index) >= n.pins.horizon.Load() {
+		return false
+	}
+	n.retained.Shed()
+	return true
+}
+
+// The following run on the applier's goroutine.
+
+// boundVersions keeps what old versions retain within its limit. Oldest first, it evicts pins
+// and waits for the snapshot that is being written; then it ends the queries that are left.
+func (n *Node) boundVersions(a *replica.Applier) {
+	ps, over := &n.pins, false
+	for n.retained.Store(a.Retained()); n.retained.Load() > n.retained.Limit(); n.retained.Store(a.Retained()) {
+		over = true
+		if ps.evictOldest(ps.dump.index) || ps.dump.done == nil && ps.evictOldest(math.MaxUint64) {
+			n.retained.Shed()
+		} else if !n.awaitDump() {
+			ps.horizon.Store(uint64(a.State().Index))
+			break
+		}
+	}
+	if over {
+		a.Sweep(math.MaxInt)
+	}
+}
+
+// awaitDump waits for the snapshot that was begun last, and reports whether there was one.
+func (n *Node) awaitDump() bool {
+	done := n.pins.dump.done
+	if n.pins.dump.done = nil; done != nil {
+		<-done
+	}
+	return done != nil
+}
+
+// evictPins closes all pins, because their machine is replaced.
+func (n *Node) evictPins() {
+	for n.pins.evictOldest(math.MaxUint64) {
 	}
 }

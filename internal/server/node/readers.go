@@ -16,9 +16,9 @@ import (
 const (
 	// readsQueuedMax bounds queries that wait for a reader, over all clients.
 	readsQueuedMax = 1 << 16
-	// readBytesMax bounds the bytes of queries that the loop has passed on and
-	// nobody has answered; one is always let in.
-	readBytesMax = 64 << 20
+	// readerBytes of the budget for queries allow one more reader, which may build a large
+	// response outside of it.
+	readerBytes = 8 << 20
 	// readCloneMax is up to which size the loop copies a query, which otherwise keeps
 	// the chunk of its connection's stream that it came in, of 64 KiB.
 	readCloneMax = 16 << 10
@@ -46,7 +46,7 @@ type clientReads struct {
 type readers struct {
 	node    *Node
 	workers int
-	bytes   atomic.Int64 // see readBytesMax
+	bytes   atomic.Int64 // of the queries that the loop has passed on and that have no response yet
 	cursors cursors
 	long    longReads
 
@@ -59,7 +59,8 @@ type readers struct {
 }
 
 func newReaders(n *Node) *readers {
-	r := &readers{node: n, workers: runtime.GOMAXPROCS(0), clients: map[replica.Replier]*clientReads{}}
+	r := &readers{node: n, clients: map[replica.Replier]*clientReads{}}
+	r.workers = min(runtime.GOMAXPROCS(0), max(int(n.budget.Queries/readerBytes), 2))
 	r.wake.L = &r.mu
 	r.long.turns = make(chan struct{}, max(r.workers/2, 1))
 	return r
@@ -83,7 +84,7 @@ func (r *readers) start() {
 // than readers, or an applier that is at a long call, work off.
 func (r *readers) admit(q *request) bool {
 	size := len(q.req.Payload)
-	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > readBytesMax {
+	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
 		q.from.Reply(q.req.ID, readsBusy)
 		return false
 	}
@@ -94,6 +95,11 @@ func (r *readers) admit(q *request) bool {
 }
 
 var readsBusy = command.AppendError(nil, 0, command.CodeOverloaded, "too many queries wait for a reader", "", nil)
+
+var (
+	errQueriesBusy = &command.Error{Code: command.CodeOverloaded, Message: "other queries are using the node's memory for queries"}
+	unreadWaits    = command.AppendError(nil, 0, command.CodeOverloaded, "too many responses are waiting for this client to read them", "", nil)
+)
 
 // submitted counts the queries that the loop passes on; ended those that were
 // answered.
@@ -196,7 +202,18 @@ func (r *readers) run() {
 			r.node.flushReplies()
 			r.node.group.Go(r.run)
 		}
+		if r.node.outdated(turn[done].version.Index()) {
+			return errOutdated
+		}
 		return r.long.nextTurn(r.node, long)
+	}
+	borrowed := 0 // by the query that runs
+	querier.Lend = func(n int) error {
+		if !r.node.querying.Take(int64(n)) {
+			return errQueriesBusy
+		}
+		borrowed += n
+		return nil
 	}
 	defer r.node.flushReplies()
 	for {
@@ -206,7 +223,11 @@ func (r *readers) run() {
 		began := time.Now()
 		querier.Clock = r.node.cfg.Now().UnixMilli()
 		for done = 0; done < len(turn) && (done == 0 || time.Since(began) < readsTurn); done++ {
-			if buf = r.answer(querier, &turn[done], buf); long != nil {
+			if buf = r.answer(querier, &turn[done], buf); borrowed > 0 {
+				r.node.querying.Add(-int64(borrowed))
+				borrowed = 0
+			}
+			if long != nil {
 				r.long.remove(long)
 				return
 			}
@@ -236,11 +257,19 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 	if id, ok := command.DecodeCancel(d.query.Payload); ok {
 		r.long.cancel(t.To, id)
 	}
+	if r.node.outdated(d.version.Index()) {
+		t.To.Reply(t.ID, errorResult(errOutdated))
+		return buf
+	}
 	querier.User = access.User{} // a watch checks permissions itself
-	if w, ok := t.To.(*watch); ok {
+	if w, ok := t.To.(*Watch); ok {
 		return w.answer(querier, d.version, buf[:0])
 	}
 	if c, ok := t.To.(*clientConn); ok {
+		if c.congested() {
+			c.Reply(t.ID, unreadWaits)
+			return buf
+		}
 		if c.user.Name != "" {
 			querier.User = access.User{Name: c.user.Name, Rights: c.rights()}
 		}

@@ -17,8 +17,6 @@ const (
 	// censusEvery, and spends at most one part in censusShare of its time on it.
 	censusEvery = 10 * time.Millisecond
 	censusShare = 200
-	// logShare: a snapshot is due before the log takes more than this part of the memory.
-	logShare = 16
 )
 
 // census keeps the list of the largest objects, which only the applier can make.
@@ -80,8 +78,6 @@ func (l *loop) nearQuota() string {
 
 // logBytesMax is the size of the log in memory at which a snapshot is due.
 func (c *Config) logBytesMax() uint64 {
-	if c.Memory > 0 {
-		return uint64(min(snapshotLogBytes, c.Memory/logShare))
-	}
-	return snapshotLogBytes
+	b := replica.NewBudget(c.Memory, replica.Fsync)
+	return min(snapshotLogBytes, b.SnapshotDue())
 }

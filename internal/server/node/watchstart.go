@@ -86,8 +86,6 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	return buf
 }
 
-type watch = Watch
-
 // hold accounts for the next size bytes of the initial value, which take memory bytes. It
 // reports false if the watches that load would then hold more than limit. The caller holds s.mu.
 func (w *Watch) hold(size, memory, limit int) bool {

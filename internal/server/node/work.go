@@ -2,11 +2,13 @@ package node
 
 import (
 	"errors"
+	"math"
 	"runtime"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -25,20 +27,41 @@ const yieldBytes = 16 << 10
 // leader admits more calls before the queue runs dry.
 const reportEvery = 5 * time.Millisecond
 
+// A quiet applier looks at sweepTables tables every sweepEvery, to free what released
+// versions have left in them. Calls do that in passing.
+const (
+	sweepEvery  = 100 * time.Millisecond
+	sweepTables = 1 << 14
+)
+
 // apply is the applier's goroutine. What waits for it is bounded by the replica, which
 // stops taking proposals and reads before.
 func (n *Node) apply(a *replica.Applier) {
 	var works []replica.Work
 	n.backups.changedAt.Store(uint64(a.State().Index))
+	n.pins.applier = a
 	n.census.take(a)
+	n.account(a)
+	var sweep <-chan time.Time
 	for {
 		select {
 		case <-n.works.wake:
 		case <-n.census.due:
 			n.census.take(a)
 			continue
+		case <-sweep:
+			more := a.Sweep(sweepTables)
+			if n.boundVersions(a); !more && n.retained.Load() == 0 {
+				sweep = nil
+			} else {
+				sweep = time.After(sweepEvery)
+			}
+			continue
 		case <-n.ctx.Done():
 			return
+		}
+		if sweep == nil {
+			sweep = time.After(sweepEvery)
 		}
 		works = n.works.take(works)
 		var done replica.Done
@@ -46,6 +69,7 @@ func (n *Node) apply(a *replica.Applier) {
 		reported := time.Since(n.started)
 		for i := range works {
 			n.stale.before(&works[i], a)
+			n.boundVersions(a)
 			began := time.Since(n.started)
 			if n.cfg.onWork != nil {
 				n.cfg.onWork(&works[i])
@@ -87,6 +111,7 @@ func (n *Node) report(a *replica.Applier, done replica.Done) {
 	done.Applied = a.State()
 	if done.Bytes > 0 || done.Installed != nil {
 		n.census.changed(a)
+		n.account(a)
 	}
 	n.inbox.do(func(l *loop) { l.replica.Done(done) })
 }
@@ -102,12 +127,14 @@ func (e effects) Read(v *luafsm.Version, queries []replica.Query) {
 
 // Dump writes a snapshot on a goroutine of its own while calls go on.
 func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
-	n := e.n
+	n, done := e.n, make(chan struct{})
+	n.pins.dump.index, n.pins.dump.done = meta.Index, done
 	n.group.Go(func() {
 		began := time.Now()
 		meta, err := n.writeSnapshot(v, meta)
 		took := time.Since(began)
 		v.Release()
+		close(done)
 		n.inbox.do(func(l *loop) {
 			if err == nil {
 				l.replica.DumpTook(int64(took))
@@ -120,8 +147,12 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 // Changed gives what is watched to the distributor.
 func (e effects) Changed(changes []luafsm.Change) { e.n.watches.addChanges(changes) }
 
-// Replaced makes all watches start over.
-func (e effects) Replaced(index raft.Index) { e.n.watches.replaced(index) }
+// Replaced makes all watches and cursors start over.
+func (e effects) Replaced(index raft.Index) {
+	e.n.watches.replaced(index)
+	e.n.evictPins()
+	e.n.pins.horizon.Store(0)
+}
 
 // Users takes the list of users who may log in.
 func (e effects) Users(u access.Users) {
@@ -129,8 +160,27 @@ func (e effects) Users(u access.Users) {
 	e.n.watches.usersChanged()
 }
 
+// discardState lets go of the machine and of all that reads it.
+func (n *Node) discardState(index raft.Index) {
+	n.log.Info("discarding the state to make room for the leader's snapshot", "index", index)
+	n.pins.horizon.Store(math.MaxUint64)
+	n.evictPins()
+	n.watches.add(func() { n.watches.endAll(wire.EndReplaced, index) })
+	n.stale.mu.Lock()
+	n.stale.release()
+	n.stale.mu.Unlock()
+	n.awaitDump()
+	n.pins.applier.Discard()
+}
+
+// Install restores the leader's snapshot. The present state serves stale reads meanwhile if it
+// fits the budget for old versions.
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
-	m, err := e.n.store.Install(meta)
+	var discard func()
+	if e.n.pins.applier.Size() > e.n.budget.Versions {
+		discard = func() { e.n.discardState(meta.Index) }
+	}
+	m, err := e.n.store.InstallOver(meta, discard)
 	if err != nil {
 		if errors.Is(err, luafsm.ErrVersion) { // another try would end the same
 			e.n.inbox.do(func(l *loop) { l.failed = err })

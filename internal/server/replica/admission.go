@@ -83,7 +83,7 @@ type Abandoner interface{ Gone() bool }
 
 // mayAdmit reports whether more work may enter the log on a path now.
 func (r *Replica) mayAdmit(on path) bool {
-	return !r.clocks.unsure && r.hasBudget(on) && r.admission.window.admits(int(r.raft.UncommittedBytes())+r.openBytes)
+	return !r.clocks.unsure && !r.logFull() && r.hasBudget(on) && r.admission.window.admits(int(r.raft.UncommittedBytes())+r.openBytes)
 }
 
 // hasBudget reports whether the applier can take more work of a path.
@@ -101,8 +101,8 @@ func (r *Replica) admit(p proposal) {
 	case q == nil && len(a.turns[on]) == 0 && r.mayAdmit(on):
 		r.enter(p, c, on)
 		return
-	case q != nil && !a.queued.Takes(len(p.payload), queuedCallsMax, OpenBytesMax),
-		!a.queued.Takes(len(p.payload), 2*queuedCallsMax, 2*OpenBytesMax):
+	case q != nil && !a.queued.Takes(len(p.payload), queuedCallsMax, r.budget.Queue()),
+		!a.queued.Takes(len(p.payload), 2*queuedCallsMax, 2*r.budget.Queue()):
 		r.refuse(p, command.CodeOverloaded, "too many calls wait to enter the log")
 		return
 	case q == nil:

@@ -36,6 +36,7 @@ type Effects interface {
 // on another goroutine than the replica.
 type Applier struct {
 	machine *luafsm.Machine
+	lost    error // why there is no machine
 	effects Effects
 	users   *access.Users // that effects have heard of
 	results luafsm.Results
@@ -53,8 +54,22 @@ func newApplier(m *luafsm.Machine, e Effects) *Applier {
 }
 
 // Err is why the machine can't go on: the log raised its version above what this
-// program runs. The driver stops; no further work may be done.
-func (a *Applier) Err() error { return a.machine.Err() }
+// program runs, or it was discarded in vain. The driver stops; no further work may be done.
+func (a *Applier) Err() error {
+	if a.lost != nil {
+		return a.lost
+	}
+	return a.machine.Err()
+}
+
+// Discard drops the machine. Only Effects.Install may call it, and if that then fails, so does Err.
+func (a *Applier) Discard() { a.machine, a.timer.machine = nil, nil }
+
+// Size, Memory, Retained and Sweep are those of the machine.
+func (a *Applier) Size() int64           { return a.machine.Size() }
+func (a *Applier) Memory() luafsm.Memory { return a.machine.Memory() }
+func (a *Applier) Retained() int64       { return a.machine.Retained() }
+func (a *Applier) Sweep(tables int) bool { return a.machine.Sweep(tables) }
 
 // Publish returns a version of the present state, to be released.
 func (a *Applier) Publish() *luafsm.Version { return a.machine.Publish() }
@@ -100,7 +115,9 @@ func (a *Applier) Do(w *Work, done *Done) {
 		}
 		a.effects.Dump(a.machine.Publish(), w.Meta)
 	case WorkInstall:
-		done.Installed = &Installed{w.Meta, a.install(w, done)}
+		if done.Installed = (&Installed{w.Meta, a.install(w, done)}); a.lost != nil {
+			return
+		}
 	case WorkClock:
 		a.machine.SetQueryClock(w.Clock)
 	case WorkDigest:
@@ -146,10 +163,13 @@ func (a *Applier) install(w *Work, done *Done) error {
 	}
 	m, err := a.effects.Install(meta)
 	if err != nil {
+		if a.machine == nil {
+			a.lost = fmt.Errorf("the state was discarded for a snapshot that could not be installed; restart the node: %w", err)
+		}
 		return err
 	}
 	m.SetMembers(meta.Config)
-	a.machine = m
+	a.machine, a.timer.machine = m, nil
 	a.digests = nil
 	a.digests.add(meta.Index, m.Digest())
 	done.Digests = nil

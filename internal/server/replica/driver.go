@@ -43,10 +43,15 @@ func Start(cfg Config, store *Store, rec *persist.Recovered, send Send, effects 
 	applier := newApplier(machine, effects)
 	applier.timer.stopwatch = cfg.Stopwatch
 	effects.Users(*machine.Users())
+	budget := NewBudget(cfg.Memory, store.durability)
+	if cfg.Memory > 0 {
+		budget.limit(&cfg.Raft)
+	}
 	r, err := newReplica(cfg, init, applier.State())
 	if err != nil {
 		return nil, nil, err
 	}
+	r.budget, store.keptBytes = budget, budget.snapshotsKept()
 	return &Driver{Replica: r, store: store, send: send}, applier, nil
 }
 
@@ -68,6 +73,9 @@ func (d *Driver) Tick() error {
 		}
 		d.raft.Stored(d.store.Durable())
 		d.full = err
+		if d.store.durability == Memory && d.IsLeader() && d.snapshot.Index > 0 && !d.dumping && d.store.dir.SnapshotBytes() == 0 {
+			d.dumpWanted = true // it made room for one that never came, and followers may need one
+		}
 	}
 	return nil
 }

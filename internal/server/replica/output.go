@@ -161,7 +161,7 @@ func (r *Replica) considerDump() {
 	fresh := uint64(r.emitted - min(r.emitted, r.snapshot.Index))
 	c := r.cfg
 	due := r.dumpWanted
-	if fresh > 0 && r.ran-r.snapshotAt >= r.dumpWait {
+	if fresh > 0 && r.ran-r.snapshotAt >= r.dumpWait && !r.dumpBreaksTransfer() {
 		due = due ||
 			r.entriesDue(fresh) ||
 			c.SnapshotBytes > 0 && r.raft.LogBytes() >= c.SnapshotBytes ||

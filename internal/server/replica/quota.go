@@ -3,9 +3,8 @@ package replica
 import "github.com/syncsh/syncsh/internal/command"
 
 const (
-	// quotaShare: the default quota is this part of the smallest voter's memory. A node
-	// holds its state twice while it installs a snapshot, or dumps one that is being
-	// rewritten; the log, sessions and garbage need the rest.
+	// quotaShare: the default quota is this part of the smallest voter's memory. Budget
+	// divides the rest.
 	quotaShare = 4
 	// quotaStep rounds the quota, as a host's RAM differs a little between boots.
 	quotaStep = 1 << 20

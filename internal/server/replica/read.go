@@ -51,7 +51,7 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	switch {
 	case mode == wire.Stale:
 		r.emitReads([]Query{q})
-	case !r.reads.Takes(len(q.Payload), ReadsMax, ReadBytesMax):
+	case !r.reads.Takes(len(q.Payload), ReadsMax, r.budget.Queue()):
 		r.fail(q.Ticket, command.CodeOverloaded, "too many queries wait for the leader")
 	case bounded && r.known.asked != 0 && r.mono-r.known.asked < within && r.known.index <= r.emitted:
 		r.emitReads([]Query{q})

@@ -314,7 +314,7 @@ func TestLaggingApplier(t *testing.T) {
 func TestReadBytesAreBounded(t *testing.T) {
 	o := newReader(t)
 	o.lead()
-	const size = ReadBytesMax/4 + 1
+	size := o.r.budget.Queue()/4 + 1
 	submit := func(mode wire.Mode) {
 		o.id++
 		o.r.Submit(o, wire.Request{ID: o.id, Op: wire.OpQuery, Mode: mode, TimeoutMs: 100, Payload: make([]byte, size)})

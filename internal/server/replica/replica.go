@@ -11,7 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Limits. Each bounds memory that a client or a slow part could make grow.
+// Limits. Each bounds memory that a client or a slow part could make grow. Budget
+// lowers those in bytes on a small node.
 const (
 	// BatchBytesMax closes a batch: an entry stays small enough to be sent and
 	// written in one piece.
@@ -24,13 +25,9 @@ const (
 	ForwardedMax = 1 << 16
 	// ReadsMax bounds queries that wait for a read index.
 	ReadsMax = 1 << 16
-	// ReadBytesMax bounds their bytes; one is always let in.
-	ReadBytesMax = 64 << 20
 	// DryRunsMax bounds commands that wait to be tried out: each may keep the applier
-	// for as long as the budgets of a deploy let it. DryRunBytesMax bounds their bytes;
-	// one is always let in.
-	DryRunsMax     = 32
-	DryRunBytesMax = 64 << 20
+	// for as long as the budgets of a deploy let it.
+	DryRunsMax = 32
 	// DumpAsksMax bounds requests for a snapshot that wait for one to begin.
 	DumpAsksMax = 1024
 	// UnappliedBytesMax bounds committed data that the applier has not finished.
@@ -155,13 +152,14 @@ type Core interface {
 // Replica is one member. Its methods may be called by one goroutine at a time.
 type Replica struct {
 	Core
-	cfg  Config
-	raft *raft.Raft
-	now  int64  // µs of the log clock, as this member would stamp it; see clock.go
-	wall int64  // ms of the wall clock
-	ran  int64  // ms of ticks since the start
-	mono uint64 // ms of the monotonic clock since the start
-	rand uint64
+	cfg    Config
+	budget Budget
+	raft   *raft.Raft
+	now    int64  // µs of the log clock, as this member would stamp it; see clock.go
+	wall   int64  // ms of the wall clock
+	ran    int64  // ms of ticks since the start
+	mono   uint64 // ms of the monotonic clock since the start
+	rand   uint64
 
 	roundTripMs int64 // see SetRoundTrip
 
@@ -327,7 +325,7 @@ func (r *Replica) proposeTimerTick() {
 // to that peer.
 func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 	switch {
-	case m.Raft != nil && m.Raft.Kind == raft.MsgAppend && len(m.Raft.Entries) > 0 && r.unapplied > UnappliedBytesMax:
+	case m.Raft != nil && m.Raft.Kind == raft.MsgAppend && len(m.Raft.Entries) > 0 && r.unapplied > r.budget.unapplied():
 		// As if it were lost: the leader probes, slowly, until the applier has
 		// caught up (scenario 28).
 		return nil

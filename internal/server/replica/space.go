@@ -50,13 +50,13 @@ func (d *Driver) CheckFiles() error {
 	return err
 }
 
-// noSpaceFor tells whether a peer's message is not taken for want of space. The
-// leader goes on probing, and sends a snapshot if its log no longer reaches back.
+// noSpaceFor tells whether a peer's message is not taken for want of space, on disk
+// or in memory. The leader goes on probing, and sends a snapshot if its log no longer reaches back.
 // The first entry of a term is as small as the vote for its leader, which answers
 // no read until it is committed (§6.4): a leader elected while the disks of a
 // majority are full would answer none until one has space.
 func (r *Replica) noSpaceFor(m *raft.Message) bool {
-	return r.full != nil && m.Kind == raft.MsgAppend && slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoop })
+	return (r.full != nil || r.logFull()) && m.Kind == raft.MsgAppend && slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoop })
 }
 
 // refusedForSpace answers a call that the disks have no space for. The code is

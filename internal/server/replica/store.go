@@ -36,6 +36,7 @@ type Store struct {
 	unflushed  bool
 	term       raft.Term // as given to Save last
 	vote       raft.ID
+	keptBytes  uint64 // see makeRoom; 0: any
 
 	mu       sync.Mutex // of what follows
 	receiver *persist.SnapshotReceiver
@@ -151,6 +152,14 @@ func (s *Store) compact(upTo raft.Index) error {
 	return s.dir.Compact(upTo)
 }
 
+// makeRoom drops the snapshots in memory before another one begins, unless they are small.
+func (s *Store) makeRoom() error {
+	if s.keptBytes == 0 || s.dir.SnapshotBytes() <= s.keptBytes {
+		return nil
+	}
+	return s.dir.DropSnapshots()
+}
+
 // receive stores parts of a snapshot that is on its way. drop comes before the
 // chunks: the transfer they begin is another one. A chunk that can't be stored
 // ends the receipt; the core sees no progress and the leader starts again.
@@ -170,6 +179,9 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 			if s.receiver != nil {
 				s.receiver.Abort()
 			}
+			if err := s.makeRoom(); err != nil {
+				return err
+			}
 			r, err := s.dir.ReceiveSnapshot(c.Meta)
 			if err != nil {
 				return err
@@ -186,6 +198,12 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 // Install restores a machine from the snapshot that arrived and finishes its receipt. In
 // this order: a member does not start on a snapshot that makes no machine.
 func (s *Store) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
+	return s.InstallOver(meta, nil)
+}
+
+// InstallOver is Install for a member that has no memory for two machines. Unless discard is
+// nil, it calls that once the snapshot is known to be intact, before it restores.
+func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Machine, error) {
 	s.mu.Lock()
 	r, got := s.receiver, s.meta
 	s.receiver = nil
@@ -194,6 +212,12 @@ func (s *Store) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 		return nil, fmt.Errorf("snapshot of index %d is not the one that arrived", meta.Index)
 	}
 	defer r.Abort()
+	if discard != nil {
+		if err := r.Verify(); err != nil {
+			return nil, err
+		}
+		discard()
+	}
 	content, err := r.Open()
 	if err != nil {
 		return nil, err
@@ -224,6 +248,9 @@ func (s *Store) restore(r *persist.SnapshotReader) (*luafsm.Machine, error) {
 
 // Dump writes a version to a snapshot and makes it durable.
 func (s *Store) Dump(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {
+	if err := s.makeRoom(); err != nil {
+		return meta, err
+	}
 	w, err := s.dir.CreateSnapshot(meta.Index, meta.Term, meta.Config)
 	if err != nil {
 		return meta, err

@@ -173,7 +173,7 @@ func (r *Replica) propose(p proposal) {
 	case r.openBytes+len(p.payload) > OpenBytesMax:
 		r.refuse(p, command.CodeOverloaded, "too many calls wait to enter the log")
 		return
-	case r.unapplied > UnappliedBytesMax || r.emitted > r.applied.Index+UnappliedCallsMax:
+	case r.unapplied > r.budget.unapplied() || r.emitted > r.applied.Index+UnappliedCallsMax:
 		r.refuse(p, command.CodeOverloaded, "too many committed calls wait to be applied")
 		return
 	}
@@ -195,7 +195,7 @@ func (r *Replica) refuse(p proposal, code command.Code, message string) {
 
 // tryOut has the applier try a command out.
 func (r *Replica) tryOut(d DryRun) {
-	if !r.dryRuns.Takes(len(d.Payload), DryRunsMax, DryRunBytesMax) {
+	if !r.dryRuns.Takes(len(d.Payload), DryRunsMax, r.budget.Queue()) {
 		r.fail(d.Ticket, command.CodeOverloaded, "too many deploys and checks wait for a dry run")
 		return
 	}

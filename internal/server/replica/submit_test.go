@@ -750,7 +750,7 @@ func TestDryRunsAreBounded(t *testing.T) {
 	}
 	o.take()
 	o.works, o.answers = nil, nil
-	large := append(deploy, make([]byte, DryRunBytesMax)...)
+	large := append(deploy, make([]byte, OpenBytesMax)...)
 	submit(wire.OpCheck, large)
 	submit(wire.OpCheck, deploy)
 	if want := []string{"1 overloaded"}; len(o.works) != 1 || !slices.Equal(o.answers, want) {

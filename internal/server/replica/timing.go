@@ -36,4 +36,4 @@ func (r *Replica) ElectionTimeoutMs() int64 { return int64(r.raft.ElectionTicks(
 
 // Backlogged reports whether the host should stop reading the leader's entries until the
 // applier has caught up. Otherwise Step soon discards them, and they are sent again.
-func (r *Replica) Backlogged() bool { return !r.IsLeader() && r.unapplied > UnappliedBytesMax/2 }
+func (r *Replica) Backlogged() bool { return !r.IsLeader() && r.unapplied > r.budget.unapplied()/2 }

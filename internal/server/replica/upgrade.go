@@ -129,7 +129,7 @@ func (r *Replica) versionPending() bool {
 // hold keeps a request until the version is settled.
 func (r *Replica) hold(t Ticket, req wire.Request) {
 	u := &r.upgrades
-	if !u.bytes.Takes(len(req.Payload), heldMax, DryRunBytesMax) {
+	if !u.bytes.Takes(len(req.Payload), heldMax, r.budget.Queue()) {
 		r.fail(t, command.CodeOverloaded, "too many deploys wait for the machine version to be raised")
 		return
 	}

@@ -112,6 +112,7 @@ func (m *metrics) node(s *client.NodeStatus) {
 	if s.State != nil {
 		m.usage(s.State)
 	}
+	m.memory(s.Memory)
 	if b := s.Backup; b != nil && b.Location != "" {
 		m.gauge("syncsh_backup_age_seconds", "Age of the cluster's newest scheduled backup.", b.AgeSeconds)
 		m.gauge("syncsh_backup_checked_age_seconds", "Time since that backup was last known to hold the current state.", b.CheckedAgeSeconds)
@@ -140,6 +141,18 @@ func (m *metrics) usage(u *client.Usage) {
 		objects[labels("object", o.Name)] = float64(o.Bytes)
 	}
 	m.values("syncsh_object_bytes", "gauge", "Size of each of the largest objects.", objects)
+}
+
+// memory is the use of the node's memory budget.
+func (m *metrics) memory(holders []client.HolderUsage) {
+	used, limits, shed := map[string]float64{}, map[string]float64{}, map[string]float64{}
+	for _, h := range holders {
+		of := labels("holder", h.Name)
+		used[of], limits[of], shed[of] = float64(h.Bytes), float64(h.Limit), float64(h.Shed)
+	}
+	m.values("syncsh_memory_bytes", "gauge", "Memory that each holder uses.", used)
+	m.values("syncsh_memory_limit_bytes", "gauge", "Each holder's share of the memory; 0: no limit.", limits)
+	m.values("syncsh_memory_shed_total", "counter", "What each holder has refused or evicted.", shed)
 }
 
 // calls is what the node has counted.

@@ -1,0 +1,182 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/raft"
+)
+
+const rows = `local R = object "rows"
+function R:init() self.list = {} end
+function R.replicated:fill(n) for i = 1, n do self.list[i] = ("x"):rep(100000 + index()) end end
+function R.query:count() return #self.list end
+function R.query:copy() local t = {} for i, row in ipairs(self.list) do t[i] = row .. i end return #t end`
+
+func holderOf(n *Node, name string) (found wire.HolderUsage) {
+	onLoop(n, func(l *loop) {
+		for _, h := range l.memory(0) {
+			if h.Name == name {
+				found = h
+			}
+		}
+	})
+	return found
+}
+
+func awaitQuota(t *testing.T, n *Node) {
+	awaitThat(t, "the quota", func() bool { return holderOf(n, "state").Limit > 0 })
+}
+
+func fillRows(t *testing.T, cl *client.Client, n int) {
+	t.Helper()
+	if _, err := cl.Call(t.Context(), "rows", "fill", n); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLimitsSumToLessThanTheMemory(t *testing.T) {
+	for _, memory := range []int64{512 << 20, 2 << 30, 64 << 30} {
+		for _, data := range []string{"", t.TempDir()} {
+			n, _ := solo(t, Config{Memory: memory, Data: data})
+			awaitQuota(t, n)
+			sum := n.machine.Load().CallBytes
+			onLoop(n, func(l *loop) {
+				for _, h := range l.memory(0) {
+					if h.Name == "versions" { // without what it borrows of the quota
+						h.Limit = l.budget.Versions
+					}
+					if sum += h.Limit; h.Limit <= 0 {
+						t.Errorf("%s has no limit", h.Name)
+					}
+				}
+			})
+			if sum >= memory {
+				t.Errorf("data %q: the limits take %d of %d bytes", data, sum, memory)
+			}
+		}
+	}
+}
+
+// Abandoned cursors are evicted, oldest first, once they keep too much that was overwritten.
+func TestCursorsAreBoundedInBytes(t *testing.T) {
+	n, cl := solo(t, Config{Memory: 64 << 20})
+	awaitQuota(t, n)
+	deployNamed(t, cl, "rows.lua", rows)
+	page := command.PageQuery{Path: command.Path{codec.AppendString(nil, "list")}, Entries: 1, Bytes: 100}
+	var cursors []*scan.Cursor
+	for range 20 {
+		fillRows(t, cl, 20)
+		c := sourceOf(cl).Open("rows")
+		if _, err := c.Page(page); err != nil {
+			t.Fatal(err)
+		}
+		cursors = append(cursors, c)
+	}
+	if h := holderOf(n, "versions"); h.Bytes > h.Limit || h.Bytes < h.Limit/2 || h.Shed == 0 {
+		t.Errorf("%+v", h)
+	}
+	if _, err := cursors[0].Page(page); !errors.Is(err, scan.ErrLost) {
+		t.Errorf("the oldest cursor: %v", err)
+	}
+	if _, err := cursors[len(cursors)-2].Page(page); err != nil {
+		t.Errorf("a recent cursor: %v", err)
+	}
+	cl.Close()
+	awaitThat(t, "the memory", func() bool { return holderOf(n, "versions").Bytes == 0 })
+}
+
+func TestQueriesShareTheirMemory(t *testing.T) {
+	n, cl := solo(t, Config{Memory: 64 << 20})
+	deployNamed(t, cl, "rows.lua", rows)
+	fillRows(t, cl, 10)
+	raw := rawDial(t, n)
+	for _, c := range []struct {
+		others int64
+		want   command.Code
+	}{{0, command.CodeOK}, {1 << 40, command.CodeOverloaded}} {
+		n.querying.Add(c.others)
+		raw.send(wire.Request{Op: wire.OpQuery, Payload: command.AppendQuery(nil, "rows", "copy", codec.AppendArrayLen(nil, 0))})
+		if res := raw.answer(); res.Code != c.want {
+			t.Errorf("others use %d bytes: %v %s", c.others, res.Code, res.Message)
+		}
+		awaitThat(t, "the memory", func() bool { return n.querying.Load() == c.others })
+	}
+}
+
+// A follower with a large state and no disk has no room for a second state. Its cursors
+// end with the first, and it serves the new one.
+func TestInstallDiscardsALargeState(t *testing.T) {
+	var cut atomic.Uint64
+	var discards discardCounter
+	nodes, _ := startThree(t, func(_ int, cfg *Config) {
+		cfg.Memory, cfg.Data, cfg.Logger = 64<<20, "", slog.New(slog.NewTextHandler(&discards, nil))
+		cfg.Link = func(peer raft.ID) bool { return uint64(peer) != cut.Load() }
+	})
+	var leader, follower *Node
+	awaitThat(t, "a leader", func() bool {
+		for i, n := range nodes {
+			if n.leads.Load() {
+				leader, follower = n, nodes[(i+1)%3]
+			}
+		}
+		return leader != nil
+	})
+	cl, local := dial(t, leader), dial(t, follower)
+	defer cl.Close()
+	defer local.Close()
+	deployNamed(t, cl, "rows.lua", rows)
+	fillRows(t, cl, 20)
+	count := func(want int64) {
+		t.Helper()
+		awaitThat(t, fmt.Sprint(want, " rows"), func() bool {
+			v, err := local.Reading(client.Stale).Query(t.Context(), "rows", "count")
+			return err == nil && v[0] == want
+		})
+	}
+	count(20)
+	cursor, page := sourceOf(local).Open("rows"), command.PageQuery{Path: command.Path{codec.AppendString(nil, "list")}, Entries: 1, Bytes: 100}
+	if _, err := cursor.Page(page); err != nil {
+		t.Fatal(err)
+	}
+
+	cut.Store(uint64(follower.ID()))
+	for range 12 { // more log than is kept
+		if _, err := cl.Call(t.Context(), "rows", "fill", 21, strings.Repeat("y", 500_000)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range nodes {
+		c := dial(t, n)
+		if _, err := c.Snapshot(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+	}
+	cut.Store(0)
+	count(21)
+	if discards.Load() == 0 {
+		t.Error("no state was discarded")
+	}
+	if _, err := cursor.Page(page); !errors.Is(err, scan.ErrLost) {
+		t.Errorf("a cursor on the old state: %v", err)
+	}
+}
+
+// discardCounter is a log that counts discarded states.
+type discardCounter struct{ atomic.Int64 }
+
+func (d *discardCounter) Write(line []byte) (int, error) {
+	d.Add(int64(strings.Count(string(line), "discarding the state")))
+	return len(line), nil
+}

@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/syncsh/syncsh/raft"
+)
+
+// While a snapshot is being written, a full log takes no more: not from clients, nor from the leader.
+func TestFullLogWaitsForItsSnapshot(t *testing.T) {
+	o := newOne(t, 3)
+	o.lead()
+	o.r.budget.Log, o.r.dumping, o.r.unapplied = 1, true, 0
+	last := o.r.Status().LastIndex
+	o.call(2)
+	if o.take(); o.r.Status().LastIndex != last {
+		t.Fatal("the leader's log grows")
+	}
+	o.r.Dumped(raft.SnapshotMeta{}, nil)
+	if o.take(); o.r.Status().LastIndex == last {
+		t.Fatal("the call still waits after the snapshot")
+	}
+
+	o = newOne(t, 3)
+	o.follow()
+	o.r.budget.Log, o.r.unapplied = 1, 0
+	takes := func() bool {
+		e := raft.Entry{Index: 2, Term: o.r.Term(), Span: 1, Kind: raft.EntryBatch, Data: []byte{0}}
+		o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: e.Term, LogIndex: 1, LogTerm: 1, Entries: []raft.Entry{e}})
+		return o.r.Status().LastIndex == 2
+	}
+	if o.r.Dumped(raft.SnapshotMeta{}, errors.New("no space")); takes() {
+		t.Error("a follower's log grows although its snapshots fail")
+	}
+	if o.r.Dumped(raft.SnapshotMeta{}, nil); !takes() {
+		t.Error("a follower takes no entries after its snapshot")
+	}
+}
+
+// A member without a disk drops its snapshot for one that is arriving. If it leads before that
+// is complete, it writes a new one for its followers.
+func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
+	o := newOne(t, 3)
+	o.lead()
+	o.ackAll(2)
+	o.r.Done(Done{Applied: Applied{Index: o.r.Commit()}})
+	o.r.snapshot.Index, o.works = 1, nil
+	o.r.spaceIn = 0
+	o.ticks(2)
+	if !o.r.dumping {
+		t.Error("no snapshot is being written")
+	}
+}
