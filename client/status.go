@@ -112,6 +112,8 @@ type StatusNode struct {
 
 	Backup *BackupStatus `json:"backup,omitempty"` // if it has a backup schedule
 
+	Memory []HolderUsage `json:"memory,omitempty"` // its memory budget
+
 	Calls *wire.Calls `json:"calls,omitempty"` // of StatusWithCalls
 }
 
@@ -401,7 +403,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Digest: a.Digest, DigestIndex: a.DigestIndex, Alive: true, Diverged: a.Diverged, Version: a.Version,
 		Durability: a.Durability, SnapshotIndex: a.SnapshotIndex, LogFirst: a.LogFirst, LogBytes: a.LogBytes, UptimeSeconds: a.UptimeSeconds,
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
-		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup,
+		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
 		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
 		ElectionTimeoutMs: a.ElectionTimeoutMs,
 	}

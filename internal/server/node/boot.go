@@ -51,7 +51,7 @@ func (n *Node) lookDir() error {
 
 func (n *Node) openDir() (err error) {
 	if n.cfg.Data == "" {
-		n.dir, err = persist.Open("memory", persist.Options{FS: persist.NewMemFS()})
+		n.dir, err = persist.Open("memory", persist.Options{FS: persist.NewVolatileFS()})
 		return err
 	}
 	n.dir, err = persist.Open(n.cfg.Data, persist.Options{FS: n.cfg.FS, Sync: true, Go: n.group.Go, History: n.cfg.History, SegmentBytes: n.cfg.segmentBytes})
@@ -294,7 +294,7 @@ func (l *loop) startReplica() error {
 	d, applier, err := replica.Start(replica.Config{
 		Self: raft.Member{ID: l.id, Role: role, Name: l.cfg.Name, Addr: l.advertise},
 		Raft: core,
-		Seed: random64(), SnapshotEntries: uint64(cmp.Or(l.cfg.SnapshotEntries, snapshotEntries)), SnapshotBytes: l.cfg.logBytesMax(), Memory: l.cfg.Memory,
+		Seed: random64(), SnapshotEntries: uint64(cmp.Or(l.cfg.SnapshotEntries, snapshotEntries)), SnapshotBytes: l.budget.SnapshotDue(), Memory: l.cfg.Memory,
 		SnapshotIntervalMs: l.cfg.SnapshotInterval.Milliseconds(), SnapshotByCost: l.cfg.SnapshotEntries == 0,
 		Untrusted: l.distrusted, FlushMs: l.cfg.FlushInterval.Milliseconds(),
 		Priority: l.cfg.Priority, Expect: expect, Stopwatch: l.newStopwatch(),

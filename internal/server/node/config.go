@@ -113,10 +113,6 @@ const (
 // snapshotEntries is the default of Config.SnapshotEntries, before costs are weighed.
 const snapshotEntries = 100_000
 
-// snapshotLogBytes is the size of the log in memory that asks for a dump before
-// the entries do.
-const snapshotLogBytes = 256 << 20
-
 // ErrConfig is returned, wrapped, for a configuration that can't be.
 var ErrConfig = errors.New("bad configuration")
 

@@ -192,7 +192,7 @@ func (r *readers) run() {
 		long *longRead
 	)
 	querier := luafsm.NewQuerier()
-	querier.Print = r.node.print
+	querier.Print, querier.Failed = r.node.print, r.node.callFailed
 	querier.Yield = func() error {
 		if long == nil {
 			if long = r.long.add(turn[done].query.Ticket); long == nil {

@@ -75,9 +75,3 @@ func (l *loop) nearQuota() string {
 	return fmt.Sprintf("the state takes %d %% of its quota, %d of %d bytes (state_bytes); beyond it, calls that grow the state fail",
 		u.Bytes*100/u.Quota, u.Bytes, u.Quota)
 }
-
-// logBytesMax is the size of the log in memory at which a snapshot is due.
-func (c *Config) logBytesMax() uint64 {
-	b := replica.NewBudget(c.Memory, replica.Fsync)
-	return min(snapshotLogBytes, b.SnapshotDue())
-}
