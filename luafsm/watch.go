@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -27,17 +28,20 @@ const TopicAll = "*"
 // Watch is a place of the state, or a topic, whose changes the machine reports.
 // It is held until as many Releases as times it was given out.
 type Watch struct {
-	topic    string     // empty: a place
-	last     lua.LValue // of a place, its present value if that is no table; nil if it is
-	rank     int        // in Changes, among the watches that one command affects
-	refs     atomic.Int64
-	released *atomic.Bool // the machine's: some watch was
+	topic string     // empty: a place
+	last  lua.LValue // of a place, its present value if that is no table; nil if it is
+	rank  int        // in Changes, among the watches that one command affects
+	refs  atomic.Int64
+	of    *watches
+	at    *place // nil: of a topic
 }
 
 // Release lets go of the watch. Any goroutine may call it.
 func (w *Watch) Release() {
 	if w.refs.Add(-1) == 0 {
-		w.released.Store(true)
+		w.of.mu.Lock()
+		defer w.of.mu.Unlock()
+		w.of.released = append(w.of.released, w)
 	}
 }
 
@@ -61,14 +65,16 @@ func (c *Change) Size() int {
 
 // watches are what a machine has to report. It implements state.Observer.
 type watches struct {
-	m        *Machine
-	objects  map[string]*place
-	places   int // made so far
-	topics   map[string]*Watch
-	released atomic.Bool
-	changes  []Change // of the entry that is applied
-	bytes    int      // of their values
-	kept     int      // changes before the transaction that is open
+	m       *Machine
+	objects map[string]*place
+	places  int // made so far
+	topics  map[string]*Watch
+	changes []Change // of the entry that is applied
+	bytes   int      // of their values
+	kept    int      // changes before the transaction that is open
+
+	mu       sync.Mutex
+	released []*Watch // whose last reference has gone since the last entry
 }
 
 // place is a node of the tree of watched paths.
@@ -76,7 +82,9 @@ type place struct {
 	watch *Watch // nil: only places below are watched
 	drop  *Watch // of an object; nil: nobody waits for its drop
 	below map[lua.LValue]*place
-	order int // 1, 2, ... as they were made
+	order int        // 1, 2, ... as they were made
+	above *place     // nil: it is an object
+	key   lua.LValue // there, or the object's name
 }
 
 // WatchPlace gives the watch of the value at a path below an object's state,
@@ -92,13 +100,13 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 				p.below = map[lua.LValue]*place{}
 			}
 			w.places++
-			next = &place{order: w.places}
+			next = &place{order: w.places, above: p, key: k}
 			p.below[k] = next
 		}
 		p, value = next, fieldOf(value, k)
 	}
 	if p.watch == nil {
-		p.watch = &Watch{released: &w.released, rank: p.order}
+		p.watch = &Watch{of: w, at: p, rank: p.order}
 		p.watch.seen(value)
 	}
 	p.watch.refs.Add(1)
@@ -111,7 +119,7 @@ func (m *Machine) WatchDrop(object string) *Watch {
 	w := m.watching()
 	p := w.object(object)
 	if p.drop == nil {
-		p.drop = &Watch{released: &w.released}
+		p.drop = &Watch{of: w, at: p}
 	}
 	p.drop.refs.Add(1)
 	return p.drop
@@ -120,7 +128,7 @@ func (m *Machine) WatchDrop(object string) *Watch {
 func (w *watches) object(name string) *place {
 	if w.objects[name] == nil {
 		w.places++
-		w.objects[name] = &place{order: w.places}
+		w.objects[name] = &place{order: w.places, key: lua.LString(name)}
 	}
 	return w.objects[name]
 }
@@ -161,7 +169,7 @@ func (m *Machine) WatchTopic(topic string) *Watch {
 	w := m.watching()
 	t := w.topics[topic]
 	if t == nil {
-		t = &Watch{topic: topic, released: &w.released, rank: math.MaxInt}
+		t = &Watch{topic: topic, of: w, rank: math.MaxInt}
 		w.topics[topic] = t
 	}
 	t.refs.Add(1)
@@ -197,38 +205,41 @@ func (m *Machine) Changes() []Change {
 // first watch, so that nobody pays for what nobody asked for.
 func (w *watches) applies() {
 	w.changes, w.bytes, w.kept = nil, 0, 0
-	if !w.released.Swap(false) {
-		return
-	}
-	for topic, t := range w.topics {
-		if t.refs.Load() == 0 {
-			delete(w.topics, topic)
+	w.mu.Lock()
+	released := w.released
+	w.released = nil
+	w.mu.Unlock()
+	for _, r := range released {
+		if r.refs.Load() == 0 { // or it was given out again
+			w.remove(r)
 		}
 	}
-	for name, p := range w.objects {
-		if !p.prune() {
-			delete(w.objects, name)
-		}
-	}
-	if len(w.objects) == 0 {
+	if len(released) > 0 && len(w.objects) == 0 {
 		w.m.store.Observe(nil)
 	}
 }
 
-// prune drops the watches that were released and says whether any is left.
-func (p *place) prune() bool {
-	if p.watch != nil && p.watch.refs.Load() == 0 {
+// remove drops a watch, if it is still there, and the places that only it needed.
+func (w *watches) remove(r *Watch) {
+	p := r.at
+	switch {
+	case p == nil:
+		delete(w.topics, r.topic)
+		return
+	case p.watch == r:
 		p.watch = nil
-	}
-	if p.drop != nil && p.drop.refs.Load() == 0 {
+	case p.drop == r:
 		p.drop = nil
+	default:
+		return
 	}
-	for k, sub := range p.below {
-		if !sub.prune() {
-			delete(p.below, k)
+	for ; p != nil && p.watch == nil && p.drop == nil && len(p.below) == 0; p = p.above {
+		if p.above == nil {
+			delete(w.objects, p.key.String())
+		} else {
+			delete(p.above.below, p.key)
 		}
 	}
-	return p.watch != nil || p.drop != nil || len(p.below) > 0
 }
 
 // emitted reports an event of the command that is being applied.

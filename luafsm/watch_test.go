@@ -201,6 +201,15 @@ func TestWatchRelease(t *testing.T) {
 	r.place("t.n")
 	r.call("t", "inc")
 	r.expect("again", r.told(), "5 t.n[]=3")
+	r.place("t.data.size.w").Release()
+	r.place("t.data.size.w").Release()
+	r.place("t.data.colour").Release()
+	r.place("t.data.colour")
+	r.call("t", "put", "colour", "blue")
+	r.expect("released, and taken again", r.told(), "6 t.data.colour[]=blue")
+	if below := r.m.watches.objects["t"].below[lua.LString("data")].below; len(below) != 1 {
+		t.Errorf("%d places below data", len(below))
+	}
 }
 
 // What a watcher can cost those who call is bounded.
