@@ -21,7 +21,8 @@ func newExport() *cobra.Command {
 		Use:   "export PATH",
 		Short: "Export a state table as JSON Lines or CSV",
 		Long: `Writes the entries of the table at PATH to standard output, all from one version
-of the state, while the cluster keeps serving.
+of the state, while the cluster keeps serving. It then prints that version's log
+index to standard error: 'syncsh watch --topic T --from INDEX' continues from it.
 
 JSON Lines has one line {"$key":...,"$value":...} per entry, from which 'syncsh
 import' reproduces the data exactly. CSV is for spreadsheets: it has a column for
@@ -44,8 +45,9 @@ that would run as a formula.`,
 		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
 			return err
 		}
+		clearBar := func() {}
 		if bar := newBar(f.json); bar != nil && !tty.Is(os.Stdout) {
-			defer bar.Clear()
+			clearBar = bar.Clear
 			x.Progress = func(done, total int) {
 				if done%1000 == 0 {
 					bar.Show("export", float64(done)/float64(total), fmt.Sprintf("%d of %d entries", done, total))
@@ -55,8 +57,13 @@ that would run as a formula.`,
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			x.Source = pageSource(ctx, c, f.mode())
 			err := write(tty.Stdout)
-			if errors.Is(err, transfer.ErrNoTable) {
+			switch clearBar(); {
+			case errors.Is(err, transfer.ErrNoTable):
 				return fmt.Errorf("%s %w; 'syncsh eval' prints any value", args[0], err)
+			case err == nil && f.json:
+				fmt.Fprintf(tty.Stderr, "{\"index\":%d}\n", x.Index)
+			case err == nil:
+				fmt.Fprintf(tty.Stderr, "exported at index %d\n", x.Index)
 			}
 			return err
 		})

@@ -24,6 +24,7 @@ type Iterator struct {
 	query  command.PageQuery // of the next page
 	page   command.TablePage // Entries are those not returned yet
 
+	index uint64       // of the version that it has resumed on; 0: the first
 	count int          // of the entries returned
 	sum   maphash.Hash // of their bytes
 }
@@ -92,9 +93,12 @@ func (it *Iterator) resume() error {
 	if again.count != it.count || again.sum.Sum64() != it.sum.Sum64() {
 		return fmt.Errorf("%v, and %w", ErrLost, ErrChanged)
 	}
-	it.query, it.page = again.query, again.page
+	it.query, it.page, it.index = again.query, again.page, it.cursor.Index()
 	return nil
 }
+
+// Index returns the log index of the version that the iterator has resumed on, or 0.
+func (it *Iterator) Index() uint64 { return it.index }
 
 // ErrChanged is returned when an iteration can't resume on a newer version.
 var ErrChanged = errors.New("the entries already read have changed since")

@@ -22,6 +22,9 @@ type Export struct {
 	Path   command.Path
 	// Progress, if set, is called for each entry with their number so far and in all.
 	Progress func(done, total int)
+
+	// Index is set to the log index of the version that was written.
+	Index uint64
 }
 
 // table is the version of a table that is exported.
@@ -37,7 +40,7 @@ type table struct {
 func (x *Export) open() (*table, error) {
 	c, q := x.Source.Open(x.Object), scan.All(x.Path)
 	page, err := c.Page(q)
-	if errors.Is(err, scan.ErrUnsupported) {
+	if x.Index = c.Index(); errors.Is(err, scan.ErrUnsupported) {
 		page, err = x.wholePage()
 	}
 	if err != nil {
@@ -56,12 +59,18 @@ func (x *Export) open() (*table, error) {
 			return yield(e)
 		})
 	}
-	return &table{page.Size, peek, c.Iterate(q, page).Next, c.Close}, nil
+	it := c.Iterate(q, page)
+	entries := func() (command.Entry, error) {
+		e, err := it.Next()
+		x.Index = max(x.Index, it.Index()) // it may have resumed on a later version
+		return e, err
+	}
+	return &table{page.Size, peek, entries, c.Close}, nil
 }
 
 func (x *Export) wholePage() (page command.TablePage, err error) {
-	value, _, err := x.Source.Get(x.Object, x.Path)
-	if err != nil {
+	value, index, err := x.Source.Get(x.Object, x.Path)
+	if x.Index = index; err != nil {
 		return page, err
 	}
 	switch r := codec.NewReader(value); r.Peek() {
