@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -84,6 +85,7 @@ type Client struct {
 	cancel  context.CancelFunc
 	kicked  chan struct{}  // wakes the keeper
 	running sync.WaitGroup // of all goroutines
+	written atomic.Uint64  // the highest index of a call that has happened, for mirrors; set under mu
 
 	mu           sync.Mutex
 	addrs        []string // to connect to; those given come first
@@ -354,6 +356,12 @@ func (c *Client) Get(ctx context.Context, object string, path ...any) (any, erro
 	return c.Reading(c.cfg.Mode).Get(ctx, object, path...)
 }
 
+// GetWithIndex is Get that also returns the log index of the state that it read. A watch of a
+// topic that resumes From that index yields exactly the events that the value doesn't reflect.
+func (c *Client) GetWithIndex(ctx context.Context, object string, path ...any) (value any, index uint64, err error) {
+	return c.Reading(c.cfg.Mode).GetWithIndex(ctx, object, path...)
+}
+
 // Reader reads in a mode of its own.
 type Reader struct {
 	c    *Client
@@ -374,15 +382,22 @@ func (r Reader) Query(ctx context.Context, object, method string, args ...any) (
 
 // Get is Client.Get in the Reader's mode.
 func (r Reader) Get(ctx context.Context, object string, path ...any) (any, error) {
+	value, _, err := r.GetWithIndex(ctx, object, path...)
+	return value, err
+}
+
+// GetWithIndex is Client.GetWithIndex in the Reader's mode.
+func (r Reader) GetWithIndex(ctx context.Context, object string, path ...any) (value any, index uint64, err error) {
 	keys, err := EncodeArgs(path...)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	v, err := r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, command.AppendGet(nil, object, keys)))
+	res, err := r.c.Exec(ctx, wire.OpQuery, r.mode, command.AppendGet(nil, object, keys))
+	v, err := r.c.values(res, err)
 	if err != nil || len(v) == 0 {
-		return nil, err
+		return nil, res.Index, err
 	}
-	return v[0], nil
+	return v[0], res.Index, nil
 }
 
 func (c *Client) values(res command.Result, err error) ([]any, error) {

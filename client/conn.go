@@ -282,6 +282,9 @@ func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 		k.c.rotate = true
 		k.c.kick()
 	}
+	if (r.op == wire.OpPropose || r.op == wire.OpDeploy) && result.Code.Outcome() == command.Happened {
+		k.c.written.Store(max(k.c.written.Load(), result.Index))
+	}
 	f := k.c.end(r, nil)
 	f.result = result
 	return append(batch, f), nil

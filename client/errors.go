@@ -28,6 +28,7 @@ const (
 	CodeHappened    Code = command.CodeHappened    // the call happened, but its answer was lost and its result too large to be kept
 	CodeForgotten   Code = command.CodeForgotten   // of a program that numbers its calls itself: it has acknowledged this one
 	CodeMismatch    Code = command.CodeMismatch    // of such a program: it has used this number for a different call; nothing happened
+	CodeStale       Code = command.CodeStale       // a Mirror is not known to be current; it recovers by itself
 )
 
 // CodeOf is the code of an error of this package, CodeOK for nil, and

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -158,6 +159,17 @@ type pair struct {
 // appendMap sorts as pairs does in scripts: booleans, numbers ascending, strings
 // bytewise.
 func appendMap(b []byte, v reflect.Value, depth int) ([]byte, error) {
+	if v.Type() == reflect.TypeFor[map[string]any]() && v.CanInterface() { // what decoding yields: several times faster
+		m := v.Interface().(map[string]any)
+		b = codec.AppendMapLen(b, len(m))
+		for _, k := range slices.Sorted(maps.Keys(m)) {
+			var err error
+			if b, err = appendValue(codec.AppendString(b, k), reflect.ValueOf(m[k]), depth+1); err != nil {
+				return nil, fmt.Errorf("[%v]: %w", k, err)
+			}
+		}
+		return b, nil
+	}
 	pairs := make([]pair, 0, v.Len())
 	for it := v.MapRange(); it.Next(); {
 		p, err := encodePair(it.Key(), it.Value(), depth)

@@ -22,6 +22,9 @@ const (
 	CodeHappened    Code = 12 // the call happened before; its result was too large to be kept
 	CodeForgotten   Code = 13 // what came of this call of a session is no longer known
 	CodeMismatch    Code = 14 // the session has used this sequence number for a different request
+
+	// CodeStale is raised by a client's mirror that is not known to be current. No node sends it.
+	CodeStale Code = 255
 )
 
 // Outcome is what a caller knows of the effects of its call.
@@ -69,6 +72,9 @@ var codes = [...]struct {
 func (c Code) String() string {
 	if int(c) < len(codes) {
 		return codes[c].name
+	}
+	if c == CodeStale {
+		return "stale"
 	}
 	return fmt.Sprintf("code_%d", uint8(c))
 }

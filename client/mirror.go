@@ -1,0 +1,218 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+)
+
+// DefaultMaxStaleness is a mirror's MaxStaleness when its options say nothing.
+const DefaultMaxStaleness = 10 * time.Second
+
+// pendingMax bounds the changes that wait for the next read of a mirror.
+const pendingMax = 4096
+
+// MirrorOptions say what to mirror: an object's state, or a path in it.
+type MirrorOptions struct {
+	Object string
+	Path   []any
+	// MaxStaleness is the Age beyond which reads fail with CodeStale: at least half a second,
+	// DefaultMaxStaleness if 0, and without a limit if negative.
+	MaxStaleness time.Duration
+}
+
+// Mirror is a local copy of a part of the state, which follows the cluster. Any goroutine may
+// read it.
+//
+// A read returns the state at one log index, never an earlier one than before. It reflects every
+// call that has returned through the same Client, and waits a round trip if that is not yet
+// known. Values have the types of [Client.Get], except that an empty table may be a slice or a
+// map. The mirror never changes a value that it has returned, and neither may the caller.
+//
+// Reads fail with CodeStale while the mirror is partitioned from the cluster, and recover by
+// themselves. Other errors are final: CodeNotFound after a drop of the object, CodeDenied if the
+// user has lost access or the nodes belong to another cluster, as they do after a restore.
+type Mirror struct {
+	c      *Client
+	maxAge time.Duration
+	sync   WatchSync
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	mu      sync.Mutex
+	tree    tree
+	pending []Change // of whole calls; applying them at the next read copies each table once
+	index   uint64
+	current time.Time // zero until it is loaded
+	outage  error
+	err     error
+	// Closed and cleared at the next change, and at the next change or progress.
+	changed, advanced chan struct{}
+}
+
+// Mirror loads a mirror, which must be closed. ctx only bounds the loading.
+func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
+	m := &Mirror{c: c, maxAge: cmp.Or(o.MaxStaleness, DefaultMaxStaleness), done: make(chan struct{})}
+	if m.maxAge < 0 {
+		m.maxAge = math.MaxInt64
+	} else if m.maxAge < time.Second/2 {
+		return nil, badArgument("MaxStaleness is %v; it must be at least 500ms", m.maxAge)
+	}
+	var running context.Context
+	running, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	go m.follow(running, o)
+	m.mu.Lock()
+	for m.err == nil && ctx.Err() == nil && time.Since(m.current) >= m.maxAge {
+		m.wait(ctx)
+	}
+	err := m.err
+	m.mu.Unlock()
+	if err == nil && ctx.Err() != nil {
+		err = withCause(ctx, errorf(CodeNoLeader, "the mirror was not loaded: %v", ctx.Err()), false)
+	}
+	if err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// follow runs the mirror's watch.
+func (m *Mirror) follow(ctx context.Context, o MirrorOptions) {
+	defer close(m.done)
+	update := func(changed bool, change func()) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		change()
+		if notify(&m.advanced); changed {
+			notify(&m.changed)
+		}
+	}
+	var failed error = errorf(CodeClosed, "the mirror is closed")
+	for e, err := range m.c.Watch(ctx, WatchOptions{
+		Object: o.Object, Path: o.Path, UntilDropped: true, Sync: &m.sync, Heartbeat: min(m.maxAge/4, time.Second),
+		OnOutage: func(why error) { update(false, func() { m.outage = why }) },
+		OnProgress: func(p Progress) {
+			update(false, func() {
+				if m.index, m.outage = p.Index, nil; p.Current.After(m.current) {
+					m.current = p.Current
+					m.apply()
+				}
+			})
+		},
+	}) {
+		switch {
+		case err != nil:
+			failed = err
+		case e.Kind == WatchValue:
+			update(true, func() { m.tree, m.pending, m.index = tree{root: e.Value}, nil, e.Index })
+		case e.Kind == WatchChanged:
+			update(true, func() {
+				if m.pending, m.index = append(m.pending, e.Changes...), e.Index; len(m.pending) > pendingMax {
+					m.apply()
+				}
+			})
+		}
+	}
+	update(true, func() { m.err, m.tree, m.pending = failed, tree{}, nil })
+}
+
+// apply applies the pending changes. The caller holds mu.
+func (m *Mirror) apply() {
+	for _, c := range m.pending {
+		m.tree.set(c.Path, c.Value)
+	}
+	m.pending = nil
+}
+
+// wait releases mu until the mirror advances or ctx ends.
+func (m *Mirror) wait(ctx context.Context) {
+	advanced := listen(&m.advanced)
+	m.mu.Unlock()
+	defer m.mu.Lock()
+	select {
+	case <-advanced:
+	case <-ctx.Done():
+	}
+}
+
+func listen(event *chan struct{}) <-chan struct{} {
+	if *event == nil {
+		*event = make(chan struct{})
+	}
+	return *event
+}
+
+func notify(event *chan struct{}) {
+	if *event != nil {
+		close(*event)
+		*event = nil
+	}
+}
+
+// Get returns the value at a path below the mirrored one, or nil if there is none. Once a table
+// has been returned, its next change copies it; so read a large one by its keys.
+func (m *Mirror) Get(ctx context.Context, path ...any) (any, error) {
+	value, _, err := m.GetWithIndex(ctx, path...)
+	return value, err
+}
+
+// GetWithIndex is Get that also returns the log index that the value reflects.
+func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, index uint64, err error) {
+	if path, err = decodedKeys(path); err != nil {
+		return nil, 0, err
+	}
+	written := m.c.written.Load()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.index < written {
+		m.sync.Request(written)
+		ctx, cancel := context.WithTimeout(ctx, min(m.c.cfg.Timeout, m.maxAge-time.Since(m.current)))
+		defer cancel()
+		for m.index < written && m.err == nil && ctx.Err() == nil {
+			m.wait(ctx)
+		}
+	}
+	switch age := time.Since(m.current); {
+	case m.err != nil:
+		return nil, 0, m.err
+	case age > m.maxAge || m.index < written:
+		stale := errorf(CodeStale, "the mirror is at index %d, and was last known to be current %v ago", m.index, age.Round(time.Millisecond))
+		if stale.Cause = ctx.Err(); m.index < written {
+			stale.Message += fmt.Sprintf("; this client has written at index %d", written)
+		}
+		if m.outage != nil {
+			stale.Message += ": " + cause(m.outage)
+		}
+		return nil, 0, stale
+	}
+	m.apply()
+	return m.tree.get(path), m.index, nil
+}
+
+// Age returns how long ago the mirror was last known to have everything that was committed.
+func (m *Mirror) Age() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.current)
+}
+
+// Changed returns a channel that is closed when the value next changes or is reloaded, or when
+// the mirror has ended. To miss nothing, call it before the read.
+func (m *Mirror) Changed() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.err != nil {
+		return m.done
+	}
+	return listen(&m.changed)
+}
+
+// Close stops the mirror and releases its copy. Closing the Client does that too.
+func (m *Mirror) Close() {
+	m.cancel()
+	<-m.done
+}

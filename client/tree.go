@@ -1,0 +1,158 @@
+package client
+
+import (
+	"maps"
+	"slices"
+)
+
+// tree is a decoded value that is changed by path. It changes its tables in place, but copies
+// one first if get may have returned it.
+type tree struct {
+	root any
+	own  owned
+}
+
+// owned is non-nil for a table that no reader has, and has an entry for each such table in it.
+type owned map[any]owned
+
+func (t *tree) get(path []any) any {
+	if len(path) == 0 {
+		t.own = nil
+	}
+	v, own := t.root, t.own
+	for i, k := range path {
+		if i == len(path)-1 {
+			delete(own, k)
+		}
+		v, own = entry(v, k), own[k]
+	}
+	return v
+}
+
+// set replaces the value at a path; nil removes it.
+func (t *tree) set(path []any, value any) { t.root, t.own = withValue(t.root, t.own, path, value) }
+
+func withValue(table any, own owned, path []any, value any) (any, owned) {
+	if len(path) == 0 {
+		return value, nil
+	}
+	if own == nil {
+		table, own = cloneTable(table), owned{}
+	}
+	k := path[0]
+	if value, own[k] = withValue(entry(table, k), own[k], path[1:], value); own[k] == nil {
+		delete(own, k)
+	}
+	return withEntry(table, k, value), own
+}
+
+func cloneTable(table any) any {
+	switch t := table.(type) {
+	case []any:
+		return slices.Clone(t)
+	case map[string]any:
+		return maps.Clone(t)
+	}
+	return entriesOf(table)
+}
+
+// entry returns the value at a key of what may be a table.
+func entry(table, key any) any {
+	switch t := table.(type) {
+	case []any:
+		if i, ok := key.(int64); ok && i >= 1 && i <= int64(len(t)) {
+			return t[i-1]
+		}
+	case map[string]any:
+		if name, ok := key.(string); ok {
+			return t[name]
+		}
+	case map[any]any:
+		return t[key]
+	}
+	return nil
+}
+
+// withEntry sets or removes an entry, and returns the table in the form that its keys now have.
+func withEntry(table, key, value any) any {
+	if value == nil && entry(table, key) == nil {
+		return table
+	}
+	switch t := table.(type) {
+	case []any:
+		switch i, n := asIndex(key), len(t); {
+		case value == nil && i == n:
+			return slices.Delete(t, n-1, n)
+		case value != nil && i == n+1:
+			return append(t, value)
+		case value != nil && i >= 1 && i <= n:
+			t[i-1] = value
+			return t
+		}
+	case map[string]any:
+		if name, ok := key.(string); ok {
+			if t[name] = value; value == nil {
+				delete(t, name)
+			}
+			return t
+		}
+	}
+	t, ok := table.(map[any]any)
+	if !ok {
+		t = entriesOf(table)
+	}
+	if t[key] = value; value == nil {
+		delete(t, key)
+	}
+	return simplest(t)
+}
+
+// simplest returns a table as a slice or a map with string keys, if it can be one.
+func simplest(t map[any]any) any {
+	if n := int64(len(t)); t[int64(1)] != nil && t[n] != nil {
+		var list []any
+		for i := int64(1); t[i] != nil; i++ {
+			list = append(list, t[i])
+		}
+		if len(list) == len(t) {
+			return list
+		}
+	}
+	named := map[string]any{}
+	for k, v := range t {
+		name, ok := k.(string)
+		if !ok {
+			return t
+		}
+		named[name] = v
+	}
+	return named
+}
+
+// asIndex returns a key as a position in a list, or -1.
+func asIndex(key any) int {
+	if i, ok := key.(int64); ok && int64(int(i)) == i {
+		return int(i)
+	}
+	return -1
+}
+
+// decodedKeys returns keys with the types that decoded tables have: 1 becomes int64(1).
+func decodedKeys(path []any) ([]any, error) {
+	if !slices.ContainsFunc(path, func(k any) bool { _, ok := k.(string); return !ok }) {
+		return path, nil
+	}
+	encoded, err := EncodeArgs(path...)
+	if err != nil {
+		return nil, err
+	}
+	path, err = DecodeValues(encoded)
+	for _, k := range path {
+		switch k.(type) {
+		case string, int64, float64, bool:
+		default:
+			return nil, badArgument("a key is a string, a number or a boolean, not %T", k)
+		}
+	}
+	return path, err
+}

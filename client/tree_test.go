@@ -1,0 +1,87 @@
+package client
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+)
+
+// model is a table without forms.
+type model map[any]any
+
+func (m model) decoded() any {
+	all, named, list := map[any]any{}, map[string]any{}, make([]any, len(m))
+	positions := 0
+	for k, v := range m {
+		if table, ok := v.(model); ok {
+			v = table.decoded()
+		}
+		all[k] = v
+		if name, ok := k.(string); ok {
+			named[name] = v
+		} else if i, ok := k.(int64); ok && i <= int64(len(m)) {
+			list[i-1], positions = v, positions+1
+		}
+	}
+	if len(named) == len(m) {
+		return named
+	} else if positions == len(m) {
+		return list
+	}
+	return all
+}
+
+// sameTables is DeepEqual, but for the form of empty tables.
+func sameTables(a, b any) bool {
+	if _, scalar := a.(int64); scalar || a == nil || b == nil {
+		return a == b
+	}
+	x, y := entriesOf(a), entriesOf(b)
+	for k := range x {
+		if !sameTables(x[k], y[k]) {
+			return false
+		}
+	}
+	return len(x) == len(y) && (len(x) == 0 || reflect.TypeOf(a) == reflect.TypeOf(b))
+}
+
+// After any changes a tree has the forms that decoding would give, and what it has returned
+// is unchanged.
+func TestTree(t *testing.T) {
+	keys := []any{int64(1), int64(2), int64(3), int64(1), int64(2), "a", true}
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		want, got := model{}, tree{root: map[string]any{}}
+		returned := map[*any]string{}
+		for step := range int64(60) {
+			table, path := want, []any{keys[r.IntN(len(keys))]}
+			for inner, ok := table[path[0]].(model); ok && r.IntN(4) > 0; inner, ok = table[path[len(path)-1]].(model) {
+				table, path = inner, append(path, keys[r.IntN(len(keys))])
+			}
+			switch k := path[len(path)-1]; r.IntN(3) {
+			case 0:
+				delete(table, k)
+				got.set(path, nil)
+			case 1:
+				table[k] = step
+				got.set(path, step)
+			default:
+				table[k] = model{}
+				got.set(path, map[string]any{})
+			}
+			if !sameTables(got.root, want.decoded()) {
+				t.Fatalf("seed %d, step %d: %#v, want %#v", seed, step, got.root, want.decoded())
+			}
+			if r.IntN(3) == 0 {
+				v := got.get(path[:r.IntN(len(path)+1)])
+				returned[&v] = fmt.Sprint(v)
+			}
+		}
+		for v, was := range returned {
+			if now := fmt.Sprint(*v); now != was {
+				t.Fatalf("seed %d: %s was returned, and changed to %s", seed, was, now)
+			}
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/raft"
+)
+
+const bank = `local B = object "bank"
+function B:init() self.pair, self.rows = {a = 100, b = 0}, {} end
+function B.replicated:move() local p = self.pair; p.a, p.b = p.a - 1, p.b + 1 return p.b end
+function B.replicated:fill(from, to, size) for i = from, to do self.rows["k" .. i] = ("v"):rep(size) end end
+function B.replicated:nest() self.rows.list = {}; for i = 1, 9000 do self.rows.list[i] = {n = i} end; self.rows[7] = true end
+`
+
+func deployBank(t testing.TB, cl *client.Client) {
+	t.Helper()
+	if _, _, err := cl.Deploy(t.Context(), []client.Script{{Name: "bank.lua", Source: bank}, {Name: "tally.lua", Source: telling}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustCall(t testing.TB, cl *client.Client, object, method string, args ...any) []any {
+	t.Helper()
+	values, err := cl.Call(t.Context(), object, method, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.Mirror {
+	t.Helper()
+	m, err := cl.Mirror(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(m.Close)
+	return m
+}
+
+// A mirror shows whole calls and its client's writes, never goes back when its node dies, and
+// ends with its object.
+func TestMirrorCluster(t *testing.T) {
+	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
+	var dialed atomic.Value
+	cl, err := client.Dial(t.Context(), client.Config{Addrs: addrs, Timeout: patience, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		dialed.Store(addr)
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	deployBank(t, cl)
+	m := mirrorOf(t, cl, client.MirrorOptions{Object: "bank", Path: []any{"pair"}, MaxStaleness: -1})
+	served := dialed.Load()
+	first, last, _ := m.GetWithIndex(t.Context())
+	for i := range 40 {
+		for j, n := range nodes {
+			if i == 20 && addrs[j] == served {
+				n.Kill()
+			}
+		}
+		changed := m.Changed()
+		b := mustCall(t, cl, "bank", "move")[0].(int64)
+		if i%2 == 0 {
+			mustCall(t, cl, "tally", "inc")
+		}
+		got, index, err := m.GetWithIndex(t.Context())
+		if want := (map[string]any{"a": 100 - b, "b": b}); err != nil || !reflect.DeepEqual(got, want) || index <= last {
+			t.Fatalf("%v at %d after %d, want %v: %v", got, index, last, want, err)
+		}
+		last = index
+		<-changed
+	}
+	if fmt.Sprint(first) != "map[a:100 b:0]" {
+		t.Errorf("a value that was returned has changed to %v", first)
+	}
+	if err := cl.Drop(t.Context(), "bank"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Get(t.Context(), "a"); client.CodeOf(err) != client.CodeNotFound {
+		t.Errorf("after a drop: %v", err)
+	}
+	if _, err := cl.Mirror(t.Context(), client.MirrorOptions{Object: "bank"}); client.CodeOf(err) != client.CodeNotFound {
+		t.Errorf("of no object: %v", err)
+	}
+}
+
+// A node that is partitioned still talks to its clients, but can't keep their mirrors current.
+func TestMirrorGoesStale(t *testing.T) {
+	var cut atomic.Bool
+	nodes, _ := startThree(t, func(i int, cfg *Config) {
+		cfg.Data, cfg.Durability, cfg.Link = "", "memory", func(raft.ID) bool { return i != 0 || !cut.Load() }
+	})
+	cl := dial(t, nodes[0])
+	defer cl.Close()
+	deployBank(t, cl)
+	m := mirrorOf(t, cl, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second / 2})
+	is := func(code client.Code) func() bool {
+		return func() bool {
+			time.Sleep(TickInterval)
+			_, err := m.Get(t.Context(), "pair", "a")
+			return client.CodeOf(err) == code
+		}
+	}
+	loaded := time.Now()
+	awaitThat(t, "heartbeats", func() bool { return is(client.CodeOK)() && time.Since(loaded) > time.Second })
+	cut.Store(true)
+	cutAt := time.Now()
+	awaitThat(t, "staleness", is(client.CodeStale))
+	if since, age := time.Since(cutAt), m.Age(); age < since-TickInterval {
+		t.Errorf("an age of %v, %v after the partition", age, since)
+	}
+	cut.Store(false)
+	awaitThat(t, "recovery", is(client.CodeOK))
+}
+
+// A value comes in pages from one version, and a consumer that takes long over a large one may
+// have a larger backlog.
+func TestWatchLargeValue(t *testing.T) {
+	_, cl := solo(t, Config{})
+	deployBank(t, cl)
+	mustCall(t, cl, "bank", "fill", 1, 4000, 1000)
+	mustCall(t, cl, "bank", "nest")
+	want, err := cl.Get(t.Context(), "bank")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := watchAt(t, cl, client.WatchOptions{Object: "bank"})
+	if e := w.picture(); !reflect.DeepEqual(e.Value, want) {
+		t.Error("the initial value differs from the state")
+	}
+	const calls = 3 * backlogBytes / 1_000_000
+	for i := range calls {
+		mustCall(t, cl, "bank", "fill", 1, 100, 10_000+i)
+	}
+	for i := range calls {
+		if e := w.next(); e.Kind != client.WatchChanged || len(e.Changes) != 100 {
+			t.Fatalf("%v with %d changes, want call %d", e.Kind, len(e.Changes), i)
+		}
+	}
+}
+
+// Updates are in memory once, and at the node's limit the slow watches lag, not the others.
+func TestWatchBudget(t *testing.T) {
+	n, cl := solo(t, Config{})
+	const limit, size = 1 << 20, 40_000
+	n.watching.limit.Store(limit)
+	o := client.WatchOptions{Object: "tally", Path: []any{"data", "x"}}
+	var slow []*watcher
+	for range 30 {
+		slow = append(slow, watchAt(t, cl, o))
+		slow[len(slow)-1].picture()
+	}
+	quick := watchAt(t, cl, o)
+	quick.picture()
+	for i := range 60 {
+		mustCall(t, cl, "tally", "put", "x", fmt.Sprint(i, strings.Repeat("x", size)))
+		if e := quick.next(); e.Kind != client.WatchChanged || n.watching.Load() > limit {
+			t.Fatalf("call %d: %v, with %d bytes held", i, e.Kind, n.watching.Load())
+		}
+		if shed := n.watching.shed.Load(); shed > 0 && i*size < limit/2 {
+			t.Fatalf("out of memory after %d calls", i)
+		}
+	}
+	for _, w := range slow {
+		for w.next().Kind != client.WatchValue {
+		}
+	}
+}
+
+// A subscription has its position when Watch returns, and a quiet one keeps up with the
+// other topics.
+func TestWatchQuietTopic(t *testing.T) {
+	n, cl := solo(t, Config{})
+	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
+		t.Fatal(err)
+	}
+	const noise = 30
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	moved := false
+	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: heartbeatMin, OnProgress: func(p client.Progress) {
+		if p.Seq > noise && !moved {
+			moved = true
+			n.watches.replaced(raft.Index(p.Index)) // it has to resume
+			mustCall(t, cl, "tally", "shout", 2)
+		}
+	}})
+	mustCall(t, cl, "tally", "shout", 1)
+	for e, err := range events {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if moved {
+			if e.Event.Values[0] != int64(2) {
+				t.Errorf("after resuming: %+v", e)
+			}
+			return
+		}
+		for range noise {
+			mustCall(t, cl, "tally", "inc")
+		}
+	}
+	t.Error("an event is missing")
+}
