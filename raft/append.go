@@ -89,7 +89,7 @@ func (r *Raft) sendHeartbeat(p *progress) {
 		if r.cfg.LeaseMs != 0 {
 			m.Sent = r.time
 		}
-	case commit <= p.commitSent || !r.newsDue && p.commitSent >= p.awaited:
+	case commit <= p.commitSent || !r.newsDue && !p.eager && p.commitSent >= p.awaited:
 		return
 	}
 	p.commitSent = max(p.commitSent, commit)
@@ -406,6 +406,14 @@ func (r *Raft) maybeCommit() {
 	}
 	r.commitTo(i)
 	r.configCommitted()
+}
+
+// AnnounceCommits sets whether this leader sends a member each new commit index at once,
+// rather than with the next append or tick. It holds until the term ends.
+func (r *Raft) AnnounceCommits(to ID, atOnce bool) {
+	if p := r.progressOf(to); p != nil {
+		p.eager = atOnce
+	}
 }
 
 // announce sends a commit index to all members at once.

@@ -30,6 +30,9 @@ type ConfigChange struct {
 	Add []Member
 	// Remove takes members of any role out, for good: see Configuration.Removed.
 	Remove []ID
+	// Expire takes observers out without barring their ids. They have never voted, so one that
+	// returns with its log can be added again.
+	Expire []ID
 	// Promote makes learners voters.
 	Promote []ID
 	// Demote makes voters learners.
@@ -87,6 +90,9 @@ func (c Configuration) Voters() (ids []ID) {
 	}
 	return ids
 }
+
+// Full reports whether there is no room for another member.
+func (c Configuration) Full() bool { return len(c.Members) >= membersMax }
 
 // Joint tells whether two majorities are needed (§4.3).
 func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
@@ -328,7 +334,7 @@ func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 // apply returns the configuration after the change.
 func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	next := Configuration{Members: slices.Clone(c.Members), Removed: slices.Clone(c.Removed)}
-	if len(change.Add)+len(change.Remove)+len(change.Promote)+len(change.Demote) == 0 {
+	if len(change.Add)+len(change.Remove)+len(change.Expire)+len(change.Promote)+len(change.Demote) == 0 {
 		return next, fmt.Errorf("%w: nothing to change", ErrBadConfig)
 	}
 	for _, id := range change.Remove {
@@ -345,6 +351,13 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 			at = (at + 1) % n
 			next.Removed = slices.Delete(next.Removed, at, at+1)
 		}
+	}
+	for _, id := range change.Expire {
+		i, ok := next.find(id)
+		if !ok || next.Members[i].Role != Observer {
+			return next, fmt.Errorf("%w: %v is not an observer", ErrBadConfig, id)
+		}
+		next.Members = slices.Delete(next.Members, i, i+1)
 	}
 	for _, m := range change.Add {
 		i, ok := next.find(m.ID)

@@ -46,6 +46,7 @@ type progress struct {
 
 	commitSent Index // the highest commit that it was told
 	awaited    Index // the highest commit that it is to be told at once
+	eager      bool  // it is told every commit at once
 	roundSent  uint64
 	roundAcked uint64
 	heardAt    uint64 // tick of its last answer

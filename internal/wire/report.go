@@ -16,6 +16,7 @@ type Report struct {
 	Memory   int64      // bytes that its process may use; 0: unknown
 	Faulty   bool       // its disk is full, its state diverged, or its log may have lost entries
 	Slow     bool       // its disk is much slower than those of the others
+	Watched  bool       // it serves watches, and wants each commit at once; since version 6
 }
 
 // Clock is the leader's log clock at a moment when its log ended at Index.
@@ -41,6 +42,7 @@ const (
 const (
 	reportFaulty = 1 << iota
 	reportSlow
+	reportWatched
 )
 
 func appendReport(b []byte, r *Report) []byte {
@@ -50,6 +52,9 @@ func appendReport(b []byte, r *Report) []byte {
 	}
 	if r.Slow {
 		flags |= reportSlow
+	}
+	if r.Watched {
+		flags |= reportWatched
 	}
 	b = codec.AppendInt(appendFrameHead(b, 7, FrameReport), min(max(r.ClockMs, -clockMsMax), clockMsMax))
 	b = codec.AppendInt(codec.AppendUint(b, uint64(r.Applied)), int64(r.Priority))
@@ -70,7 +75,7 @@ func decodeReport(frame []byte) (*Report, error) {
 		ClockMs: within("clock", clockMsMax), Applied: raft.Index(r.Uint()), Priority: int(within("priority", PriorityMax)),
 		Expect: int(r.UintIn("report expecting voters", 0, expectMax)), Memory: int64(r.UintIn("report with memory", 0, memoryMax)),
 	}
-	flags := r.UintIn("report with flags", 0, reportFaulty|reportSlow)
-	report.Faulty, report.Slow = flags&reportFaulty != 0, flags&reportSlow != 0
+	flags := r.UintIn("report with flags", 0, reportFaulty|reportSlow|reportWatched)
+	report.Faulty, report.Slow, report.Watched = flags&reportFaulty != 0, flags&reportSlow != 0, flags&reportWatched != 0
 	return report, r.End()
 }

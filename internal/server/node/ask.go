@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -178,8 +179,12 @@ func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 // election timeout.
 const refusalsMax = 6
 
-// joinRefused hears of the leader that a member has this node's name.
+// joinRefused hears from the leader that a member has this node's name, or that there is no room.
 func (l *loop) joinRefused(why *wire.JoinRefused) error {
+	if why.By == 0 {
+		l.log.Error("this node can't join yet", "why", replica.ErrClusterFull)
+		return nil
+	}
 	if _, in := l.replica.Configuration().Member(l.id); in {
 		return nil
 	}

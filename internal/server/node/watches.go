@@ -19,6 +19,9 @@ const (
 	aliveEvery = time.Second
 	// heartbeatMin is the shortest interval at which a watch gets progress.
 	heartbeatMin = 100 * time.Millisecond
+	// watchedFor is how long after its last watch a node still has commits announced at once:
+	// those who wait for a lock come and go.
+	watchedFor = 10 * time.Second
 	// leaderlessTicks is for how long a node may hear no leader, or lack entries of its, before
 	// it ends its watches, 3 s: it may be cut off or its disk full, and the others go on.
 	leaderlessTicks = 150
@@ -52,6 +55,8 @@ type watches struct {
 	index, seq            uint64    // distributed so far
 	current               time.Time // when the last confirmed probe was sent
 	probing               bool
+	watched               bool      // what the replica was told
+	usedAt                time.Time // when there last was a watch
 	aliveAt               time.Time
 	clock                 int64 // of the node at that time
 }
@@ -335,6 +340,13 @@ func (s *watches) tick() {
 	alive := now.Sub(s.aliveAt) >= aliveEvery-heartbeatMin/2 && clock != s.clock
 	if alive {
 		s.aliveAt, s.clock = now, clock
+	}
+	if len(s.all) > 0 {
+		s.usedAt = now
+	}
+	if watched := now.Sub(s.usedAt) < watchedFor; watched != s.watched {
+		s.watched = watched
+		s.node.inbox.do(func(l *loop) { l.replica.SetWatched(watched) })
 	}
 	due := len(s.wanted) > 0
 	for w := range s.all {

@@ -12,7 +12,8 @@ import (
 // roster; membership.go builds the roster and proposes the change.
 //
 // No change lowers fault tolerance. A voter loses its vote only if it is down, and only in
-// the same step in which a healthy learner gains one. Observers are never touched.
+// the same step in which a healthy learner gains one. An observer that stays down expires, and
+// joins again if it returns.
 
 const (
 	// replaceAfterMs is how long a voter must be down, and a learner of the same name
@@ -86,7 +87,20 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}
 	}
+	if o, ok := longestDown(r.members, r.deadAfterMs); ok {
+		return raft.ConfigChange{Expire: []raft.ID{o.ID}}, fmt.Sprintf("expiring observer %s, which has been down for %d s", o.Name, o.downMs/1000)
+	}
 	return raft.ConfigChange{}, ""
+}
+
+// longestDown returns the observer that has been down longest, if that is at least leastMs.
+func longestDown(members []standing, leastMs int64) (observer standing, ok bool) {
+	for _, m := range members {
+		if m.Role == raft.Observer && m.downMs >= leastMs && m.downMs > observer.downMs {
+			observer, ok = m, true
+		}
+	}
+	return observer, ok
 }
 
 // stableLearners returns the learners that may be promoted, the best one first.

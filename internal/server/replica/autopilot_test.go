@@ -64,7 +64,7 @@ func TestNextChange(t *testing.T) {
 }
 
 // From any roster the policy comes to rest, and no step lowers fault tolerance or touches
-// an observer.
+// an observer, except to expire a dead one.
 func TestNextChangeNeverHarms(t *testing.T) {
 	tolerance := func(r roster) int {
 		voters, up := 0, 0
@@ -106,7 +106,10 @@ func TestNextChangeNeverHarms(t *testing.T) {
 				} else if slices.Contains(change.Demote, m.ID) {
 					m.Role, m.demotedMs = raft.Learner, 0
 				}
-				if !slices.Contains(change.Remove, m.ID) {
+				if slices.Contains(change.Expire, m.ID) && (m.Role != raft.Observer || m.downMs < r.deadAfterMs) {
+					t.Fatalf("%s in %+v", what, r)
+				}
+				if !slices.Contains(slices.Concat(change.Remove, change.Expire), m.ID) {
 					next.members = append(next.members, m)
 				}
 			}
@@ -194,6 +197,38 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 	c.set("autopilot", 1)
 	if c.wantMembers(1, "voters=1,2,4 removed=3", 3); again.r.AwaitsVote() {
 		t.Error("the new voter still waits for its vote")
+	}
+}
+
+// A dead observer expires, and comes back with its data.
+func TestObserverExpires(t *testing.T) {
+	c := newTrio(t, 1, 2)
+	c.set("dead_after", 10)
+	o := c.member(2)
+	o.down = true
+	c.wantMembers(9, "voters=1 observers=2,3", 1)
+	c.wantMembers(3, "voters=1 observers=3", 1)
+	c.inc(1)
+	o.start(raft.Configuration{})
+	o.r.cfg.Self.Role = raft.Observer
+	c.until("its return", func() bool {
+		if me := o.r.JoinRequest(); me != nil {
+			o.send(1, wire.PeerMessage{Join: me})
+		}
+		return o.r.Applied().Index == c.leader().r.Applied().Index
+	})
+	c.wantMembers(12, "voters=1 observers=2,3", 1)
+	c.wantEqual()
+}
+
+// A follower that serves watches applies a call without waiting for a tick.
+func TestWatchedFollowerHearsOfCommits(t *testing.T) {
+	c := newTrio(t, 3, 0)
+	c.member(2).r.SetWatched(true)
+	c.ticks(secondTicks)
+	res, _ := c.ask(1, wire.Request{Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)})
+	if watched, other := c.member(2).r.Applied().Index, c.member(3).r.Applied().Index; uint64(watched) != res.Index || other >= watched {
+		t.Errorf("after the call at %d, the watched follower is at %d and the other at %d", res.Index, watched, other)
 	}
 }
 

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -18,6 +19,19 @@ type pilot struct {
 	// entry of this term, or the leader's last change of that state.
 	awaited raft.Index
 	voters  int // the target that the leader proposed last, until awaited is applied
+}
+
+// ErrClusterFull is returned when a node asks to join, and no member can make room for it.
+var ErrClusterFull = fmt.Errorf("%w: the cluster has 128 members, and no observer is down; remove one with 'syncsh member remove'", raft.ErrBadConfig)
+
+// makeRoom extends the change that adds a member to a full cluster: the observer that has been down
+// longest expires, even if the autopilot is off.
+func (r *Replica) makeRoom(change *raft.ConfigChange) bool {
+	o, ok := longestDown(r.roster().members, r.ElectionTimeoutMs())
+	if ok {
+		change.Expire = []raft.ID{o.ID}
+	}
+	return ok
 }
 
 // submitMember proposes an operator's change. Parts that are done already are left out, as

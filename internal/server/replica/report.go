@@ -14,6 +14,8 @@ const (
 	reportEveryMs = 200
 	// reportFreshMs is how long a report counts.
 	reportFreshMs = 2000
+	// watchedSince is the machine version from which every leader can read Report.Watched.
+	watchedSince = 3
 	// observeTicks is how often the leader reviews the members and runs its policies.
 	observeTicks = 5
 	// lagMs: a member is caught up if it has applied what was committed one to two times
@@ -23,9 +25,10 @@ const (
 
 // reports is the part of a replica that sends reports or, as the leader, collects them.
 type reports struct {
-	sentAt int64     // ms of ticks
-	sentIn raft.Term // the term whose leader has been sent one
-	slow   bool      // see SetSlow
+	sentAt  int64     // ms of ticks
+	sentIn  raft.Term // the term whose leader has been sent one
+	slow    bool      // see SetSlow
+	watched bool      // see SetWatched
 
 	quotaRetryAt int64 // ms of ticks; see deriveQuota
 
@@ -53,6 +56,10 @@ type observed struct {
 // Leader placement skips it meanwhile.
 func (r *Replica) SetSlow(slow bool) { r.reports.slow = slow }
 
+// SetWatched tells the replica whether its node serves watches. The leader then announces each
+// commit to it at once, which costs a message.
+func (r *Replica) SetWatched(watched bool) { r.reports.watched, r.reports.sentIn = watched, 0 }
+
 // report sends this member's report to the leader if one is due.
 func (r *Replica) report() {
 	s, leader := &r.reports, r.Leader()
@@ -62,7 +69,8 @@ func (r *Replica) report() {
 	s.sentIn, s.sentAt = r.Term(), r.ran
 	r.tell(leader, wire.PeerMessage{Report: &wire.Report{
 		ClockMs: r.wall, Applied: r.applied.Index, Priority: r.cfg.Priority, Expect: r.expects(), Slow: s.slow, Memory: r.cfg.Memory,
-		Faulty: r.full != nil || r.consistency.diverged || r.Untrusted(),
+		Faulty:  r.full != nil || r.consistency.diverged || r.Untrusted(),
+		Watched: s.watched && r.applied.Version >= watchedSince,
 	}})
 }
 
@@ -72,6 +80,7 @@ func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	if _, member := r.Configuration().Member(from); !member || !r.IsLeader() {
 		return
 	}
+	r.raft.AnnounceCommits(from, report.Watched)
 	o := r.observed(from)
 	o.Report, o.reported, o.reportedAt = *report, true, r.ran
 	if o.clock = report.ClockMs - int64(r.mono); r.clocks.mayJump {
