@@ -32,18 +32,50 @@ const (
 // queues, and clientsLimit how many clients.
 func unprovenLimit() int { return min(unprovenMax, max(FilesMax()-filesReserved, 8)/8) }
 
-func clientsLimit() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
+func (n *Node) clientsLimit() int {
+	return max(4, min(clientsMax, n.connectionsMax(), FilesMax()-filesReserved-2*unprovenLimit()))
+}
 
-// usersLimit is the number of clients at which users and HTTP are refused. The rest is for
+// usersLimit is the number of clients at which users and HTTP are refused. The rest is reserved for
 // administrators: else one user could keep out the one who wants to remove it.
-func usersLimit() int { return clientsLimit() - clientsLimit()/8 }
+func (n *Node) usersLimit() int { return n.clientsLimit() - max(n.clientsLimit()/8, 1) }
+
+// countClient counts a connection unless the node is at usersLimit. n.clients.Add(-1) undoes that.
+func (n *Node) countClient() bool {
+	if n.clients.Add(1) <= int64(n.usersLimit()) {
+		return true
+	}
+	n.clients.Add(-1)
+	n.log.Warn("too many connections: only probes and administrators get in", "limit", n.usersLimit(), "open_files", FilesMax(), "memory_allows", n.connectionsMax())
+	return false
+}
+
+// admitClient counts a connection of the native protocol until leave is called. If the reserve
+// is full too, an administrator takes the place of the oldest in it: without a key, everybody is one.
+func (n *Node) admitClient(c *caller) (leave func(), err error) {
+	switch _, inProcess := c.socket.(pipeEnd); {
+	case inProcess: // takes no file, and HTTP needs one for its probes
+		return func() {}, nil
+	case n.countClient():
+		return func() { n.clients.Add(-1) }, nil
+	case c.user.Name != "" && !c.user.Rights.Allow(access.Need{Right: access.Admin}):
+		return nil, fmt.Errorf("node %s has %d clients, the most that its memory and open file limit allow", n.cfg.Name, n.usersLimit())
+	}
+	entry := &caller{Conn: c.socket} // stays in its queue when the socket is greeted
+	n.unproven.enter(entry, reserved, n.clientsLimit()-n.usersLimit())
+	n.clients.Add(1)
+	return func() {
+		n.unproven.leave(entry)
+		n.clients.Add(-1)
+	}, nil
+}
 
 // unprovenLimitNow may be higher than unprovenLimit while the cluster has no key. Then an unproven
 // connection takes 5 KB and may be a client's, so they also get what clients leave.
 func (n *Node) unprovenLimitNow() int {
 	limit := unprovenLimit()
 	if n.keys() == nil {
-		limit = max(limit, (clientsLimit()-int(n.clients.Load()))/2)
+		limit = max(limit, (n.clientsLimit()-int(n.clients.Load()))/2)
 	}
 	return limit
 }
@@ -53,7 +85,7 @@ func (n *Node) unprovenLimitNow() int {
 // Members have a queue of their own: they get in however many others wait.
 type unproven struct {
 	mu     sync.Mutex
-	queues [3][]net.Conn // the oldest first
+	queues [4][]net.Conn // the oldest first
 
 	lastStreamer time.Time // when the newest of the streamers came
 }
@@ -63,6 +95,7 @@ const (
 	fromAnywhere = iota
 	fromMember   // from the address of one
 	streamers    // they speak HTTP/2
+	reserved     // administrators beyond usersLimit, who are known
 )
 
 func (u *unproven) enter(conn net.Conn, which, most int) {
@@ -146,7 +179,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 	}()
 	conn.SetDeadline(time.Now().Add(helloTimeout)) //nolint:errcheck // reading reports it
 	role, err := wire.Role(0), error(nil)
-	c := &caller{Conn: conn, known: func() { n.unproven.leave(conn) }}
+	c := &caller{Conn: conn, socket: conn, known: func() { n.unproven.leave(conn) }}
 	var leave func()
 	if within == nil {
 		c.Conn, c.user, leave, err = n.prove(conn)
@@ -197,8 +230,9 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 // caller is the other side of a connection.
 type caller struct {
 	net.Conn
-	user  access.User // as of the login; empty: a member, an administrator, or anybody while there is no key
-	known func()      // is called once the greeting is over
+	socket net.Conn    // under the encryption
+	user   access.User // as of the login; empty: a member, an administrator, or anybody while there is no key
+	known  func()      // is called once the greeting is over
 }
 
 // greeted is called once the other side is known: it may take its time from now on.
@@ -214,3 +248,7 @@ func refuse(conn net.Conn, why wire.Refusal) {
 	conn.SetWriteDeadline(time.Now().Add(time.Second))         //nolint:errcheck
 	conn.Write(wire.EndFrame(wire.AppendRefuse(b, why), mark)) //nolint:errcheck
 }
+
+func clientsLimit() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
+
+func usersLimit() int { return clientsLimit() - clientsLimit()/8 }

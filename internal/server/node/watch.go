@@ -31,9 +31,6 @@ const (
 	batchBytes = 64 << 10
 )
 
-// ErrWatchLimit is returned when the node has as many watches as it allows.
-var ErrWatchLimit = &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d watches are open at this node", watchesMax)}
-
 // Watch is a subscription to a path or a topic. One goroutine consumes it: Start, for a path
 // Load, then Next until that fails, and always Close.
 //
@@ -140,10 +137,10 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	if malformed != nil {
 		return bad("path of the watch: %v", malformed)
 	}
-	if s.open.Add(1) > watchesMax {
+	if limit := min(watchesMax, s.node.connectionsMax()); s.open.Add(1) > int64(limit) { // one connection can carry many
 		s.open.Add(-1)
-		s.node.log.Warn("a watch was refused: too many are open", "limit", watchesMax)
-		return nil, ErrWatchLimit
+		s.node.log.Warn("a watch was refused: too many are open", "limit", limit)
+		return nil, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d watches are open at this node", limit)}
 	}
 	w = &Watch{
 		s: s, user: user, spec: spec, keys: keys, mode: req.Mode, began: time.Now(), interrupt: interrupt,

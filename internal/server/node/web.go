@@ -26,6 +26,9 @@ type WebConn struct {
 	net.Conn
 	Open   bool // everybody is let in: the cluster has no key
 	Secure bool // it is under TLS
+	// Surplus is set if the node has no room for another client. The connection is to get one
+	// short response, and may be closed at any time.
+	Surplus bool
 
 	known func()
 	leave func() // nil: not handed to the HTTP server
@@ -34,7 +37,11 @@ type WebConn struct {
 
 // Known is called once somebody has logged in on the connection: until then it may have
 // to make room for others.
-func (c *WebConn) Known() { c.known() }
+func (c *WebConn) Known() {
+	if !c.Surplus {
+		c.known()
+	}
+}
 
 // Close ends the connection.
 func (c *WebConn) Close() error {
@@ -76,35 +83,28 @@ func (l webListener) Addr() net.Addr { return l.n.listener.Addr() }
 // errWeb is how prove ends for a connection that speaks HTTP.
 var errWeb = errors.New("it speaks HTTP")
 
-// giveWeb hands a connection over, once there is room for another client: a page that
-// asks for much at once waits, as its browser would not try again.
+// giveWeb hands a connection over. A surplus one stays among the unproven, which bounds those.
 func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
-	for by := time.Now().Add(helloTimeout); ; {
-		if n.clients.Add(1) <= int64(usersLimit()) {
-			break
-		}
-		n.clients.Add(-1)
-		if time.Now().After(by) || n.ctx.Err() != nil {
-			n.log.Debug("too many connections: an HTTP client was rejected", "from", w.RemoteAddr())
-			w.known()
-			w.Conn.Close()
-			return
-		}
-		time.Sleep(TickInterval)
-	}
+	w.Surplus = !n.countClient()
 	w.SetDeadline(time.Time{}) //nolint:errcheck // reading reports it
 	if w.Open {
-		w.known()
+		w.Known()
 	}
 	w.leave = func() {
-		w.known()
-		n.clients.Add(-1)
+		if w.known(); !w.Surplus {
+			n.clients.Add(-1)
+		}
 	}
 	select {
 	case n.web.conns <- conn:
 	case <-n.ctx.Done():
 		w.Close()
 	}
+}
+
+// Overloaded logs, at a limited rate, that an HTTP request was refused because of a limit.
+func (n *Node) Overloaded(why string) {
+	n.log.Warn("overloaded: an HTTP request was refused", "why", why)
 }
 
 // Login tells who a name and a secret belong to; the error is a secure.Refusal.

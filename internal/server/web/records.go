@@ -90,8 +90,7 @@ func (st *stream) text(u *node.Update) ([]byte, error) {
 	})
 }
 
-// picture returns an encoder that turns the pages of an initial value into one message, up to
-// the end of its value.
+// picture returns an encoder that turns the pages of an initial value into one message.
 func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
 	var tables []*jsonvalue.Table // that are open, the outermost first
 	r := &record{exact: st.o.exact}
@@ -101,7 +100,7 @@ func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
 			r.name(st.spec.Object).raw(`,"path":`).list(st.path).raw(`,"value":`)
 		}
 		if value := whole(p); value != nil {
-			r.value(value)
+			r.value(value).raw("}]\n\n")
 			return r.b, r.err
 		}
 		if p.First {
@@ -115,7 +114,9 @@ func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
 			}
 		}
 		if !p.More {
-			r.b, tables = t.AppendEnd(r.b), tables[:len(tables)-1]
+			if r.b, tables = t.AppendEnd(r.b), tables[:len(tables)-1]; len(tables) == 0 {
+				r.raw("}]\n\n")
+			}
 		}
 		return r.b, r.err
 	}

@@ -195,12 +195,32 @@ func (s *Server) asUser(serve handler) http.Handler {
 		a, err := s.account(r)
 		if err == nil {
 			defer a.release()
-			err = serve(w, r, a)
+			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
+				err = serve(w, r, a)
+			}
+		}
+		if s.node != nil && problemCode(err) == client.CodeOverloaded {
+			s.node.Overloaded(problemOf(err).Detail)
 		}
 		if err != nil && !comeBack(w, r, err) {
 			writeProblem(w, err)
 		}
 	})
+}
+
+var errNoRoom = &client.Error{Code: client.CodeOverloaded, Message: "the node has too many connections"}
+
+// surplus reports whether a request came on a connection beyond the node's limit.
+func surplus(r *http.Request) bool {
+	conn, _ := r.Context().Value(connKey{}).(*node.WebConn)
+	return conn != nil && conn.Surplus
+}
+
+// getsIn reports whether a request is served even then: monitoring, and what an administrator
+// asks for, unless that is a stream.
+func (a *account) getsIn(r *http.Request) bool {
+	return slices.Contains([]string{"/metrics", "/v1/status", "/v1/members"}, r.URL.Path) ||
+		a.user.Rights.Allow(access.Need{Right: access.Admin}) && !isStream(r)
 }
 
 // guarded keeps out what other sites have a person's browser ask for.
@@ -209,6 +229,9 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		// Some proxies keep an answer that says nothing of it.
 		w.Header().Set("Cache-Control", "no-store")
+		if surplus(r) {
+			w.Header().Set("Connection", "close")
+		}
 		if r.ContentLength != 0 { // also of a body that nobody reads: an answer comes behind it
 			http.NewResponseController(w).SetReadDeadline(time.Now().Add(arrivingTimeout)) //nolint:errcheck // reading reports it
 		}

@@ -63,13 +63,16 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 // id, and the browser would forget the last one.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	later := problemOf(err).Status == http.StatusServiceUnavailable
-	streams := strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/")
-	if !later || r.Header.Get("Accept") != "text/event-stream" || !streams {
+	if !later || r.Header.Get("Accept") != "text/event-stream" || !isStream(r) {
 		return false
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	send(w, []byte(reconnectAfter)) //nolint:errcheck // the client is gone
 	return true
+}
+
+func isStream(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/")
 }
 
 // stream is the response to a watch or a mirror.
@@ -248,7 +251,7 @@ func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, 
 	if err := pages(st.picture(index)); err != nil {
 		return err
 	}
-	return st.flush([]byte("}]\n\n"))
+	return st.flush(nil)
 }
 
 // send sends updates as one message, and returns its size. Without any it keeps the stream alive.
