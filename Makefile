@@ -12,7 +12,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE := ./internal/server/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/server/replica/...
 
 .DEFAULT_GOAL := help
-.PHONY: help unattended million upgrade build run test loaded check race sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help unattended million upgrade build run test loaded check race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -87,6 +87,9 @@ ifeq ($(CC_FOUND),)
 else
 	CGO_ENABLED=1 GOGC=100 $(GO) test -race -short -timeout 10m $(RACE)
 endif
+
+model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000
+	$(GO) test -count=1 -timeout 240m -run '^TestModel$$' ./internal/test/model -seeds $${SEEDS:-1000}
 
 sim: ## long simulation: SEEDS=10000 clusters, PROGRAMS=10000 generated scripts, LUA=100000 against real Lua
 	SYNCSH_SIM_SEEDS=$${SEEDS:-10000} $(GO) test -count=1 -timeout 240m -v -run '^TestSeeds$$' ./internal/test/simulator

@@ -38,6 +38,7 @@ var allowed = map[string][]string{
 	"internal/access":         {"internal/codec", "internal/command"},
 	"internal/test/arch":      {},
 	"internal/server/memory":  {},
+	"internal/test/model":     {},
 	"internal/test/mutant":    {},
 	"internal/lua":            {},
 	"internal/generate":       {"internal/command", "internal/lua/signature"},

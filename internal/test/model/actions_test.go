@@ -1,0 +1,146 @@
+package model
+
+import (
+	_ "embed"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// The migration of bonus pays into accounts. Instances sort both before and after their
+// prototypes, because migrations run in the order of names.
+var (
+	prototypes = []string{"accounts", "bonus"}
+	instances  = []string{"a1", "a2", "z1", "z2"}
+	objects    = append(prototypes[:2:2], instances...)
+)
+
+// action makes the next command of a run. It may read the state before the command's entry.
+type action struct {
+	name    string
+	weight  int
+	command func(g *generator) []byte
+}
+
+var actions = []action{
+	{"add", 8, func(g *generator) []byte { return g.call("add", 1+g.IntN(4), 1+g.IntN(9)) }},
+	{"pay", 4, func(g *generator) []byte { return g.call("pay", 1+g.IntN(4), 1+g.IntN(9)) }},
+	{"draw", 2, func(g *generator) []byte { return g.call("draw") }},
+	{"churn", 12, func(g *generator) []byte { return g.call("churn", 1+g.IntN(8)) }},
+	{"churn and fail", 3, func(g *generator) []byte { return g.call("churn", 4, pick(g, "", "error", "cycle", "budget", "stack")) }},
+	{"shrink", 1, func(g *generator) []byte { return g.call("shrink") }},
+	{"arm", 16, func(g *generator) []byte {
+		return g.call("arm", pick(g, "ring", "ring", "ring", "ring", "grow", "cross", "flaky", "optional"), 250*g.IntN(12))
+	}},
+	{"disarm", 1, func(g *generator) []byte { return g.call("disarm") }},
+	{"repeat", 2, func(g *generator) []byte { return pick(g, g.sent[max(len(g.sent)-4, 0):]...) }},
+	{"tick", 40, func(*generator) []byte { return command.AppendTick(nil) }},
+	{"retry timers", 1, func(*generator) []byte { return command.AppendTimers(nil, command.RetryTimers, 0) }},
+	{"discard timer", 1, func(g *generator) []byte {
+		return command.AppendTimers(nil, command.DiscardTimers, pick(g, append(failedTimers(g.m), 1)...))
+	}},
+	{"create", 5, func(g *generator) []byte {
+		return command.AppendCreate(nil, 0, 0, pick(g, instances...), pick(g, prototypes...))
+	}},
+	{"drop", 2, func(g *generator) []byte { return command.AppendDrop(nil, 0, 0, pick(g, objects...)) }},
+	{"deploy", 4, func(g *generator) []byte {
+		versions, raise := versionsOf(g.m), g.IntN(3) > 0
+		var scripts []command.Script
+		for _, name := range pick(g, prototypes, prototypes[:1], prototypes[1:]) {
+			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, lean: g.IntN(6) == 0, payAt: g.IntN(5)}
+			if raise {
+				c.version++
+			}
+			scripts = append(scripts, c.script())
+		}
+		return deploy(scripts...)
+	}},
+	{"deploy module", 2, func(g *generator) []byte { return deploy(money(g.IntN(2) == 0)) }},
+	{"quota", 2, func(g *generator) []byte {
+		return command.AppendSetting(nil, 0, 0, "state_bytes", float64(pick(g, 0, 0, g.m.Usage().Bytes+g.Int64N(1500))))
+	}},
+}
+
+// generator is what actions draw from.
+type generator struct {
+	*rand.Rand
+	*recorder
+	serial uint64
+	sent   [][]byte // in the session
+}
+
+const session = 42
+
+func (g *generator) next() action {
+	total := 0
+	for _, a := range actions {
+		total += a.weight
+	}
+	for i, n := 0, g.IntN(total); ; i++ {
+		if n -= actions[i].weight; n < 0 {
+			return actions[i]
+		}
+	}
+}
+
+func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
+
+// call calls a method of a random object, half of the time in a session.
+func (g *generator) call(method string, args ...any) []byte {
+	cmd := call(pick(g, objects...), method, args...)
+	if g.IntN(2) == 0 {
+		g.serial++
+		cmd = command.AppendIn(nil, cmd, session, g.serial, max(g.serial, 5)-5)
+		g.sent = append(g.sent, cmd)
+	}
+	return cmd
+}
+
+func call(object, method string, args ...any) []byte {
+	return command.AppendCall(nil, 0, 0, object, method, must(client.EncodeArgs(args...)))
+}
+
+func deploy(scripts ...command.Script) []byte { return command.AppendDeploy(nil, 0, 0, scripts) }
+
+var (
+	//go:embed testdata/object.lua
+	objectSource string
+	//go:embed testdata/junk.lua
+	junkSource string
+)
+
+// config selects a variant of testdata/object.lua.
+type config struct {
+	name     string
+	version  int
+	stepwise bool
+	lean     bool // without the method optional
+	idle     bool // migrate changes nothing
+	payAt    int  // the step of bonus that pays into accounts; 0: none
+}
+
+func (c config) script() command.Script {
+	if c.name == "accounts" {
+		c.payAt = 0
+	}
+	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, lean = %v, idle = %v, pay_at = %d} %s",
+		c.name, c.version, c.stepwise, c.lean, c.idle, c.payAt, objectSource)}
+}
+
+// money is the module that migrations use. The conversion doesn't commute with a payment.
+func money(bug bool) command.Script {
+	return command.Script{Name: "money.lua", Source: fmt.Sprintf(
+		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}
+}
+
+// clock has a timer that is always due while it spins.
+var clock = command.Script{Name: "clock.lua", Source: `local C = object "clock"
+function C.replicated:spin(on) self.on = on self:turn() end
+function C.replicated:turn() if self.on then after(0, "turn") end end`}
+
+func firstScripts() []command.Script {
+	return []command.Script{money(false), {Name: "junk.lua", Source: junkSource}, clock,
+		config{name: "accounts", version: 1}.script(), config{name: "bonus", version: 1}.script()}
+}

@@ -1,0 +1,135 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// checkHistory stores the run in a data directory and examines it as the CLI would.
+func checkHistory(r *run) error {
+	p := store(r)
+	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
+	if err == nil && len(p.Doubts) > 0 && r.since == 0 {
+		err = errors.New(p.Doubts[0])
+	}
+	return err
+}
+
+// store writes the log with snapshots at random entries.
+func store(r *run) *past.Past {
+	fs, m, random := persist.NewMemFS(), newMachine(), r.random()
+	dir := must(persist.Open("n1", persist.Options{FS: fs, SegmentBytes: 64 << 10, History: persist.History{Bytes: 1 << 40}}))
+	defer dir.Close()
+	check(dir.SetIdentity(persist.Identity{NodeID: 7, Name: "n1", Cluster: strings.Repeat("ab", 16)}))
+	must(dir.Load())
+	for _, e := range r.entries {
+		check(dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: m.Index()}, Entries: []raft.Entry{e.Entry}}))
+		check(dir.Flush())
+		if apply(m, e.Entry, nil); random.IntN(25) == 0 && e.Index >= r.since {
+			s, v := must(dir.CreateSnapshot(m.Index(), 1, raft.Configuration{})), m.Publish()
+			check(v.Dump(s))
+			v.Release()
+			must(s.Finish())
+			check(dir.Compact(m.Index()))
+		}
+	}
+	return must(past.Open("n1", fs))
+}
+
+func checkAt(r *run, p *past.Past) error {
+	for random, n := r.random(), 0; n < 3; n++ {
+		index := random.IntN(len(r.steps))
+		if got := readObjects(must(p.At(context.Background(), uint64(index)))); !reflect.DeepEqual(got, r.steps[index].objects) {
+			return fmt.Errorf("at %d: %v; want %v", index, got, r.steps[index].objects)
+		}
+	}
+	return nil
+}
+
+// checkBlame expects exactly the indexes at which a reader would have seen a new value.
+func checkBlame(r *run, p *past.Past) error {
+	random := r.random()
+	where := place{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
+	var want, got []int
+	var last any
+	for i, s := range r.steps {
+		if value, available := where.in(s); available && value != last {
+			want, last = append(want, i), value
+		}
+	}
+	for _, c := range slices.Backward(must(p.Blame(context.Background(), where.object, where.keys(), uint64(len(r.steps)-1), len(r.steps)))) {
+		if value, _ := where.in(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
+			return fmt.Errorf("blame of %v: %v at %d; want %v", where, decode(c.Value), c.Index, value)
+		}
+		got = append(got, int(c.Index))
+	}
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("blame of %v: indexes %v; want %v", where, got, want)
+	}
+	return nil
+}
+
+// checkRehearse rehearses two periods without a deploy: the longest with the scripts that were
+// in force, and the first, from the empty state, with a migration in steps that changes nothing.
+func checkRehearse(r *run, p *past.Past) error {
+	var from, to, firstEnd, start raft.Index
+	for _, e := range r.entries[3:] {
+		if slices.ContainsFunc(r.steps[e.First():e.Index+1], changesCode) {
+			start = e.Index
+			continue
+		}
+		if start == 0 {
+			firstEnd = e.Index
+		} else if e.Index-start > to-from {
+			from, to = start, e.Index
+		}
+	}
+	if err := rehearse(r, p, describe(must(p.At(context.Background(), uint64(to)))).Scripts, from, to); err != nil || firstEnd == 0 {
+		return err
+	}
+	raised := []command.Script{config{name: "accounts", version: 2, stepwise: true, idle: true}.script()}
+	return errors.Join(rehearse(r, p, raised, 0, firstEnd), rehearse(r, p, raised, r.entries[2].Index, firstEnd))
+}
+
+func changesCode(s step) bool {
+	c := s.command
+	return c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.Drop && slices.Contains(prototypes, c.Object)
+}
+
+func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Index) error {
+	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
+	if err != nil {
+		if end := r.steps[to]; end.running+end.halted > 0 || strings.Contains(err.Error(), "quota") {
+			return nil // a real deploy might fail too
+		}
+		return fmt.Errorf("rehearse from %d to %d: %w", from, to, err)
+	}
+	missing := 0
+	for _, s := range r.steps[from+1 : to+1] {
+		if s.command.Kind == command.Call && s.result.Code != command.CodeOverloaded {
+			missing++
+		}
+	}
+	for _, m := range found.Methods {
+		if len(m.Differences) > 0 {
+			d := m.Differences[0]
+			return fmt.Errorf("rehearse from %d to %d: %s at %d: %s %s", from, to, m.Name, d.Index, d.Kind, d.Error)
+		}
+		if m.Name != "timers" {
+			missing -= int(m.Calls)
+		}
+	}
+	if missing > 0 {
+		return fmt.Errorf("rehearse from %d to %d leaves out %d calls", from, to, missing)
+	}
+	return nil
+}

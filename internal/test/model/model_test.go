@@ -1,0 +1,119 @@
+package model
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+var (
+	seeds   = flag.Uint64("seeds", 9, "number of seeds")
+	seed    = flag.Uint64("seed", 0, "run only this seed, and log its commands")
+	version = flag.Int("version", luafsm.MachineVersion, "machine version")
+)
+
+type oracle struct {
+	name  string
+	check func(*run) error
+}
+
+var oracles = []oracle{
+	{"restore", checkRestore},
+	{"batching", checkBatching},
+	{"stepwise", checkStepwise},
+	{"watch", checkWatch},
+	{"history", checkHistory},
+}
+
+// expected are states that some run must reach, or the oracles would prove little.
+var expected = map[string]func(s step) bool{
+	"several running migrations": func(s step) bool { return s.running > 2 },
+	"a halted migration":         func(s step) bool { return s.halted > 0 },
+	"failed timers":              func(s step) bool { return s.failedTimers > 1 },
+	"a postponed call":           func(s step) bool { return s.result.Code == command.CodeOverloaded },
+	"a full quota":               func(s step) bool { return strings.Contains(s.result.Message, "quota exceeded") },
+	"a stack overflow":           func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
+	"an upgrade during a migration": func(s step) bool {
+		return s.command.Kind == command.Upgrade && s.running > 0 || *version == 2
+	},
+}
+
+func TestModel(t *testing.T) {
+	first, last := uint64(1), *seeds
+	if *seed > 0 {
+		first, last = *seed, *seed
+	}
+	reached := map[string]bool{}
+	for seed := first; seed <= last; seed++ {
+		r := generate(seed, *version)
+		if first == last {
+			t.Log(r)
+		}
+		for _, o := range oracles {
+			if err := o.run(r); err != nil {
+				t.Errorf("%s: %v\nreplay: go test ./internal/test/model -run 'TestModel$' -v -version %d -seed %d", o.name, err, *version, seed)
+			}
+		}
+		for _, s := range r.steps {
+			reached[s.action] = reached[s.action] || s.result.Code == command.CodeOK
+			for name, holds := range expected {
+				reached[name] = reached[name] || holds(s)
+			}
+		}
+	}
+	if first == last {
+		return
+	}
+	for _, a := range actions {
+		if !reached[a.name] {
+			t.Errorf("the action %q never succeeded", a.name)
+		}
+	}
+	for name := range expected {
+		if !reached[name] {
+			t.Errorf("no run had %s", name)
+		}
+	}
+}
+
+// run checks a run, and turns a panic into an error so that its seed is reported.
+func (o oracle) run(r *run) (err error) {
+	defer func() {
+		if p := recover(); p != nil && *seed == 0 {
+			err = fmt.Errorf("panic: %v", p)
+		} else if p != nil {
+			panic(p)
+		}
+	}()
+	return o.check(r)
+}
+
+// The oracles must be able to see: machine version 2 has known faults.
+func TestModelFindsFaultsOfVersion2(t *testing.T) {
+	const seedsMax = 100
+	missing := []struct {
+		check   func(*run) error
+		message string
+	}{
+		{checkRestore, "entry"},
+		{checkDraws, "UUID"},
+		{checkStepwise, "the rows of accounts"},
+		{checkBatching, "overtakes a timer"},
+	}
+	for seed := uint64(1); seed <= seedsMax && len(missing) > 0; seed++ {
+		r := generate(seed, 2)
+		for i, fault := range slices.Backward(missing) {
+			if err := fault.check(r); err != nil && strings.Contains(err.Error(), fault.message) {
+				missing = slices.Delete(missing, i, i+1)
+			}
+		}
+	}
+	for _, fault := range missing {
+		t.Errorf("no seed failed with %q", fault.message)
+	}
+}

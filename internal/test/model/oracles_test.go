@@ -1,0 +1,273 @@
+package model
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// checkRestore replays the log on a machine that is often replaced by one restored from its
+// snapshot, and that makes dry runs and explains calls in between.
+func checkRestore(r *run) error {
+	m, random := newMachine(), r.random()
+	for _, e := range r.entries {
+		switch n := random.IntN(12); {
+		case n < 3 && m.Index() >= r.since:
+			m = restored(m)
+		case n == 3:
+			m.DryRun(r.entries[random.IntN(len(r.entries))].commands[0], e.head.Clock, nil)
+		case n == 4:
+			query(m, command.AppendExplain(nil, "accounts", "churn", must(client.EncodeArgs(8))))
+		}
+		if got := apply(m, e.Entry, nil); got != e.after {
+			return fmt.Errorf("entry %d to %d:\n got %#v\nwant %#v", e.First(), e.Index, got, e.after)
+		}
+	}
+	return nil
+}
+
+// checkBatching applies the commands in entries of their own. While no migration runs, that must
+// change nothing. Otherwise it adds steps, since an entry runs only one, and the guarantees must
+// still hold.
+func checkBatching(r *run) error {
+	m, split := newMachine(), newRecorder(r.seed)
+	for _, e := range r.entries {
+		entries := [][][]byte{e.commands}
+		if !slices.ContainsFunc(r.steps[e.First()-1:e.Index+1], func(s step) bool { return s.running+s.halted > 0 }) {
+			entries = slices.Collect(slices.Chunk(e.commands, 1))
+		}
+		var got summary
+		results := ""
+		for _, commands := range entries {
+			got = apply(m, nextEntry(m, e.head, commands...), nil)
+			results += got.results
+		}
+		if got.digest != e.after.digest || results != e.after.results {
+			return fmt.Errorf("entry %d to %d gives other results or another state when it is split", e.First(), e.Index)
+		}
+		split.clock = e.head.Clock
+		for _, cmd := range e.commands {
+			split.commit(cmd)
+		}
+	}
+	split.since = r.since
+	if _, err := checkTimers(r); err != nil {
+		return err
+	}
+	if err := cmp.Or(checkDraws(r), settle(split), checkDraws(split.run)); err != nil {
+		return err
+	}
+	waiting, err := checkTimers(split.run)
+	if err == nil && len(waiting) > 0 {
+		err = fmt.Errorf("the timers set at these indexes never fired: %v", waiting)
+	}
+	if err != nil {
+		return fmt.Errorf("with one command per entry: %w", err)
+	}
+	return nil
+}
+
+// settle removes all obstacles and ticks as a leader would, until no work is left. Migrations
+// must finish although a timer is always due.
+func settle(r *recorder) error {
+	const ticksMax = 500
+	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
+	if r.steps[len(r.steps)-1].halted > 0 {
+		r.commit(deploy(money(false)))
+	}
+	r.commit(call("clock", "spin", true))
+	for n := 0; r.steps[len(r.steps)-1].running > 0; n++ {
+		if n == ticksMax {
+			return errors.New("a timer starves the migrations")
+		}
+		r.commit(command.AppendTick(nil))
+	}
+	r.commit(call("clock", "spin", false))
+	if l := queryOne(r.m, command.AppendListMigrations(nil), command.DecodeMigrationList); l.Failed > 0 {
+		return fmt.Errorf("a migration stays halted after its module was corrected: %+v", l.Migrations[0])
+	}
+	for n := 0; r.steps[len(r.steps)-1].nextTimer > 0; n++ {
+		if n == ticksMax {
+			return errors.New("the machine never becomes idle")
+		}
+		r.clock = max(r.clock, r.steps[len(r.steps)-1].nextTimer)
+		r.commit(command.AppendTick(nil))
+	}
+	return nil
+}
+
+// checkTimers checks that timers fire at most once, in order, and between migration steps. It
+// returns those that must still fire without an operator or a deploy, by the index that set them.
+func checkTimers(r *run) (waiting map[any]string, err error) {
+	waiting = map[any]string{}
+	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
+	for i, s := range r.steps {
+		current := i > int(r.since)
+		if s.command.Kind == command.Drop && s.result.Code == command.CodeOK {
+			for token, owner := range waiting {
+				if owner == s.command.Object {
+					delete(waiting, token)
+				}
+			}
+		}
+		if s.command.Action == command.DiscardTimers && s.result.Code == command.CodeOK {
+			clear(waiting)
+		}
+		for _, e := range s.events {
+			values := decode(e.Values)
+			token, method := at(values, 1.0), at(values, 2.0)
+			switch {
+			case e.Topic == "armed" && (method == "ring" || method == "cross" || method == "grow" && current):
+				waiting[token] = e.Object
+			case e.Topic == "disarmed":
+				delete(waiting, token)
+			case e.Topic == "rang" && rang[token]:
+				return nil, fmt.Errorf("index %d: the timer set at %v fires again", i, token)
+			case e.Topic == "rang":
+				rang[token] = true
+				delete(waiting, token)
+				if due, ordered := at(values, 3.0).(float64); ordered && current {
+					if due+1 < lastDue[e.Object] { // after rounds up
+						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
+					}
+					lastDue[e.Object] = due
+				}
+			}
+		}
+		if current && s.command.Kind == command.Tick && slices.ContainsFunc(s.events, func(e luafsm.Event) bool { return e.Topic == "step" }) {
+			if due := s.nextTimer; due > 0 && due < lastStep && due == r.steps[i-1].nextTimer {
+				return nil, fmt.Errorf("index %d: a second migration step overtakes a timer that is due", i)
+			}
+			lastStep = s.clock
+		}
+	}
+	return waiting, nil
+}
+
+// checkDraws checks that no two calls or migration steps draw the same UUID.
+func checkDraws(r *run) error {
+	drawn := map[string]bool{}
+	for _, s := range r.steps[r.since:] {
+		for _, e := range s.events {
+			if e.Topic != "step" && e.Topic != "draw" {
+				continue
+			}
+			if drawn[string(e.Values)] {
+				return fmt.Errorf("index %d: %s draws a UUID that was drawn before", e.Index, e.Object)
+			}
+			drawn[string(e.Values)] = true
+		}
+	}
+	return nil
+}
+
+// checkStepwise migrates some states of the run twice: in steps and in one deploy, and the
+// ordinary way, accounts before bonus. The stepwise deploy may be rejected only if bonus pays
+// during the deploy itself.
+func checkStepwise(r *run) error {
+	m, random := newMachine(), r.random()
+	for _, e := range r.entries[:len(r.entries)-1] {
+		apply(m, e.Entry, nil)
+		if s := r.steps[e.Index]; e.Index < r.since || s.running+s.halted > 0 || !m.Has("accounts") || !m.Has("bonus") || random.IntN(12) > 0 {
+			continue
+		}
+		ordinary := restored(m)
+		execute(ordinary, command.AppendSetting(nil, 0, 0, "state_bytes", 0))
+		execute(ordinary, deploy(money(false)))
+		tickWhileDue(ordinary)
+		stepwise, versions := restored(ordinary), versionsOf(ordinary)
+		accounts := config{name: "accounts", version: versions["accounts"] + 1}
+		bonus := config{name: "bonus", version: versions["bonus"] + 1, payAt: random.IntN(5)}
+		check(execute(ordinary, deploy(accounts.script())).Err())
+		check(execute(ordinary, deploy(bonus.script())).Err())
+		tickWhileDue(ordinary)
+
+		accounts.stepwise, bonus.stepwise = true, random.IntN(4) > 0
+		if err := execute(stepwise, deploy(accounts.script(), bonus.script())).Err(); err != nil {
+			if bonus.payAt == 0 || bonus.stepwise && bonus.payAt > 1 || client.CodeOf(err) != command.CodeBadArgument {
+				return fmt.Errorf("after index %d, %+v is rejected: %w", e.Index, bonus, err)
+			}
+			continue
+		}
+		tickWhileDue(stepwise)
+		got, want := readObjects(stepwise), readObjects(ordinary)
+		for _, name := range objects {
+			if got, want := decode(got[name].Values), decode(want[name].Values); !reflect.DeepEqual(at(got, 1.0, "rows"), at(want, 1.0, "rows")) {
+				return fmt.Errorf("after index %d, with %+v, the rows of %s are %v; want %v", e.Index, bonus, name, at(got, 1.0, "rows"), at(want, 1.0, "rows"))
+			}
+		}
+	}
+	return nil
+}
+
+// tickWhileDue ticks until no migration is running and no timer is due.
+func tickWhileDue(m *luafsm.Machine) {
+	for range 500 {
+		due, pending := m.NextTimer()
+		if running, _ := m.Migrations(); running == 0 && (!pending || due > m.Clock()) {
+			return
+		}
+		execute(m, command.AppendTick(nil))
+	}
+	panic("the machine never becomes idle")
+}
+
+// place is a path below an object. Its keys are strings and float64.
+type place struct {
+	object string
+	path   []any
+}
+
+func (p place) keys() (keys []lua.LValue) {
+	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
+}
+
+// in returns the value after a step; available is false while the object is being migrated.
+func (p place) in(s step) (value any, available bool) {
+	read := s.objects[p.object]
+	return at(at(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
+}
+
+// checkWatch starts watches at random times and applies their changes to a copy of the value.
+func checkWatch(r *run) error {
+	m, random := newMachine(), r.random()
+	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{} // the copy is at the key nil
+	for _, e := range r.entries {
+		if random.IntN(10) == 0 {
+			p := place{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}
+			if value, available := p.in(r.steps[m.Index()]); available {
+				if w := m.WatchPlace(p.object, p.keys()); mirrors[w] == nil {
+					places[w], mirrors[w] = p, table{nil: value}
+				}
+			}
+		}
+		apply(m, e.Entry, nil)
+		for _, c := range m.Changes() {
+			parent, key := mirrors[c.Watch], any(nil)
+			for i, path := 1, decode(c.Path).(table); i <= len(path); i++ {
+				parent, _ = parent[key].(table)
+				key = path[float64(i)]
+			}
+			if parent == nil {
+				return fmt.Errorf("index %d: the watch of %v reports a change below a value that is no table", c.Index, places[c.Watch])
+			}
+			if parent[key] = decode(c.Value); c.Value == nil {
+				delete(parent, key)
+			}
+		}
+		for w, p := range places {
+			if want, available := p.in(r.steps[e.Index]); available && !reflect.DeepEqual(mirrors[w][nil], want) {
+				return fmt.Errorf("index %d: the watch of %v has %v; want %v", e.Index, p, mirrors[w][nil], want)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,290 @@
+package model
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// run is a log and what the machine did with it.
+type run struct {
+	seed    uint64
+	entries []entry
+	steps   []step // by log index; steps[0] is the empty state
+	// since is the index that raised the machine to the version under test. What earlier
+	// versions got wrong is not checked before it.
+	since raft.Index
+}
+
+// entry is a log entry and the machine after it.
+type entry struct {
+	raft.Entry
+	head     command.BatchHead
+	commands [][]byte
+	after    summary
+}
+
+// step is one command of a run and the state after it.
+type step struct {
+	action  string
+	command command.Command
+	result  command.Result
+	clock   int64
+	events  []luafsm.Event
+	objects map[string]command.Result // of reading each object
+
+	running, halted, failedTimers int
+	nextTimer                     int64 // 0: none
+}
+
+// summary is what equal machines agree on after an entry.
+type summary struct {
+	digest    luafsm.Digest
+	usage     luafsm.Usage
+	charged   luafsm.Charges // by the entry
+	nextTimer int64
+	results   string
+}
+
+// generate records the run of a seed. A third of the runs begin at the previous machine version
+// and are upgraded, if possible during a migration.
+func generate(seed uint64, version int) *run {
+	const entries = 120
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), recorder: newRecorder(seed), sent: [][]byte{command.AppendTick(nil)}}
+	first, upgradeAt := version, -1
+	if seed%3 == 0 && version > 2 {
+		first, upgradeAt = version-1, g.IntN(entries/3)
+	}
+	g.commit(command.AppendUpgrade(nil, first))
+	g.commit(command.AppendSetting(nil, 0, 0, "instructions", 30_000), command.AppendSetting(nil, 0, 0, "events", 20), command.AppendOpenChosen(nil, session, 0))
+	g.commit(deploy(firstScripts()...))
+	batchMax := pick(g, 2, 4, 8)
+	for i := range entries {
+		if running, _ := g.m.Migrations(); g.m.Version() < version && (i >= upgradeAt && running > 0 || i == entries/2) {
+			g.commit(command.AppendUpgrade(nil, version))
+			g.since = g.m.Index()
+		}
+		var names []string
+		var commands [][]byte
+		for range 1 + g.IntN(batchMax) {
+			a := g.next()
+			names, commands = append(names, a.name), append(commands, a.command(g))
+		}
+		g.clock += int64(pick(g, 0, 20, 100, 400))
+		g.commit(commands...)
+		for j, name := range names {
+			g.steps[len(g.steps)-len(names)+j].action = name
+		}
+	}
+	return g.run
+}
+
+// recorder applies entries and records them as a run.
+type recorder struct {
+	*run
+	m     *luafsm.Machine
+	clock int64
+}
+
+// memo spares the machines of all runs from compiling the same scripts again.
+var memo = new(luafsm.Memo)
+
+func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: memo}) }
+
+func newRecorder(seed uint64) *recorder {
+	r := &recorder{run: &run{seed: seed}, m: newMachine(), clock: 1_800_000_000_000}
+	r.m.WatchTopic(luafsm.TopicAll)
+	r.steps = []step{r.observe()}
+	return r
+}
+
+func (r *recorder) commit(commands ...[]byte) {
+	head := command.BatchHead{Clock: r.clock, Seed: r.seed<<32 + uint64(len(r.entries))}
+	e := entry{Entry: nextEntry(r.m, head, commands...), head: head, commands: commands}
+	e.after = apply(r.m, e.Entry, func(i int, result []byte) {
+		s := r.observe()
+		s.command, s.result = must(command.Decode(commands[i])), decodeResult(bytes.Clone(result))
+		r.steps = append(r.steps, s)
+	})
+	for _, c := range r.m.Changes() {
+		r.steps[c.Index].events = append(r.steps[c.Index].events, c.Event)
+	}
+	r.entries = append(r.entries, e)
+}
+
+func (r *recorder) observe() step {
+	s := step{clock: r.m.Clock(), objects: readObjects(r.m), failedTimers: r.m.FailedTimers()}
+	s.running, s.halted = r.m.Migrations()
+	s.nextTimer, _ = r.m.NextTimer()
+	return s
+}
+
+func (r *run) String() string {
+	var b strings.Builder
+	for i, s := range r.steps[1:] {
+		c := s.command
+		fmt.Fprintf(&b, "%d %d %s %s %s %v: %s %s", i+1, s.clock%1e6, c.Kind, c.Object, c.Method, decode(c.Args), s.result.Code, s.result.Message)
+		if s.result.Code == command.CodeOK {
+			fmt.Fprint(&b, decode(s.result.Values))
+		}
+		for _, e := range s.events {
+			fmt.Fprintf(&b, "; %s %s %v", e.Object, e.Topic, decode(e.Values))
+		}
+		fmt.Fprintf(&b, "; %d running, %d halted, %d failed timers\n", s.running, s.halted, s.failedTimers)
+	}
+	return b.String()
+}
+
+// random returns a source for an oracle's own choices.
+func (r *run) random() *rand.Rand { return rand.New(rand.NewPCG(r.seed, 1)) }
+
+func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) raft.Entry {
+	return raft.Entry{Index: m.Index() + raft.Index(len(commands)), Term: 1, Span: uint32(len(commands)), Kind: raft.EntryBatch,
+		Data: command.AppendBatch(nil, head, commands...)}
+}
+
+// apply applies an entry; each, if set, is called after every command.
+func apply(m *luafsm.Machine, e raft.Entry, each func(i int, result []byte)) summary {
+	var results []byte
+	before := m.Charged()
+	m.Apply(e, &luafsm.Results{Each: func(i int, result []byte) {
+		if results = append(results, result...); each != nil {
+			each(i, result)
+		}
+	}})
+	s := summary{digest: m.Digest(), usage: m.Usage(), charged: m.Charged(), results: string(results)}
+	s.charged.Steps -= before.Steps
+	s.charged.Bytes -= before.Bytes
+	s.nextTimer, _ = m.NextTimer()
+	return s
+}
+
+// execute applies a command in an entry of its own, without advancing the clock.
+func execute(m *luafsm.Machine, cmd []byte) command.Result {
+	return decodeResult([]byte(apply(m, nextEntry(m, command.BatchHead{Seed: 1}, cmd), nil).results))
+}
+
+func restored(m *luafsm.Machine) *luafsm.Machine {
+	v := m.Publish()
+	defer v.Release()
+	var dump bytes.Buffer
+	check(v.Dump(&dump))
+	return must(luafsm.Restore(&dump, luafsm.Options{Memo: memo}))
+}
+
+var querier = luafsm.NewQuerier()
+
+func query(m *luafsm.Machine, q []byte) command.Result {
+	v := m.Publish()
+	defer v.Release()
+	return decodeResult(querier.Query(v, q, nil))
+}
+
+// queryOne decodes the only value of a query's result.
+func queryOne[T any](m *luafsm.Machine, q []byte, decode func(*codec.Decoder) (T, error)) T {
+	result := query(m, q)
+	check(result.Err())
+	d := codec.NewDecoder(result.Values)
+	must(d.ArrayLen())
+	return must(decode(&d))
+}
+
+func readObjects(m *luafsm.Machine) map[string]command.Result {
+	out := map[string]command.Result{}
+	for _, name := range objects {
+		r := query(m, command.AppendGet(nil, name, nil))
+		out[name] = command.Result{Code: r.Code, Values: r.Values}
+	}
+	return out
+}
+
+func describe(m *luafsm.Machine) command.Description {
+	return queryOne(m, command.AppendDescribe(nil), command.DecodeDescription)
+}
+
+func versionsOf(m *luafsm.Machine) map[string]int {
+	versions := map[string]int{}
+	for _, o := range describe(m).Objects {
+		versions[o.Name] = int(o.Version)
+	}
+	return versions
+}
+
+func failedTimers(m *luafsm.Machine) (ids []uint64) {
+	for _, t := range queryOne(m, command.AppendListTimers(nil), command.DecodeTimerList).Timers {
+		if !t.Missing {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}
+
+func decodeResult(b []byte) command.Result {
+	d := codec.NewDecoder(b)
+	return must(command.DecodeResult(&d))
+}
+
+// table is a decoded Lua table; its number keys are float64.
+type table = map[any]any
+
+// decode decodes a msgpack value; no bytes are nil.
+func decode(b []byte) any {
+	if len(b) == 0 {
+		return nil
+	}
+	r := codec.NewReader(b)
+	v := readValue(&r)
+	check(r.End())
+	return v
+}
+
+func readValue(r *codec.Reader) any {
+	t := table{}
+	switch r.Peek() {
+	case codec.KindNil:
+		r.Raw()
+		return nil
+	case codec.KindBool:
+		return r.Bool()
+	case codec.KindInt, codec.KindFloat:
+		return r.Number()
+	case codec.KindArray:
+		for i := range r.Len() {
+			t[float64(i+1)] = readValue(r)
+		}
+	case codec.KindMap:
+		for range r.MapLen() {
+			k := readValue(r)
+			t[k] = readValue(r)
+		}
+	default:
+		return r.String()
+	}
+	return t
+}
+
+// at returns the value at a path below v, nil if there is none.
+func at(v any, path ...any) any {
+	for _, k := range path {
+		t, _ := v.(table)
+		v = t[k]
+	}
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}

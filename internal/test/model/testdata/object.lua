@@ -1,0 +1,74 @@
+-- The script of both prototypes. actions_test.go puts a table `config` in front of it.
+local money, junk, uuid = require("money"), require("junk"), require("syncsh.uuid")
+local T = object(config.name, {version = config.version, stepwise = config.stepwise})
+
+function T:init()
+  self.rows, self.trail, self.junk, self.key, self.timer = {1, 2, 3, 4}, "", {}, {}, 0
+end
+
+local function step(self, i)
+  if not config.idle then
+    self.rows[i], self.trail = money.convert(self.rows[i]), self.trail .. "migrated "
+    if i == config.pay_at and accounts then accounts:add(1, 500) end
+    emit("step", uuid.v4())
+  end
+  return i < #self.rows and i + 1 or nil
+end
+
+function T:migrate(_, i)
+  if config.stepwise then return step(self, i or 1) end
+  i = 1
+  repeat i = step(self, i) until not i
+end
+
+function T.replicated:add(i, n)
+  self.rows[i] = self.rows[i] + n
+  return self.rows[i]
+end
+
+function T.replicated:pay(i, n) return accounts and accounts:add(i, n) end
+
+function T.replicated:draw() emit("draw", uuid.v4()) return random(1000) end
+
+function T.replicated:churn(n, failure)
+  local seen = junk.change(self, n)
+  junk.fail(self, failure)
+  return seen
+end
+
+-- Timers report by events when they are set, cancelled and fired.
+function T.replicated:arm(method, ms)
+  local due = math.floor(now() * 1000 + 0.5) + ms
+  self.timer, self.token = after(ms / 1000, method, index(), due), index()
+  emit("armed", index(), method)
+end
+
+function T.replicated:disarm()
+  if self.token then
+    cancel(self.timer)
+    emit("disarmed", self.token)
+  end
+end
+
+function T.replicated:ring(token, due) emit("rang", token, "ring", due) end
+
+function T.replicated:grow(token)
+  self.trail = self.trail .. ("+"):rep(1000)
+  emit("rang", token, "grow")
+end
+
+function T.replicated:cross(token)
+  self:pay(2, 1)
+  emit("rang", token, "cross")
+end
+
+function T.replicated:flaky(token)
+  assert(random(2) == 1, "flaky")
+  emit("rang", token, "flaky")
+end
+
+if not config.lean then
+  function T.replicated:optional(token) emit("rang", token, "optional") end
+end
+
+function T.replicated:shrink() self.trail = "" end
