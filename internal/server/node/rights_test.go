@@ -21,56 +21,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// what each operation needs, with the object counter where there is one. The commands
-// and queries are those of access's own test.
-var operations = []struct {
-	op      wire.Op
-	payload []byte
-	want    access.Need
-}{
-	{wire.OpPropose, command.AppendCall(nil, 0, 0, "counter", "inc", nil), access.Need{Right: access.Call, Object: "counter", Method: "inc"}},
-	{wire.OpPropose, command.AppendOpen(nil), access.Need{Right: access.Call, Any: true}},
-	{wire.OpPropose, command.AppendDrop(nil, 0, 0, "counter"), access.Need{Right: access.Deploy}},
-	{wire.OpPropose, command.AppendSetting(nil, 0, 0, "events", 1), access.Need{Right: access.Admin}},
-	{wire.OpPropose, command.AppendTick(nil), access.Need{Right: access.Nobody}},
-	{wire.OpQuery, command.AppendGet(nil, "counter", nil), access.Need{Right: access.Read, Object: "counter"}},
-	{wire.OpQuery, command.AppendUsers(nil), access.Need{Right: access.Admin}},
-	{wire.OpDeploy, command.AppendDeploy(nil, 0, 0, nil), access.Need{Right: access.Deploy}},
-	{wire.OpCheck, command.AppendDeploy(nil, 0, 0, nil), access.Need{Right: access.Deploy}},
-	{wire.OpCheck, command.AppendCall(nil, 0, 0, "counter", "inc", nil), access.Need{Right: access.Deploy}},
-	{wire.OpStatus, nil, access.Need{Right: access.None}},
-	{wire.OpStatus, wire.AppendStatusAsk(nil, wire.AskCalls), access.Need{Right: access.Read}},
-	{wire.OpSnapshot, nil, access.Need{Right: access.Admin}},
-	{wire.OpMember, nil, access.Need{Right: access.Admin}},
-	{wire.OpTransfer, nil, access.Need{Right: access.Admin}},
-	{wire.OpBackup, nil, access.Need{Right: access.Admin}},
-	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Object: "counter"}), access.Need{Right: access.Read, Object: "counter"}},
-	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), access.Need{Right: access.Read, Any: true, Whole: true}},
-}
-
-// TestEachOperationHasARight finds the operations by what a request may have: a new one
-// needs a line above.
-func TestEachOperationHasARight(t *testing.T) {
-	for _, o := range operations {
-		if got, err := needOf(&wire.Request{Op: o.op, Payload: o.payload}); got != o.want {
-			t.Errorf("%v %x needs %+v, %v; want %+v", o.op, o.payload, got, err, o.want)
-		}
-	}
-	for op := range wire.Op(255) {
-		_, err := wire.DecodeRequest(wire.AppendRequest(nil, wire.Request{Op: op}))
-		listed := slices.ContainsFunc(operations, func(o struct {
-			op      wire.Op
-			payload []byte
-			want    access.Need
-		}) bool {
-			return o.op == op
-		})
-		if (err == nil) != listed {
-			t.Errorf("operation %d: listed %v, %v", op, listed, err)
-		}
-	}
-}
-
 // TestUsersOfACluster: users log in at any node, do what they may, and are out at once
 // when they are removed.
 func TestUsersOfACluster(t *testing.T) {

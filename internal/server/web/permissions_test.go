@@ -1,0 +1,318 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// holders have one permission of each kind. The table names them by these letters.
+var holders = []struct {
+	letter     rune
+	permission string
+}{
+	{'x', "call:counter"}, // for another object
+	{'q', "read:board.mine"},
+	{'m', "call:board.take,board.mine"},
+	{'r', "read:board"},
+	{'c', "call:bo*"},
+	{'R', "read"},
+	{'C', "call"},
+	{'D', "deploy"},
+	{'A', "admin"},
+}
+
+const (
+	anyone       = "xqmrcRCDA"
+	methodUsers  = "qmrcRCDA"
+	boardReaders = "rcRCDA"
+	allReaders   = "RCDA"
+)
+
+// What no response may contain, except for these users.
+var secrets = map[string]string{"hidden_tenant": allReaders, "SECRET STATE": boardReaders}
+
+var key32 = make([]byte, 32)
+
+// operations are the requests of the native protocol, with those who may send them.
+var operations = []struct {
+	op      wire.Op
+	payload []byte
+	allowed string
+}{
+	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "take", nil), "mcCDA"},
+	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "reset", nil), "cCDA"},
+	{wire.OpPropose, command.AppendOpen(nil), "xmcCDA"},
+	{wire.OpPropose, command.AppendCreate(nil, 0, 0, "new", "none"), "DA"},
+	{wire.OpPropose, command.AppendDrop(nil, 0, 0, "none"), "DA"},
+	{wire.OpPropose, command.AppendTimers(nil, command.RetryTimers, 0), "DA"},
+	{wire.OpPropose, command.AppendSetting(nil, 0, 0, "none", 1), "A"},
+	{wire.OpPropose, command.AppendSetUser(nil, 0, 0, "new", key32, key32, []string{"read"}), "A"},
+	{wire.OpPropose, command.AppendTick(nil), ""},
+	{wire.OpPropose, command.AppendUpgrade(nil, 99), ""},
+	{wire.OpPropose, command.AppendBy(nil, "A", command.AppendOpen(nil)), ""},
+	{wire.OpPropose, command.AppendDemoted(nil, 1, true), ""},
+	{wire.OpDeploy, command.AppendDeploy(nil, 0, 0, nil), "DA"},
+	{wire.OpDeploy, command.AppendStartup(nil, "n1", nil), "DA"},
+	{wire.OpDeploy, command.AppendReplace(nil, nil, nil), "DA"},
+	{wire.OpCheck, command.AppendCall(nil, 0, 0, "board", "take", nil), "DA"},
+
+	{wire.OpQuery, command.AppendQuery(nil, "board", "mine", nil), methodUsers},
+	{wire.OpQuery, command.AppendQuery(nil, "board", "all", nil), boardReaders},
+	{wire.OpQuery, command.AppendGet(nil, "board", nil), boardReaders},
+	{wire.OpQuery, command.AppendGet(nil, "board", codec.AppendString(codec.AppendArrayLen(nil, 1), "mine")), boardReaders},
+	{wire.OpQuery, command.AppendKeys(nil, "board", nil, ""), boardReaders},
+	{wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "board"}), boardReaders},
+	{wire.OpQuery, command.AppendDescribe(nil), anyone},
+	{wire.OpQuery, command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 10, Names: []string{"hidden_tenant"}}), anyone},
+	{wire.OpQuery, command.AppendSettings(nil), anyone},
+	{wire.OpQuery, command.AppendCloseCursor(nil, 1), anyone},
+	{wire.OpQuery, command.AppendCancel(nil, 1<<40), anyone},
+	{wire.OpQuery, command.AppendExplain(nil, "board", "take", nil), allReaders},
+	{wire.OpQuery, command.AppendListTimers(nil), allReaders},
+	{wire.OpQuery, command.AppendListMigrations(nil), allReaders},
+	{wire.OpQuery, command.AppendDeploymentsQuery(nil, true), allReaders},
+	{wire.OpQuery, command.AppendExplainAs(nil, "m", "board", "take", nil), "A"},
+	{wire.OpQuery, command.AppendUsers(nil), "A"},
+
+	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Object: "board"}), boardReaders},
+	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), "x" + boardReaders},
+	{wire.OpStatus, nil, anyone},
+	{wire.OpStatus, wire.AppendStatusAsk(nil, wire.AskCalls), allReaders},
+	{wire.OpSnapshot, nil, "A"},
+	{wire.OpMember, nil, "A"},
+	{wire.OpTransfer, nil, "A"},
+	{wire.OpBackup, nil, "A"},
+}
+
+// requests are those of HTTP, by route. A call of an object that the user can't see at all is
+// not found rather than denied; those users are listed as blind.
+var requests = []struct{ route, path, body, allowed, blind string }{
+	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
+	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
+	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone}, // for its suggestion
+	{"GET /v1/call/{object}/{method}", "/v1/call/board/mine", "", methodUsers, "x"},
+	{"GET /v1/call/{object}/{method}/{args...}", "/v1/call/board/all/1", "", boardReaders, "x"},
+	{"POST /v1/calls", "/v1/calls", `["board","all"]`, boardReaders, "x"},
+	{"POST /v1/calls", "/v1/calls", `{"drop":"none"}`, "DA", ""},
+	{"GET /v1/state/{object}", "/v1/state/board", "", boardReaders, ""},
+	{"GET /v1/state/{object}/{path...}", "/v1/state/board/mine", "", boardReaders, ""},
+	{"GET /v1/watch", "/v1/watch?topic=*", "", "x" + boardReaders, ""},
+	{"GET /v1/watch/{object}", "/v1/watch/board", "", boardReaders, ""},
+	{"GET /v1/watch/{object}/{path...}", "/v1/watch/board/mine", "", boardReaders, ""},
+	{"GET /v1/mirror/{object}", "/v1/mirror/board", "", boardReaders, ""},
+	{"GET /v1/mirror/{object}/{path...}", "/v1/mirror/board/mine", "", boardReaders, ""},
+	{"POST /v1/sync/{stream}", "/v1/sync/none?index=1", "", "", anyone},
+	{"POST /v1/session", "/v1/session", "", "xmcCDA", ""},
+	{"PUT /v1/scripts/{name}", "/v1/scripts/bad.lua", "?", "DA", ""},
+	{"POST /v1/scripts", "/v1/scripts", `{"bad.lua":"?"}`, "DA", ""},
+	{"PUT /v1/objects/{object}", "/v1/objects/new", `{"prototype":"none"}`, "DA", ""},
+	{"DELETE /v1/objects/{object}", "/v1/objects/none", "", "DA", ""},
+	{"GET /v1/objects", "/v1/objects", "", anyone, ""},
+	{"GET /v1/openapi.json", "/v1/openapi.json", "", anyone, ""},
+	{"GET /v1/users", "/v1/users", "", "A", ""},
+	{"PUT /v1/users/{name}", "/v1/users/new", `{"rights":["read"]}`, "A", ""},
+	{"DELETE /v1/users/{name}", "/v1/users/new", "", "A", ""},
+	{"GET /v1/status", "/v1/status", "", anyone, ""},
+	{"GET /v1/members", "/v1/members", "", anyone, ""},
+	{"GET /metrics", "/metrics", "", allReaders, ""},
+	{"GET /livez", "/livez", "", anyone, ""},
+	{"GET /readyz", "/readyz", "", anyone, ""},
+}
+
+// boardSite is a secured cluster with an object for tenants, and one that they must not notice.
+func boardSite(t *testing.T) *site {
+	s := secured(t)
+	_, _, err := s.member.Deploy(t.Context(), []client.Script{
+		{Name: "hidden.lua", Source: `local H = object "hidden_tenant" function H:init() self.x = ("x"):rep(1000) end`},
+		{Name: "names.lua", Source: `return {of = function() return select(2, caller()) end}`},
+		{Name: "board.lua", Source: `local names, B = require("names"), object "board"
+function B:init() self.note = "SECRET" .. " STATE" end
+function B.replicated:take() return names.of() end
+function B.replicated:reset() end
+function B.query:mine() return names.of() end
+function B.query:all() return self.note end`},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// send sends one request of the native protocol as the site's user. A client.Client would add
+// a session and retries.
+func (s *site) send(op wire.Op, payload []byte) (command.Result, error) {
+	secret, _ := secure.ParseSecret(s.login.Secret)
+	user, err := s.node.Login(s.login.User, secret)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	conn, err := s.node.DialAs(user)(s.t.Context(), "")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer conn.Close()
+	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
+	b, mark = wire.BeginFrame(wire.EndFrame(wire.AppendHello(b, "test"), mark))
+	request := wire.Request{ID: 1, Op: op, TimeoutMs: uint32(patience.Milliseconds()), Payload: payload}
+	if _, err := conn.Write(wire.EndFrame(wire.AppendRequest(b, request), mark)); err != nil {
+		s.t.Fatal(err)
+	}
+	for r := wire.NewReader(conn, wire.FrameBytesMax); ; {
+		frame, err := r.Next()
+		if err != nil {
+			s.t.Fatalf("%v %q: %v", op, payload, err)
+		}
+		if _, res, err := wire.DecodeReply(frame); err == nil {
+			return res, res.Err()
+		}
+	}
+}
+
+// TestPermissions sends every operation and route as a user with each kind of permission.
+func TestPermissions(t *testing.T) {
+	admin := boardSite(t)
+	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); { // sizes are listed with a delay
+		var err error
+		if status, err = admin.member.NodeStatus(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, h := range holders {
+		s := admin.user(string(h.letter), h.permission)
+		check := func(what, response string, denied bool, allowed string) {
+			if want := !strings.ContainsRune(allowed, h.letter); denied != want {
+				t.Errorf("%s with %s: denied is %v, want %v: %.200q", what, h.permission, denied, want, response)
+			}
+			for secret, readers := range secrets {
+				if strings.Contains(response, secret) && !strings.ContainsRune(readers, h.letter) {
+					t.Errorf("%s with %s reveals %q", what, h.permission, secret)
+				}
+			}
+		}
+		for _, o := range operations {
+			res, err := s.send(o.op, o.payload)
+			check(fmt.Sprintf("%v %q", o.op, o.payload), fmt.Sprint(string(res.Values), err), client.CodeOf(err) == client.CodeDenied, o.allowed)
+		}
+		for _, r := range requests {
+			method, _, _ := strings.Cut(r.route, " ")
+			response := s.head(method+" "+r.path, r.body)
+			blind := strings.ContainsRune(r.blind, h.letter) && strings.Contains(response, `"code":"not_found"`)
+			check(method+" "+r.path, response, blind || strings.Contains(response, `"code":"denied"`), r.allowed)
+		}
+	}
+}
+
+// head returns the body of a response, or nothing if it is an endless stream.
+func (s *site) head(what, body string) string {
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	response := s.request(ctx, what, body)
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK && strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
+		return ""
+	}
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		s.t.Fatalf("%s: %v", what, err)
+	}
+	return string(text)
+}
+
+// A new operation, kind of command or query, or route needs a line in the tables.
+func TestPermissionTablesAreComplete(t *testing.T) {
+	listed := map[string]bool{}
+	for _, o := range operations {
+		listed[fmt.Sprint("operation ", uint8(o.op))] = true
+		switch o.op {
+		case wire.OpPropose, wire.OpDeploy:
+			listed[fmt.Sprint("command ", o.payload[1])] = true
+		case wire.OpQuery:
+			listed[fmt.Sprint("query ", o.payload[1])] = true
+		}
+	}
+	for _, r := range requests {
+		listed[r.route] = true
+	}
+	var exist []string
+	for n := range uint8(128) {
+		if _, err := wire.DecodeRequest(wire.AppendRequest(nil, wire.Request{Op: wire.Op(n)})); err == nil {
+			exist = append(exist, fmt.Sprint("operation ", n))
+		}
+		for fields := range 20 {
+			encoded := append(codec.AppendArrayLen(nil, fields), n, 0, 0, 0)
+			if _, _, err := command.Split(encoded); err == nil || command.Kind(n).String() != "?" {
+				exist = append(exist, fmt.Sprint("command ", n))
+			}
+			d := codec.NewDecoder(encoded)
+			if _, err := command.DecodeQueryKind(&d); err == nil {
+				exist = append(exist, fmt.Sprint("query ", n))
+			}
+		}
+	}
+	source, err := os.ReadFile("server.go")
+	routes := regexp.MustCompile(`"([A-Z]+ /[^" ]*)"`).FindAllSubmatch(source, -1)
+	if err != nil || len(routes) < 20 {
+		t.Fatalf("%d routes, %v", len(routes), err)
+	}
+	for _, route := range routes {
+		exist = append(exist, string(route[1]))
+	}
+	for _, what := range exist {
+		if !listed[what] {
+			t.Errorf("%s is not in the table", what)
+			listed[what] = true
+		}
+	}
+}
+
+func TestSingleMethods(t *testing.T) {
+	admin := boardSite(t)
+	root := admin.user("root", "admin")
+	_, text := root.ask("PUT /v1/users/anna", `{"rights":["call:board.take","read:board.mi*"]}`)
+	anna := *root
+	anna.login = &client.Target{User: "anna", Secret: regexp.MustCompile(`.*"secret":"|".*`).ReplaceAllString(text, "")}
+	root.expect(200, `[{"name":"anna","rights":["call:board.take","read:board.mi*"]},{"name":"root","rights":["admin"]}]`, "GET /v1/users", "")
+	root.expect(400, `/want read, call`, "PUT /v1/users/anna", `{"rights":[1]}`)
+	anna.expect(200, `/"values":\["anna"\]`, "POST /v1/call/board/take", "")
+	anna.expect(200, `/"values":\["anna"\]`, "GET /v1/call/board/mine?read=stale", "")
+	root.expect(200, `/"values":\["root"\]`, "GET /v1/call/board/mine", "")
+	anna.expect(403, `/anna may not call board:reset`, "POST /v1/call/board/reset", "")
+	anna.expect(403, `/anna may not read the state of board`, "GET /v1/state/board", "")
+	anna.expect(200, `/^\[\{"name":"names.lua".*\{"name":"board.lua"`, "GET /v1/objects", "")
+
+	for _, c := range [][3]string{{"anna", "take", "anna"}, {"anna", "mine", "anna"}, {"anna", "reset", "anna may not call"}, {"anna", "all", "anna may not read"}, {"ana", "take", "no user"}} {
+		res, err := admin.member.Exec(t.Context(), wire.OpQuery, client.Linearizable, command.AppendExplainAs(nil, c[0], "board", c[1], nil))
+		if got := fmt.Sprint(string(res.Values), err); !strings.Contains(got, c[2]) || strings.Contains(got, "may not") != strings.Contains(c[2], "may not") {
+			t.Errorf("%s explained as %s: %q", c[1], c[0], got)
+		}
+	}
+	root.expect(204, "", "DELETE /v1/users/anna", "")
+	root.expect(404, `/no user`, "DELETE /v1/users/anna", "")
+	anna.expect(401, `/login`, "GET /v1/call/board/mine", "")
+}
+
+// The first attempt at an instance that is not cached must not search for a suggestion.
+func TestUncachedObjectHasNoCandidates(t *testing.T) {
+	s := newSite(t, node.Config{})
+	a, o := newAccount(nil, s.member), &options{}
+	for _, want := range []bool{true, false} {
+		d, err := a.describe(t.Context(), o, "countr", false)
+		if err != nil || (len(d.Objects) > 0) != want {
+			t.Errorf("%d candidates, %v", len(d.Objects), err)
+		}
+	}
+	s.expect(404, `/did you mean 'counter'`, "POST /v1/call/countr/inc", "")
+}
