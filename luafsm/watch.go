@@ -107,7 +107,9 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	}
 	if p.watch == nil {
 		p.watch = &Watch{of: w, at: p, rank: p.order}
-		p.watch.seen(value)
+		if !m.Migrating(object) { // else the value is half migrated, and the last one is unknown
+			p.watch.seen(value)
+		}
 	}
 	p.watch.refs.Add(1)
 	return p.watch

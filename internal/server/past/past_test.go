@@ -478,6 +478,30 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	}
 }
 
+// A node that joined during a migration doesn't know the values from before it.
+func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
+	fs := persist.NewMemFS()
+	old, w := newMember(t, "n0", fs), newMember(t, "n1", fs)
+	old.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	old.deploy(accounts(1, ""))
+	old.deploy(accounts(2, "if i == 1 then self.data.ann = 700 end"))
+	w.m, w.clock = old.m, old.clock
+	s, err := w.dir.CreateSnapshot(w.m.Index(), 1, raft.Configuration{})
+	w.must(err)
+	v := w.m.Publish()
+	defer v.Release()
+	w.must(v.Dump(s))
+	meta, err := s.Finish()
+	w.must(err)
+	w.must(w.dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: meta.Index}, Reset: &meta}))
+	w.finishMigrations()
+	last := uint64(w.m.Index())
+	found, err := open(t, "n1", fs).Blame(context.Background(), "acc", []lua.LValue{lua.LString("data"), lua.LString("ann")}, last, 9)
+	if !errors.As(err, new(*MissingError)) || len(found) != 1 || found[0].Index != last {
+		t.Errorf("%+v, %v", found, err)
+	}
+}
+
 // The history has a stepwise migration of its own, which postponed a call.
 func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
@@ -504,6 +528,23 @@ func TestRehearsalInSteps(t *testing.T) {
 	}
 	if _, err := p.Rehearse(context.Background(), []command.Script{accounts(3, `assert(i < 3, "a bug")`)}, 0, last); err == nil || !strings.Contains(err.Error(), "a bug; the migration of acc would halt at step 3") {
 		t.Errorf("a later step that fails: %v", err)
+	}
+}
+
+func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newMember(t, "n1", fs)
+	other := func(version int) command.Script {
+		return command.Script{Name: "other.lua", Source: fmt.Sprintf(`local O = object("other", {version = %d})`, version)}
+	}
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(accounts(1, ""), other(1))
+	from := w.deploy(accounts(2, "self.data.bob = random(1e9)"))
+	w.finishMigrations()
+	last := w.commit(call("acc", "add", 1))
+	r, err := open(t, "n1", fs).Rehearse(context.Background(), []command.Script{other(2)}, from, last)
+	if err != nil || r.Calls() != 1 || len(r.Methods[0].Differences) > 0 {
+		t.Errorf("%+v, %v", r, err)
 	}
 }
 

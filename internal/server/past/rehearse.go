@@ -158,8 +158,11 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 }
 
 // deployedCopy returns a copy of m with the scripts deployed, or nil if they can't be deployed
-// on its state.
+// on its state. It waits for running migrations, which the copy would finish in its own way.
 func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*luafsm.Machine, error) {
+	if running, _ := m.Migrations(); running > 0 {
+		return nil, nil
+	}
 	if _, err := tryDeploy(m, scripts); err != nil {
 		return nil, nil
 	}
