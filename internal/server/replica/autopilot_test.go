@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -219,6 +220,28 @@ func TestObserverExpires(t *testing.T) {
 	})
 	c.wantMembers(12, "voters=1 observers=2,3", 1)
 	c.wantEqual()
+}
+
+// In a full cluster a new node takes the place of the observer that has been down longest, and is
+// told if there is none.
+func TestFullCluster(t *testing.T) {
+	c := newTrio(t, 1, 127)
+	l := c.leader()
+	c.members = append(c.members, &member{c: c, id: 129, fs: persist.NewMemFS()})
+	c.member(129).start(raft.Configuration{})
+	if err := l.r.join(129, raft.Member{ID: 129, Role: raft.Learner}); !errors.Is(err, ErrClusterFull) {
+		t.Errorf("while all respond: %v", err)
+	}
+	c.member(50).down = true
+	c.ticks(secondTicks)
+	c.member(7).down = true
+	c.ticks(2 * secondTicks)
+	c.join("new", 0)
+	config := l.r.Committed()
+	_, oldest := config.Member(50)
+	if _, other := config.Member(7); oldest || !other || len(config.Removed) > 0 {
+		t.Errorf("members: %v", config)
+	}
 }
 
 // A follower that serves watches applies a call without waiting for a tick.

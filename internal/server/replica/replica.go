@@ -402,6 +402,10 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 			change.Remove = append(change.Remove, known.ID)
 		}
 	}
+	if config.Full() && len(change.Remove) == 0 && !r.makeRoom(&change) {
+		r.tell(from, wire.PeerMessage{JoinRefused: &wire.JoinRefused{}})
+		return ErrClusterFull
+	}
 	_, _, err := r.raft.ProposeConfig(change)
 	if errors.Is(err, raft.ErrConfigPending) || errors.Is(err, raft.ErrNotLeader) {
 		return nil
