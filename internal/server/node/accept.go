@@ -248,7 +248,3 @@ func refuse(conn net.Conn, why wire.Refusal) {
 	conn.SetWriteDeadline(time.Now().Add(time.Second))         //nolint:errcheck
 	conn.Write(wire.EndFrame(wire.AppendRefuse(b, why), mark)) //nolint:errcheck
 }
-
-func clientsLimit() int { return max(4, min(clientsMax, FilesMax()-filesReserved-2*unprovenLimit())) }
-
-func usersLimit() int { return clientsLimit() - clientsLimit()/8 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -275,16 +274,12 @@ func (n *Node) flushReplies() {
 
 // serveClient speaks with a client until the connection ends.
 func (n *Node) serveClient(conn *caller) error {
-	defer n.clients.Add(-1)
-	limit := clientsLimit()
-	if conn.user.Name != "" {
-		limit = usersLimit()
+	leave, err := n.admitClient(conn)
+	if err != nil {
+		refuse(conn, wire.Refusal{Text: err.Error()})
+		return err
 	}
-	if n.clients.Add(1) > int64(limit) {
-		why := fmt.Sprintf("node %s has %d clients, the most that its open file limit allows", n.cfg.Name, limit)
-		refuse(conn, wire.Refusal{Text: why})
-		return errors.New(why)
-	}
+	defer leave()
 	r := wire.NewReader(conn, wire.HelloFrameBytesMax)
 	frame, err := r.Next()
 	if err != nil {

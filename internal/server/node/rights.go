@@ -107,11 +107,6 @@ func (c *clientConn) rights() access.Rights {
 	return u.Rights
 }
 
-// mayRead tells whether the client may see what becomes of an object.
-func (c *clientConn) mayRead(object string) bool {
-	return c.user.Name == "" || c.rights().Allow(access.Need{Right: access.Read, Object: object})
-}
-
 // statusFor removes from a status what it says about objects and scripts that a user may not
 // read. An empty login is a member's.
 func (n *Node) statusFor(login string, s wire.NodeStatus) *wire.NodeStatus {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -116,9 +117,10 @@ func TestReplacedLoginHasNoRights(t *testing.T) {
 	n.guard.changed = newSignal()
 	u := user(access.Read)
 	c := &clientConn{node: n, user: u, login: u.Login()}
+	w := &Watch{s: newWatches(n), user: u, login: u.Login()}
 	for _, u := range []access.User{c.user, user(access.Admin)} {
 		n.setUsers(access.Users{"anna": u})
-		if want := u.Rights[0].Right == access.Read; c.mayRead("counter") != want {
+		if want := u.Rights[0].Right == access.Read; w.mayRead("counter") != want || (c.rights() != nil) != want {
 			t.Errorf("may read: %v, want %v", !want, want)
 		}
 	}
@@ -205,15 +207,22 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.clients.Add(int64(clientsLimit() * 7 / 8))
+	n.clients.Add(int64(n.usersLimit()))
 	if _, err := dialWith(client.Config{Addrs: []string{addr}, User: "anna", Secret: secret}); client.CodeOf(err) != client.CodeDenied {
 		t.Errorf("one more user: %v", err)
+	}
+	oldest, other := net.Pipe()
+	for range n.clientsLimit() - n.usersLimit() { // the reserve is full too
+		n.unproven.enter(oldest, reserved, n.clientsLimit())
 	}
 	second, err := dialWith(client.Config{Addrs: []string{addr}, KeyFile: key})
 	if err != nil {
 		t.Fatal(err)
 	}
 	second.Close()
+	if err := other.SetDeadline(time.Now()); err == nil {
+		t.Error("the oldest connection of the reserve is still open")
+	}
 }
 
 // lines are what a node has logged.

@@ -6,14 +6,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
@@ -276,5 +281,40 @@ func TestPacer(t *testing.T) {
 	}
 	if pause := p.pause(); pause > gatherMax {
 		t.Errorf("a busy node pauses for %v", pause)
+	}
+}
+
+// At the connection limit requests get 503 and a warning, while probes, monitoring and an
+// administrator get in. Each watch takes one connection.
+func TestConnectionLimit(t *testing.T) {
+	var warned atomic.Bool
+	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		warned.CompareAndSwap(false, strings.Contains(a.Value.String(), "too many connections"))
+		return a
+	}}))
+	s := newSite(t, node.Config{Memory: 32 << 20, Logger: log})
+	const limit = 64 - 64/8 // the least that any node allows
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for i := range limit {
+		s.events(ctx, fmt.Sprint("/v1/watch/kv/data/k", i))
+	}
+	s.expect(503, `/too many connections`, "GET /v1/watch/kv", "")
+	s.expect(503, `/"happened":false`, "POST /v1/call/counter/inc", "")
+	for _, path := range []string{"/livez", "/readyz", "/metrics", "/v1/status"} {
+		s.expect(200, `/.`, "GET "+path, "")
+	}
+	admin, err := client.Dial(ctx, client.Config{Addrs: []string{s.node.Addr()}})
+	if err != nil || !warned.Load() {
+		t.Fatalf("an administrator: %v; warned: %v", err, warned.Load())
+	}
+	admin.Close()
+	cancel()
+	for by := time.Now().Add(patience); ; {
+		if status, text := s.ask("POST /v1/call/counter/inc", ""); status == 200 {
+			break
+		} else if time.Now().After(by) {
+			t.Fatalf("after the watches have ended: %s", text)
+		}
 	}
 }
