@@ -26,6 +26,10 @@ type action struct {
 
 var actions = []action{
 	{"add", 8, func(g *generator) []byte { return g.call("add", 1+g.IntN(4), 1+g.IntN(9)) }},
+	{"add all", 3, func(g *generator) []byte {
+		return g.call("add_all", []any{map[string]any{"i": 1, "n": 1}, map[string]any{"i": 2, "n": pick[any](g, 2, "2")}})
+	}},
+	{"private", 1, func(g *generator) []byte { return g.call("tidy") }},
 	{"pay", 4, func(g *generator) []byte { return g.call("pay", 1+g.IntN(4), 1+g.IntN(9)) }},
 	{"draw", 2, func(g *generator) []byte { return g.call("draw") }},
 	{"churn", 12, func(g *generator) []byte { return g.call("churn", 1+g.IntN(8)) }},
@@ -50,7 +54,7 @@ var actions = []action{
 		var scripts []command.Script
 		for _, name := range pick(g, prototypes, prototypes[:1], prototypes[1:]) {
 			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, lean: g.IntN(6) == 0, payAt: g.IntN(5)}
-			if raise {
+			if c.strict = g.m.Version() > 2 && g.IntN(2) == 0; raise {
 				c.version++
 			}
 			scripts = append(scripts, c.script())
@@ -58,6 +62,9 @@ var actions = []action{
 		return deploy(scripts...)
 	}},
 	{"deploy module", 2, func(g *generator) []byte { return deploy(money(g.IntN(2) == 0)) }},
+	{"replace module", 1, func(g *generator) []byte {
+		return command.AppendReplace(nil, []command.Script{money(g.IntN(2) == 0)}, []command.Script{money(g.IntN(2) == 0)})
+	}},
 	{"quota", 2, func(g *generator) []byte {
 		return command.AppendSetting(nil, 0, 0, "state_bytes", float64(pick(g, 0, 0, g.m.Usage().Bytes+g.Int64N(1500))))
 	}},
@@ -116,6 +123,7 @@ type config struct {
 	name     string
 	version  int
 	stepwise bool
+	strict   bool
 	lean     bool // without the method optional
 	idle     bool // migrate changes nothing
 	payAt    int  // the step of bonus that pays into accounts; 0: none
@@ -125,8 +133,8 @@ func (c config) script() command.Script {
 	if c.name == "accounts" {
 		c.payAt = 0
 	}
-	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, lean = %v, idle = %v, pay_at = %d} %s",
-		c.name, c.version, c.stepwise, c.lean, c.idle, c.payAt, objectSource)}
+	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d} %s",
+		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
 }
 
 // money is the module that migrations use. The conversion doesn't commute with a payment.

@@ -37,6 +37,9 @@ var expected = map[string]func(s step) bool{
 	"failed timers":              func(s step) bool { return s.failedTimers > 1 },
 	"a postponed call":           func(s step) bool { return s.result.Code == command.CodeOverloaded },
 	"a full quota":               func(s step) bool { return strings.Contains(s.result.Message, "quota exceeded") },
+	"a mistyped argument":        func(s step) bool { return strings.Contains(s.result.Message, "rows[2].n: expected integer") },
+	"a private method":           func(s step) bool { return strings.Contains(s.result.Message, "is private") },
+	"a conflicting deploy":       func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
 	"a stack overflow":           func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {
 		return s.command.Kind == command.Upgrade && s.running > 0 || *version == 2

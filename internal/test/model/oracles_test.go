@@ -80,7 +80,7 @@ func checkBatching(r *run) error {
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
-	if r.steps[len(r.steps)-1].halted > 0 {
+	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 { // a running one may yet meet the bug
 		r.commit(deploy(money(false)))
 	}
 	r.commit(call("clock", "spin", true))

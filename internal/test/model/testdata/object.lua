@@ -1,6 +1,6 @@
 -- The script of both prototypes. actions_test.go puts a table `config` in front of it.
 local money, junk, uuid = require("money"), require("junk"), require("syncsh.uuid")
-local T = object(config.name, {version = config.version, stepwise = config.stepwise})
+local T = object(config.name, {version = config.version, stepwise = config.stepwise, strict = config.strict or nil})
 
 function T:init()
   self.rows, self.trail, self.junk, self.key, self.timer = {1, 2, 3, 4}, "", {}, {}, 0
@@ -21,9 +21,19 @@ function T:migrate(_, i)
   repeat i = step(self, i) until not i
 end
 
+---@alias Row 1|2|3|4
+
+---@param i Row
+---@param n integer
 function T.replicated:add(i, n)
   self.rows[i] = self.rows[i] + n
   return self.rows[i]
+end
+
+---@param rows {i: Row, n: integer}[]
+function T.replicated:add_all(rows)
+  for _, row in ipairs(rows) do self:add(row.i, row.n) end
+  return object(self)
 end
 
 function T.replicated:pay(i, n) return accounts and accounts:add(i, n) end
@@ -50,6 +60,9 @@ function T.replicated:disarm()
   end
 end
 
+-- A strict object does not check the arguments of timers.
+---@private
+---@param token string
 function T.replicated:ring(token, due) emit("rang", token, "ring", due) end
 
 function T.replicated:grow(token)
@@ -72,3 +85,6 @@ if not config.lean then
 end
 
 function T.replicated:shrink() self.trail = "" end
+
+---@private
+function T.replicated:tidy() self:shrink() end
