@@ -18,20 +18,22 @@ import (
 func newCheck() *cobra.Command {
 	var json bool
 	cmd := &cobra.Command{
-		Use:   "check FILE...",
+		Use:   "check [FILE|DIR...]",
 		Short: "Check scripts without a cluster",
 		Long: `Runs the static checks of a deploy: file names, encoding, syntax and the static
 rules. Prints file:line:col: message for each finding, and exits with 1 if there
 are any. Mistakes in annotations such as ---@param, and escapes that Lua 5.1
 lacks (\x, \u, \z), are warnings and do not block a deploy. Objects defined in
-other scripts are known only if those scripts are listed too.`,
-		Example: `  syncsh check counter.lua
+other scripts are known only if those scripts are listed too. A directory, by
+default the current one, means the scripts in it that define objects.`,
+		Example: `  syncsh check
+  syncsh check counter.lua
   syncsh check orders.lua kv.lua
   syncsh check --json *.lua`,
-		Args:              cobra.MinimumNArgs(1),
+		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeScripts,
 		RunE: func(_ *cobra.Command, files []string) error {
-			given, err := deploy.ReadScripts(files)
+			given, _, err := readProject(orCurrentDir(files))
 			if err != nil {
 				return err
 			}
@@ -91,4 +93,19 @@ func libraryHint(f luafsm.Finding) string {
 		return ""
 	}
 	return fmt.Sprintf("; if it is the library's, check it too: syncsh check %s %s", name, f.File)
+}
+
+func orCurrentDir(paths []string) []string {
+	if len(paths) == 0 {
+		return []string{"."}
+	}
+	return paths
+}
+
+// readProject reads the scripts that files and directories name, and returns their files too.
+func readProject(paths []string) (given []command.Script, files []string, err error) {
+	if files, err = deploy.Expand(paths); err == nil {
+		given, err = deploy.ReadScripts(files)
+	}
+	return given, files, err
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 )
 
@@ -17,20 +16,24 @@ func newDev() *cobra.Command {
 	var nodes int
 	var json bool
 	cmd := &cobra.Command{
-		Use:   "dev [FILE...]",
+		Use:   "dev [FILE|DIR...]",
 		Short: "Run a local development cluster with a REPL",
 		Long: `Runs a cluster of real nodes in this process, on free loopback ports, and opens
 a REPL with commands to control them: .kill n2, .restart n2, .partition n1,
-.heal, .status. Their data is deleted on exit.`,
+.heal, .status. Their data is deleted on exit.
+
+A directory means the scripts in it that define objects. At a terminal, scripts
+and their modules are redeployed when you save them; the state is kept.`,
 		Example: `  syncsh dev
+  syncsh dev .
   syncsh dev --nodes 5 counter.lua`,
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeScripts,
-		RunE: func(cmd *cobra.Command, files []string) error {
+		RunE: func(cmd *cobra.Command, paths []string) error {
 			if nodes < 1 || nodes > devNodesMax {
 				return usage("--nodes %d: 1 to %d are possible", nodes, devNodesMax)
 			}
-			given, err := deploy.ReadScripts(files)
+			given, files, err := readProject(paths)
 			if err != nil {
 				return err
 			}
@@ -50,7 +53,7 @@ a REPL with commands to control them: .kill n2, .restart n2, .partition n1,
 				return err
 			}
 			return repl.Run(cmd.Context(), repl.Config{
-				Node: d.Client, Prints: &d.Prints, Extra: d.Commands(), JSON: json, Files: files,
+				Node: d.Client, Prints: &d.Prints, Extra: d.Commands(), JSON: json, Files: files, Reload: append([]string{}, paths...),
 				Banner: banner(fmt.Sprintf("%d nodes in this process", nodes), given, report),
 			})
 		},

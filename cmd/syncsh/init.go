@@ -31,7 +31,7 @@ func newInit() *cobra.Command {
   types/syncsh.lua  definitions of the built-in functions, for completion and help
 
 If any of these files exists, nothing is written.`,
-		Example: "  syncsh init\n  syncsh init votes && cd votes && syncsh test votes_spec.lua",
+		Example: "  syncsh init\n  syncsh init votes && cd votes && syncsh test",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			dir := "."
@@ -43,8 +43,7 @@ If any of these files exists, nothing is written.`,
 				return usage("init: %v", err)
 			}
 			f := clientFlags{json: json}
-			return f.print(map[string]any{"files": files}, "wrote %s\ntry: syncsh test %s, then syncsh %[3]s",
-				strings.Join(files, ", "), filepath.Join(dir, "votes_spec.lua"), filepath.Join(dir, "votes.lua"))
+			return f.print(map[string]any{"files": files}, "wrote %s\ntry: syncsh test %s, then syncsh dev %[2]s", strings.Join(files, ", "), dir)
 		},
 	}
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")

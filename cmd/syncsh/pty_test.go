@@ -128,6 +128,7 @@ func (p *person) seesOne(texts ...string) string {
 				return true
 			}
 		}
+		p.seen = p.seen[max(len(p.seen)-8<<10, 0):] // or long output takes quadratic time
 		return false
 	}, func() string { return fmt.Sprintf("did not see %q but %q", texts, plain) })
 	return seen
@@ -154,7 +155,7 @@ const prompt = "syncsh local leader t2> "
 
 func TestTerminal(t *testing.T) {
 	p, cmd := sit(t)
-	p.sees("Ctrl-D leaves.")
+	p.sees("Ctrl-D to exit.")
 	p.sees(prompt)
 
 	p.types("counter:inc()\r")
@@ -173,7 +174,7 @@ func TestTerminal(t *testing.T) {
 	p.types("for i = 1, 2 do\r")
 	p.sees("... ")
 	p.types("\r")
-	p.sees("the input is not complete: Ctrl-C drops it\n")
+	p.sees("the input is incomplete: Ctrl-O to edit it, Ctrl-C to cancel\n")
 	p.sees("... ")
 	p.types("counter:inc(i) end\r")
 	p.sees(prompt)
@@ -338,10 +339,10 @@ func TestTerminalAdvises(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 	for _, k := range []struct{ input, want string }{
-		{"object counter", "    1 | object counter\n      |        ^\n?counter tells what counter can do; object("},
+		{"object counter", "    1 | object counter\n      |        ^\n?counter lists its methods; object("},
 		{"help counter", "?counter shows its documentation\n"},
-		{"status", "there is a command .status\n"},
-		{"load queue", "there is a command .load queue\n"},
+		{"status", "did you mean the command .status?\n"},
+		{"load queue", "did you mean the command .load queue?\n"},
 		{"print counter", "a call needs parentheses: print(counter)\n"},
 		{"pcall(counter.inc, counter, 'x')", "false\nscript: counter.lua:12: attempt to perform arithmetic on a string value\n"},
 		{"counter:inc('x')", "\ncounter:inc(by?: number) -> number\ntexts are joined"},
@@ -412,7 +413,7 @@ func TestTerminalTools(t *testing.T) {
 	p.sees(prompt)
 	p.types(".watch 100ms counter.value > 5\r")
 	p.sees("every 100ms: counter.value > 5")
-	p.sees("Ctrl-C ends\ntrue\n")
+	p.sees("Ctrl-C to stop\ntrue\n")
 	p.types("\x03")
 	p.sees(prompt)
 	p.types(".stop\r")
@@ -452,7 +453,7 @@ func TestTerminalDefines(t *testing.T) {
 	p.types("tank:get()\r")
 	p.sees("\n9\n" + prompt)
 	p.types(fmt.Sprintf(source, "pool"))
-	p.sees("a script begins here: .deploy ends it")
+	p.sees("defining a script: type .deploy")
 	p.types(".deploy\r")
 	p.sees("deployed pool.lua\n" + prompt)
 	p.types("pool:get()\r")
@@ -469,7 +470,7 @@ func TestTerminalRecallsFirst(t *testing.T) {
 	p.types("\x1b[A\x1b[A\x1b[A\r")
 	p.sees("\n2\n" + prompt)
 	p.types(".connect local\r")
-	p.sees("there is one node, and this is it")
+	p.sees("this is the only node")
 	p.sees(prompt)
 	p.types("string.\t")
 	if p.sees("string."); p.seesOne("__add", "byte") != "byte" {
@@ -494,7 +495,7 @@ func TestTerminalEdits(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
-	p.sees("not deployed; .edit counter opens it as you left it\n")
+	p.sees("not deployed; .edit counter reopens your text\n")
 	p.sees("syntax error near '='\n")
 	p.sees(prompt)
 	p.types("counter:inc()\r")
@@ -531,8 +532,10 @@ func TestTerminalEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.types(".edit tins\r")
-	p.sees("it stays as it is\n" + prompt)
+	p.sees("was not updated\n" + prompt)
 	p.types(".drop tins\r")
+	p.sees("Drop it? [y/N] ")
+	p.types("y\r")
 	p.sees("dropped tins\n" + prompt)
 	p.types("tins\r")
 	p.sees("no object or variable 'tins'")
@@ -543,7 +546,7 @@ func TestTerminalEdits(t *testing.T) {
 	p, cmd = sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
-	p.sees("false: exit status 1; $EDITOR may name another program; nothing was deployed\n" + prompt)
+	p.sees("false: exit status 1; set $EDITOR to use another program; nothing was deployed\n" + prompt)
 	p.leave(cmd)
 
 	// One that fails after it wrote, as vi after :w and :cq, leaves its file.
@@ -555,8 +558,8 @@ func TestTerminalEdits(t *testing.T) {
 	p, cmd = sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
-	p.sees("nothing was deployed; what was written is in " + os.TempDir())
-	p.sees("/counter.lua\n" + prompt)
+	p.sees("your text is saved in " + os.TempDir())
+	p.sees("/counter.lua; nothing was deployed\n" + prompt)
 	p.leave(cmd)
 	left, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/counter.lua")
 	if len(left) != 1 {
@@ -606,19 +609,19 @@ func TestTerminalObeysNobody(t *testing.T) {
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
 	p, cmd := sit(t, "dev")
-	p.sees("Ctrl-D leaves.")
+	p.sees("Ctrl-D to exit.")
 	for _, name := range []string{"n3", "n2", "n1"} {
 		p.types(".connect " + name + "\r")
 		p.sees("connected to " + name + ", ")
 	}
 	p.types(".connect n9\r")
-	p.sees("no node 'n9' to connect to: there are n1, n2, n3\n")
+	p.sees("no node 'n9'; the nodes are n1, n2, n3\n")
 	p.types(".kill n1\r")
 	p.sees("kill n1\n")
 	p.types(".kill n2\r")
-	p.sees("waits for one\n")
+	p.sees("is waiting for one\n")
 	p.types(".restart n1\r")
-	p.sees(" leads, term ")
+	p.sees(" is the leader, term ")
 	p.types("counter:inc(7)\r")
 	p.sees("\n7\n")
 	p.types(".restart n2\r")
@@ -694,7 +697,7 @@ func TestTerminalPastes(t *testing.T) {
 	}
 	p.types("\x1b[200~counter:inc()\rx = = 3\rcounter:inc()\r\x1b[201~\r")
 	p.sees("\n1\n")
-	p.sees("syntax error near '='\n    1 | x = = 3\n      |     ^\n1 line behind it did not run\n" + prompt)
+	p.sees("syntax error near '='\n    1 | x = = 3\n      |     ^\n1 remaining line skipped\n" + prompt)
 	p.leave(cmd)
 }
 

@@ -102,20 +102,20 @@ func TestWindowHistory(t *testing.T) {
 
 	w = openWindow(t, "60", home)
 	w.keys("Up", "Up")
-	w.shows(prompt + "function typed()\nreturn 5\nend")
+	w.shows(prompt + "function typed()\n  return 5\nend")
 	w.keys("Up", "End", "M-Enter", " -- five") // Up stays within the text
-	w.shows(prompt + "function typed()\nreturn 5\n -- five\nend")
+	w.shows(prompt + "function typed()\n  return 5\n -- five\nend")
 	w.keys("Enter", "typed()", "Enter")
 	w.shows("\n5\n" + prompt)
 	w.keys("Up", "Up", "Up", "Up", "Home", "  ", "Up", "Down", "Down", "Home", "-")
-	w.shows(prompt + "function typed()\n  return 5\n- -- five\nend")
+	w.shows(prompt + "function typed()\n    return 5\n- -- five\nend")
 }
 
 // A long paste is shown short, and is all there.
 func TestWindowPaste(t *testing.T) {
 	w := openWindow(t, "60", t.TempDir())
 	w.paste(strings.Repeat("0123456789 語", 4000) + "'")
-	w.shows("leaves.\n" + prompt + "0123456789 語0123456789 語0123... [4\n8001 characters]")
+	w.shows("exit.\n" + prompt + "0123456789 語0123456789 語0123... [4\n8001 characters]")
 	w.keys("Home", "#'", "Enter")
 	w.shows("\n56000\n" + prompt)
 	w.paste("n = 0\n" + strings.Repeat("n = n + 1 -- this line has fifty characters or so..\n", 1000) + "n\n")

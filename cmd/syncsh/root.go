@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -9,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/api"
-	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
@@ -48,11 +48,11 @@ Exit codes:
 		ValidArgsFunction: completeScripts,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
-		RunE: func(cmd *cobra.Command, files []string) error {
-			if err := noSuchCommand(cmd, files); err != nil {
+		RunE: func(cmd *cobra.Command, paths []string) (err error) {
+			if err := noSuchCommand(cmd, paths); err != nil {
 				return err
 			}
-			given, err := deploy.ReadScripts(files)
+			given, files, err := readProject(paths)
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,7 @@ Exit codes:
 			if err != nil {
 				return startError(damageError(err))
 			}
-			defer e.Close()
+			defer func() { err = cmp.Or(e.Close(), err) }() // other errors are mere consequences
 			report, err := deployFirst(cmd.Context(), e.Client, given)
 			if err != nil {
 				return err
@@ -73,7 +73,7 @@ Exit codes:
 				where = "in " + data
 			}
 			return repl.Run(cmd.Context(), repl.Config{
-				Node: e.Client, Prints: &e.Prints, JSON: json, Files: files, Extra: pastCommands(data, 0),
+				Node: e.Client, Prints: &e.Prints, Stopped: e.Done(), JSON: json, Files: files, Extra: pastCommands(data, 0),
 				Banner: banner("one node, "+where, given, report),
 			})
 		},
@@ -160,7 +160,7 @@ func noSuchCommand(cmd *cobra.Command, files []string) error {
 // what was deployed.
 func banner(what string, given []command.Script, report []string) string {
 	if len(given) == 0 {
-		return fmt.Sprintf("syncsh %s: %s.\nTry counter:inc(), ?counter, .help; Ctrl-D leaves.", version, what)
+		return fmt.Sprintf("syncsh %s: %s.\nTry counter:inc() or ?counter. Type .help for help, Ctrl-D to exit.", version, what)
 	}
-	return strings.Join(append([]string{fmt.Sprintf("syncsh %s: %s.\n.help tells what there is; Ctrl-D leaves.", version, what)}, report...), "\n")
+	return strings.Join(append([]string{fmt.Sprintf("syncsh %s: %s.\nType .help for help, Ctrl-D to exit.", version, what)}, report...), "\n")
 }

@@ -27,7 +27,7 @@ func newTest() *cobra.Command {
 	var match string
 	var json bool
 	cmd := &cobra.Command{
-		Use:   "test FILE...",
+		Use:   "test [FILE|DIR...]",
 		Short: "Test objects on a simulated cluster",
 		Long: `Runs specs: Lua files that call test("name", function(t) ... end). Each test gets
 its own simulated cluster of real replicas in virtual time, where a minute takes a
@@ -36,17 +36,19 @@ nodes, partition the network, and drop messages and responses. The same seed
 always gives the same run.
 
 A file is a spec if its name ends in _spec.lua or _test.lua, or if it calls test.
-Any other file is a script to deploy, and a directory means all specs in it. In
-addition to the given scripts, a spec runs with the script it is named after (for
-lock_spec.lua, lock.lua in the same or the parent directory) and with the built-in
-objects that it names. docs/TESTING.md describes how to write specs.
+Any other file is a script to deploy, and a directory, by default the current one,
+means all specs in it and in its spec/. In addition to the given scripts, a spec
+runs with the script it is named after (for lock_spec.lua, lock.lua in the same or
+the parent directory) and with the built-in objects that it names. docs/TESTING.md
+describes how to write specs.
 
 Prints one line per file and, for each failure, its location, cause and seed, and
 the command that reproduces it. Exits with 1 if a test failed.`,
-		Example: `  syncsh test counter_spec.lua
+		Example: `  syncsh test
+  syncsh test counter_spec.lua
   syncsh test counter.lua checks.lua --seeds 200
   syncsh test counter_spec.lua --seed 17 --run 'counts once' -v`,
-		Args:              cobra.MinimumNArgs(1),
+		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeScripts,
 	}
 	fs := cmd.Flags()
@@ -78,7 +80,7 @@ the command that reproduces it. Exits with 1 if a test failed.`,
 			conf.Match = r
 		}
 		debug.SetGCPercent(testGCPercent)
-		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error { return runTests(ctx, &conf, files, json) })
+		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error { return runTests(ctx, &conf, orCurrentDir(files), json) })
 	}
 	return cmd
 }

@@ -27,33 +27,33 @@ var foreign = []struct {
 	input  *regexp.Regexp
 	advice string
 }{
-	{regexp.MustCompile(`^(\\(d|l|dt|df)\b.*|ls|dir|(?i:show (tables|databases)))\s*;?$`), ".objects lists the objects, the name of one alone shows what is in it"},
-	{regexp.MustCompile(`^(\\q|:q!?|:wq|bye|logout)$`), ".quit leaves, and so does Ctrl-D"},
-	{regexp.MustCompile(`^(\\[?h]|man|info|commands)$`), "help shows what there is to type, .help lists the commands"},
+	{regexp.MustCompile(`^(\\(d|l|dt|df)\b.*|ls|dir|(?i:show (tables|databases)))\s*;?$`), ".objects lists the objects; type an object's name to see its state"},
+	{regexp.MustCompile(`^(\\q|:q!?|:wq|bye|logout)$`), "type .quit or Ctrl-D to exit"},
+	{regexp.MustCompile(`^(\\[?h]|man|info|commands)$`), "type help for an introduction, or .help for the commands"},
 	{regexp.MustCompile(`^(clear|cls|\\!.*)$`), "Ctrl-L clears the screen"},
 	{regexp.MustCompile(`^\\(i|ir)\b`), ".load FILE runs or deploys a script"},
 	{regexp.MustCompile(`^\\(e|ef|ev)\b`), ".edit OBJECT opens its script in your editor"},
-	{regexp.MustCompile(`^\\c\b`), ".connect NODE asks another node"},
+	{regexp.MustCompile(`^\\c\b`), ".connect NODE switches to another node"},
 	{regexp.MustCompile(`^\\timing\b`), ".time on shows how long each input takes"},
-	{regexp.MustCompile(`^\\watch\b`), ".watch 1s EXPR shows a value again and again"},
+	{regexp.MustCompile(`^\\watch\b`), ".watch 1s EXPR refreshes a value every second"},
 	{regexp.MustCompile(`^\\`), "commands begin with a dot here: .help lists them"},
-	{regexp.MustCompile(`^(?i)select\s+[^(\s]`), "there is no SQL: kv.data shows a table, and for k, v in pairs(kv.data) do print(k, v) end goes through it"},
+	{regexp.MustCompile(`^(?i)select\s+[^(\s]`), "there is no SQL: kv.data shows a table, and for k, v in pairs(kv.data) do print(k, v) end iterates over it"},
 	{regexp.MustCompile(`^(?i)(insert\s+into|update\s+\w+\s+set|delete\s+from|create\s+table|drop\s+table)\b`), "there is no SQL: methods change an object, as in kv:set(\"colour\", \"blue\"); ?kv lists them"},
 	{regexp.MustCompile(`^(?i)(keys|scan)\s+\S+$`), "kv.data shows all keys and values"},
 	{regexp.MustCompile(`^(?i)get\s+\S+$`), `kv:get("colour") reads a key`},
 	{regexp.MustCompile(`^(?i)set\s+\S+\s+[^=\s].*$`), `kv:set("colour", "blue") stores a value under a key`},
 	{regexp.MustCompile(`^(?i)(del|unlink)\s+[^\s.\[]+$`), `kv:pop("colour") removes a key; x = nil a variable`},
-	{regexp.MustCompile(`^(?i)(incr|incrby|decr)\s+\S+.*$`), "counter:inc() counts; object(\"hits\", \"counter\") makes another counter"},
+	{regexp.MustCompile(`^(?i)(incr|incrby|decr)\s+\S+.*$`), "counter:inc() counts; object(\"hits\", \"counter\") creates another counter"},
 	{regexp.MustCompile(`^(?i)(subscribe|psubscribe|monitor)\b.*$`), "watch(\"topic\", print) shows events, watch(kv, print) changes"},
 	{regexp.MustCompile(`^(ping|PING|INFO)$`), ".status shows the cluster"},
 	{regexp.MustCompile(`^(def|class)\s+\w+.*:$`), "this is Lua: function add(a, b) return a + b end; .edit new shows how an object is written"},
 	{regexp.MustCompile(`^try:`), "this is Lua: pcall(f) catches errors"},
-	{regexp.MustCompile(`^dir\(.*\)$`), "?counter tells what counter can do"},
-	{regexp.MustCompile(`^(?i)(expire|setex|ttl|pexpire)\s+\S+`), ".load lease brings objects whose values end with their time; in one of your own after(seconds, method) does it"},
-	{regexp.MustCompile(`^(?i)[lr](push|pop|range|len)\s+\S+`), ".load list or .load queue brings lists and queues of jobs"},
-	{regexp.MustCompile(`^(?i)(hset|hget|hgetall|hdel)\s+\S+`), ".load dict brings dictionaries; kv:set(\"ann\", {age = 7}) stores a table"},
-	{regexp.MustCompile(`^(?i)(sadd|srem|smembers|zadd|zrange|zincrby)\s+\S+`), ".load set and .load leaderboard bring sets and scores"},
-	{regexp.MustCompile(`^(import|from)\s+\w+`), "nothing has to be imported: help shows what there is"},
+	{regexp.MustCompile(`^dir\(.*\)$`), "?counter lists counter's methods"},
+	{regexp.MustCompile(`^(?i)(expire|setex|ttl|pexpire)\s+\S+`), ".load lease deploys expiring leases; in your own objects, use after(seconds, method)"},
+	{regexp.MustCompile(`^(?i)[lr](push|pop|range|len)\s+\S+`), ".load list or .load queue deploys lists or job queues"},
+	{regexp.MustCompile(`^(?i)(hset|hget|hgetall|hdel)\s+\S+`), ".load dict deploys dictionaries; kv:set(\"ann\", {age = 7}) stores a table"},
+	{regexp.MustCompile(`^(?i)(sadd|srem|smembers|zadd|zrange|zincrby)\s+\S+`), ".load set and .load leaderboard deploy sets and scores"},
+	{regexp.MustCompile(`^(import|from)\s+\w+`), "no import is needed; type help for an introduction"},
 }
 
 // adviseForeign tells what to type in place of an input of another shell.
@@ -88,7 +88,7 @@ func (c *Console) advice(err error) string {
 		return advice
 	}
 	if m := unknownName.FindStringSubmatch(err.Error()); m != nil && c.hasDot(m[1]) && !strings.Contains(err.Error(), "; write ") {
-		return fmt.Sprintf("there is a command .%s", m[1])
+		return fmt.Sprintf("did you mean the command .%s?", m[1])
 	}
 	var syntax *shell.LuaError
 	if !errors.As(err, &syntax) || !unexplained.MatchString(syntax.Text) {
@@ -114,11 +114,11 @@ func (c *Console) advice(err error) string {
 	}
 	switch word, rest := m[1], m[2]; {
 	case word == "object":
-		return fmt.Sprintf(`?%s tells what %s can do; object("%s2", "%s") makes another object with its methods`, rest, rest, rest, rest)
+		return fmt.Sprintf(`?%s lists its methods; object("%[1]s2", "%[1]s") creates another instance`, rest)
 	case word == "help":
 		return fmt.Sprintf("?%s shows its documentation", rest)
 	case word != "watch" && c.hasDot(word):
-		return fmt.Sprintf("there is a command .%s %s", word, rest)
+		return fmt.Sprintf("did you mean the command .%s %s?", word, rest)
 	default:
 		return fmt.Sprintf("a call needs parentheses: %s(%s)", word, rest)
 	}

@@ -37,7 +37,11 @@ type Console struct {
 	name     string        // of the input in messages
 	numbers  bool          // messages count lines from the start of the whole input
 	dots     []DotCommand
-	terminal *os.File // nil without one
+	terminal *os.File  // nil without one
+	history  *history  // nil without a terminal
+	reloader *reloader // nil outside a development cluster
+	// confirm asks a yes-or-no question. It is nil without a terminal.
+	confirm func(question string) bool
 
 	pending []string // lines of an input that is not complete yet
 	line    int      // lines read before pending
@@ -48,9 +52,9 @@ type Console struct {
 	ranUntil int     // the last line of the last Lua input
 	returned bool    // the current line has ended its script
 
-	script  bool              // pending is a script that defines objects: .deploy ends it
-	refused map[string]string // what .edit left that could not be deployed, by script
-	files   map[string]string // where scripts came from, by their names
+	script bool              // pending is a script that defines objects: .deploy ends it
+	drafts map[string]draft  // edits that could not be deployed, by script
+	files  map[string]string // where scripts came from, by their names
 }
 
 // errQuit is returned by a line that leaves.
@@ -63,7 +67,7 @@ var helpBehind = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.:]*\?\??$`)
 func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *Console {
 	conf := s.Config()
 	return &Console{
-		Session: s, node: node, out: s, err: conf.Err, pretty: conf.Pretty, name: name, refused: map[string]string{}, files: map[string]string{},
+		Session: s, node: node, out: s, err: conf.Err, pretty: conf.Pretty, name: name, drafts: map[string]draft{}, files: map[string]string{},
 		dots: append(extra[:len(extra):len(extra)], dotCommands...),
 	}
 }
@@ -94,7 +98,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		}
 		if c.pretty != nil && deploy.DefinesObjects(line) {
 			c.script = true
-			fmt.Fprintln(c.err, "a script begins here: .deploy ends it and sends it to the cluster, Ctrl-C drops it")
+			fmt.Fprintln(c.err, "defining a script: type .deploy to deploy it, Ctrl-O to edit it, Ctrl-C to cancel")
 		}
 	}
 	c.pending = append(c.pending, line)
@@ -134,8 +138,8 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 		c.reset()
 		return false, &shell.LuaError{Text: "this is Lua: " + hint}
 	}
-	if strings.TrimSpace(line) == "" && !slices.Contains(before, line) {
-		fmt.Fprintln(c.err, "the input is not complete: Ctrl-C drops it")
+	if blank := func(s string) bool { return strings.TrimSpace(s) == "" }; blank(line) && !slices.ContainsFunc(before, blank) {
+		fmt.Fprintln(c.err, "the input is incomplete: Ctrl-O to edit it, Ctrl-C to cancel")
 	}
 	return true, nil
 }

@@ -29,24 +29,25 @@ var dotCommands []DotCommand
 
 func init() { // refers to itself through .help
 	dotCommands = []DotCommand{
-		{".help", "", "this list", dotHelp},
-		{".objects", "", "objects and their methods", dotObjects},
-		{".status", "", "the cluster at a glance", dotStatus},
-		{".members", "", "the members", dotMembers},
-		{".connect", "NODE", "asks another node from now on", dotConnect},
-		{".load", "FILE", "deploys a script that defines objects, or one of the library by its name; runs any other here", dotLoad},
-		{".edit", "[OBJECT]|new", "opens the object's script, or an example to begin with, in $EDITOR and deploys it; writes it to the file that it came from too", dotEdit},
-		{".drop", "OBJECT", "removes an object and its state", dotDrop},
-		{".all", "", "prints the last results again, uncut", dotAll},
-		{".page", "", "shows them in $PAGER, less if it is not set", dotPage},
-		{".explain", "CALL", "shows what a call would change: counter:inc(5), or: as USER counter:inc(5)", dotExplain},
-		{".watch", "[PERIOD] EXPR", "shows the expression's value, as often as 1s or 500ms says", dotWatch},
-		{".stop", "", "stops .watch, all timers and watches", dotStop},
-		{".time", "on|off", "prints how long each input took, and where its calls spent their time", onOff(".time", func(s *shell.Session) *atomic.Bool { return &s.Timing })},
-		{".stale", "on|off", "reads from this node without asking the leader", onOff(".stale", func(s *shell.Session) *atomic.Bool { return &s.Stale })},
-		{".json", "on|off", "prints results as JSON", onOff(".json", func(s *shell.Session) *atomic.Bool { return &s.JSON })},
-		{".snapshot", "", "dumps the state to disk now", dotSnapshot},
-		{".quit", "", "leaves, as Ctrl-D does", func(context.Context, *Console, string) error { return errQuit }},
+		{".help", "", "show this help", dotHelp},
+		{".objects", "", "list objects and their methods", dotObjects},
+		{".status", "", "show the cluster's status", dotStatus},
+		{".members", "", "list the members", dotMembers},
+		{".connect", "NODE", "switch to another node", dotConnect},
+		{".load", "FILE", "deploy a file that defines objects, or a bundled object by name; run any other file", dotLoad},
+		{".edit", "[OBJECT]|new", "edit an object's script, or a template, in $EDITOR, then deploy it and update its file", dotEdit},
+		{".drop", "OBJECT", "delete an object and its state", dotDrop},
+		{".all", "", "print the last results in full", dotAll},
+		{".page", "", "show the last results in $PAGER (default less)", dotPage},
+		{".history", "[N|TEXT]", "list the last N inputs (default 20), or all that contain TEXT", dotHistory},
+		{".explain", "CALL", "dry-run a call: counter:inc(5), or as USER counter:inc(5)", dotExplain},
+		{".watch", "[PERIOD] EXPR", "show an expression's value repeatedly, every 1s by default", dotWatch},
+		{".stop", "", "stop all timers and watches, including .watch", dotStop},
+		{".time", "on|off", "show how long each input takes, and where the time goes", onOff(".time", func(s *shell.Session) *atomic.Bool { return &s.Timing })},
+		{".stale", "on|off", "read from this node without contacting the leader", onOff(".stale", func(s *shell.Session) *atomic.Bool { return &s.Stale })},
+		{".json", "on|off", "print results as JSON", onOff(".json", func(s *shell.Session) *atomic.Bool { return &s.JSON })},
+		{".snapshot", "", "write a snapshot now", dotSnapshot},
+		{".quit", "", "exit (or Ctrl-D)", func(context.Context, *Console, string) error { return errQuit }},
 	}
 }
 
@@ -80,8 +81,9 @@ func dotHelp(_ context.Context, c *Console, _ string) error {
 	for _, d := range c.dots {
 		rows = append(rows, []string{strings.TrimSpace(d.Name + " " + d.Args), d.Help})
 	}
-	rows = append(rows, []string{"?NAME", "documentation of an object or a method"},
-		[]string{"??NAME", "source of an object's script or of a method"})
+	rows = append(rows, []string{"?NAME", "show the documentation of an object or method"},
+		[]string{"??NAME", "show the source of an object or method"}, []string{"_", "the last result"},
+		[]string{"Ctrl-O", "edit the current input in $EDITOR"})
 	_, err := io.WriteString(c.out, tty.Columns(rows, "", c.width()))
 	return err
 }
@@ -142,11 +144,11 @@ func dotConnect(ctx context.Context, c *Console, name string) error {
 	}
 	switch {
 	case len(names) <= 1:
-		return &shell.UsageError{Text: "there is one node, and this is it; syncsh dev has three"}
+		return &shell.UsageError{Text: "this is the only node; syncsh dev starts three"}
 	case name == "":
-		return &shell.UsageError{Text: ".connect needs the name of a node: there are " + strings.Join(names, ", ")}
+		return &shell.UsageError{Text: ".connect requires a node name: " + strings.Join(names, ", ")}
 	}
-	return &shell.UsageError{Text: fmt.Sprintf("no node '%s' to connect to: there are %s", name, strings.Join(names, ", "))}
+	return &shell.UsageError{Text: fmt.Sprintf("no node '%s'; the nodes are %s", name, strings.Join(names, ", "))}
 }
 
 func dotAll(ctx context.Context, c *Console, _ string) error {
@@ -162,7 +164,11 @@ func dotPage(ctx context.Context, c *Console, _ string) error {
 	if err != nil {
 		return err
 	}
-	return runTool("PAGER", "less -R", strings.NewReader(text))
+	pager := "less -R"
+	if strings.Count(text, "\n") > 1 {
+		pager += "S" // wrapped rows would break up the columns
+	}
+	return runTool("PAGER", pager, strings.NewReader(text))
 }
 
 // runTool runs the program that a variable of the environment names, on this terminal.
@@ -176,7 +182,7 @@ func runTool(variable, usual string, in io.Reader, args ...string) error {
 	toolRuns.Store(true)
 	defer toolRuns.Store(false)
 	if err := cmd.Run(); err != nil {
-		return &shell.LuaError{Text: fmt.Sprintf("%s: %v; $%s may name another program", words[0], err, variable)}
+		return &shell.LuaError{Text: fmt.Sprintf("%s: %v; set $%s to use another program", words[0], err, variable)}
 	}
 	return nil
 }
@@ -228,7 +234,7 @@ func dotSnapshot(ctx context.Context, c *Console, _ string) error {
 // showSource is ??name.
 func (c *Console) showSource(ctx context.Context, name string) error {
 	if name == "" {
-		return &shell.UsageError{Text: "?? needs an object or a method, such as ??counter.inc"}
+		return &shell.UsageError{Text: "?? requires an object or a method, such as ??counter.inc"}
 	}
 	if err := c.Session.Refresh(ctx, shell.ObjectIn(name)); err != nil {
 		return err

@@ -44,11 +44,17 @@ func StartEmbedded(ctx context.Context, data, build string) (*Embedded, error) {
 	return e, nil
 }
 
-// Close ends it.
-func (e *Embedded) Close() {
+// Done is closed when the node has stopped.
+func (e *Embedded) Done() <-chan struct{} { return e.node.Done() }
+
+// Close stops the node. If it has failed, Close returns the reason.
+func (e *Embedded) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	e.node.Shutdown(ctx) //nolint:errcheck // the process ends; what was acknowledged is on disk
+	if err := e.node.Shutdown(ctx); err != nil {
+		return fmt.Errorf("the node stopped: %w", err)
+	}
+	return nil
 }
 
 // awaitClient is n.Client with the errors of a command.
@@ -130,6 +136,11 @@ func (d *Dev) start(ctx context.Context, count int) error {
 func (n *devNode) start(ctx context.Context) (err error) {
 	if n.node, err = service.Start(ctx, service.Config{Config: n.conf}); err == nil {
 		n.id = n.node.Node().ID()
+		go func(s *service.Service, name string, print func(object, text string)) {
+			if <-s.Done(); s.Err() != nil {
+				print("", fmt.Sprintf("node %s stopped: %v", name, s.Err()))
+			}
+		}(n.node, n.conf.Name, n.conf.Print)
 	} else if ctx.Err() != nil {
 		return shell.ErrInterrupted
 	}
@@ -189,22 +200,22 @@ func (d *Dev) Commands() []DotCommand {
 		}
 	}
 	return []DotCommand{
-		{".kill", "NODE", "ends a node at once, as kill -9 does", d.on(func(n *devNode) error {
+		{".kill", "NODE", "kill a node, like kill -9", d.on(func(n *devNode) error {
 			if n.node == nil {
-				return &shell.UsageError{Text: n.conf.Name + " is off already"}
+				return &shell.UsageError{Text: n.conf.Name + " is not running"}
 			}
 			n.node.Node().Kill()
 			n.node = nil
 			return nil
 		})},
-		{".restart", "NODE", "starts a killed node again", d.on(func(n *devNode) error {
+		{".restart", "NODE", "restart a killed node", d.on(func(n *devNode) error {
 			if n.node != nil {
 				return &shell.UsageError{Text: n.conf.Name + " is running; .kill it first"}
 			}
 			return n.start(context.Background())
 		})},
-		{".partition", "NODE", "cuts a node off from the others", d.on(cut(true))},
-		{".heal", "[NODE]", "ends one partition, or all", func(ctx context.Context, c *Console, arg string) error {
+		{".partition", "NODE", "partition a node from the others", d.on(cut(true))},
+		{".heal", "[NODE]", "heal one partition, or all", func(ctx context.Context, c *Console, arg string) error {
 			if arg != "" {
 				return d.on(cut(false))(ctx, c, arg)
 			}

@@ -18,10 +18,10 @@ func TestHint(t *testing.T) {
 		"print(":                           "",
 		"x = 1 -- counter:inc(":            "",
 		".sta":                             "",
-		".stale o":                         ".stale on|off  reads from this node without asking the leader",
+		".stale o":                         ".stale on|off  read from this node without contacting the leader",
 		".explain counter:inc(":            "counter:inc(by)  Adds `by`.",
 		".watch 1s counter:inc(":           "counter:inc(by)  Adds `by`.",
-		".explain counter:inc(1)":          ".explain CALL  shows what a call would change: counter:inc(5), or: as USER counter:inc(5)",
+		".explain counter:inc(1)":          ".explain CALL  dry-run a call: counter:inc(5), or as USER counter:inc(5)",
 		"":                                 "",
 	} {
 		if got := hintFor(&d, dotCommands, in); got != want {

@@ -1,12 +1,19 @@
 package repl
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/chzyer/readline"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
 const (
@@ -24,6 +31,14 @@ type history struct {
 	cells *cells
 	file  *os.File // nil when there is no place for it
 	begun bool     // readline has an input
+
+	// mu guards the rest, which readline's goroutine uses too.
+	mu       sync.Mutex
+	inputs   []string // oldest first
+	browsing bool     // the last key was Up or Down
+	prefix   string   // of the current search; empty while readline steps through all inputs
+	at       int      // the input that is shown; len(inputs) for the prefix itself
+	moved    bool     // found has yet to return it
 }
 
 // newHistory has readline recall what the file has.
@@ -51,6 +66,10 @@ func newHistory(rl *readline.Instance, cells *cells) *history {
 // would then be there at the end of all Ups.
 func (h *history) save(input string) {
 	if h.begun = h.begun || input != ""; h.begun {
+		if h.mu.Lock(); strings.TrimSpace(input) != "" {
+			h.inputs = append(h.inputs[max(len(h.inputs)-historyLinesMax+1, 0):], input)
+		}
+		h.mu.Unlock()
 		h.rl.SaveHistory(h.cells.stored(input)) //nolint:errcheck // readline has no file
 	}
 }
@@ -64,6 +83,64 @@ func (h *history) add(input string) {
 		line := strings.ReplaceAll(input, "\n", historyBreak) + "\n"
 		h.file.WriteString(line) //nolint:errcheck // a history that can't be written must not end the work
 	}
+}
+
+// search sees each key. If Up or Down follows typed text, it moves to the previous or next
+// input that begins with that text, and reports true.
+func (h *history) search(key rune, typed []rune) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	step := map[rune]int{readline.CharPrev: -1, readline.CharNext: 1}[key]
+	if !h.browsing && step != 0 {
+		h.prefix, h.at = strings.TrimLeft(h.cells.text(typed), " "), len(h.inputs)
+	}
+	if h.browsing = step != 0; !h.browsing || h.prefix == "" {
+		return false
+	}
+	for i := h.at + step; i >= 0 && i <= len(h.inputs); i += step {
+		if i == len(h.inputs) || strings.HasPrefix(h.inputs[i], h.prefix) && h.inputs[i] != h.entry(h.at) {
+			h.at, h.moved = i, true
+			break
+		}
+	}
+	return true
+}
+
+func (h *history) entry(i int) string {
+	if i == len(h.inputs) {
+		return h.prefix
+	}
+	return h.inputs[i]
+}
+
+// found returns the line that search has just moved to, if it has.
+func (h *history) found() (line string, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if ok, h.moved = h.moved, false; ok {
+		line = h.cells.stored(h.entry(h.at))
+	}
+	return line, ok
+}
+
+// historyShown is how many inputs .history lists by default.
+const historyShown = 20
+
+// dotHistory lists the last N inputs, or all that contain a text.
+func dotHistory(_ context.Context, c *Console, arg string) error {
+	if c.history == nil {
+		return &shell.UsageError{Text: ".history requires a terminal"}
+	}
+	inputs := c.history.inputs // only this goroutine changes them
+	if n, err := strconv.Atoi(cmp.Or(arg, strconv.Itoa(historyShown))); err == nil && n > 0 {
+		inputs, arg = inputs[max(len(inputs)-n, 0):], ""
+	}
+	for _, input := range inputs {
+		if strings.Contains(input, arg) {
+			fmt.Fprintln(c.out, input)
+		}
+	}
+	return nil
 }
 
 // historyFile is where inputs are kept; nil when there is no place for it.

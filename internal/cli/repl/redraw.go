@@ -20,7 +20,7 @@ const (
 	watchPeriodMin = 100 * time.Millisecond
 )
 
-var errWatchArgs = &shell.UsageError{Text: ".watch needs an expression, such as .watch counter.value or .watch 1s counter.value"}
+var errWatchArgs = &shell.UsageError{Text: ".watch requires an expression, such as .watch counter.value or .watch 1s counter.value"}
 
 // dotWatch is .watch [PERIOD] EXPR. On a terminal a period has it redraw in place
 // until Ctrl-C; without one, or elsewhere, it prints lines until .stop.
@@ -58,7 +58,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 		if ctx.Err() != nil || c.Session.Err() != nil {
 			return c.Session.Err() // Ctrl-C is how it ends
 		}
-		lines := []string{fmt.Sprintf("every %v: %s  %s  Ctrl-C ends", period, expr, time.Now().Format(time.TimeOnly))}
+		lines := []string{fmt.Sprintf("every %v: %s  %s  Ctrl-C to stop", period, expr, time.Now().Format(time.TimeOnly))}
 		if err != nil {
 			lines = append(lines, strings.Split(shell.ErrorText(err, false), "\n")...)
 		} else {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,6 +31,10 @@ type Config struct {
 	Extra   []DotCommand
 	Files   []string // the scripts that it was started with
 	Prints  *prints  // of nodes in this process; nil: there are none
+	// Reload has files and directories whose scripts are redeployed when they are saved, as
+	// are those of .load. It is nil outside a development cluster.
+	Reload  []string
+	Stopped <-chan struct{} // ends the REPL: its embedded node has stopped
 }
 
 // statusPeriod is how often the prompt looks for changes.
@@ -38,6 +43,15 @@ const statusPeriod = time.Second
 // Run reads standard input until its end: as a person's input when it is a
 // terminal, else as a script.
 func Run(ctx context.Context, conf Config) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-conf.Stopped:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	if term.IsTerminal(int(os.Stdin.Fd())) {
 		return runTerminal(ctx, conf)
 	}
@@ -60,6 +74,10 @@ type terminal struct {
 	more    atomic.Bool                     // the prompt is that of a further line
 	ended   atomic.Pointer[shell.ExitError] // by a signal
 	colours bool
+
+	question atomic.Pointer[string] // replaces the prompt during confirm
+	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
+	editing  atomic.Bool            // the line was ended by editKey
 
 	reading  atomic.Bool // a line is typed
 	out, err io.Writer
@@ -103,7 +121,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
-	t.console.terminal = os.Stdin
+	t.console.terminal, t.console.confirm, t.console.history = os.Stdin, t.confirm, t.history
 	for _, file := range conf.Files {
 		t.console.CameFrom(file)
 	}
@@ -116,6 +134,10 @@ func runTerminal(ctx context.Context, conf Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go t.follow(ctx)
+	if conf.Reload != nil {
+		t.console.reloader = &reloader{console: t.console, paths: conf.Reload}
+		go t.console.reloader.run(ctx)
+	}
 	signaled := make(chan os.Signal, 1)
 	if signals := endSignals(); len(signals) > 0 {
 		signal.Notify(signaled, signals...)
@@ -129,6 +151,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 			t.ended.Store(signalExit(signal))
 			rl.Close()
 		case <-ctx.Done():
+			rl.Close()
 		}
 	}()
 	// So that completion knows the objects at the first Tab.
@@ -173,11 +196,21 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 
 // OnChange implements readline.Listener: it is called after each key.
 func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, newPos int, ok bool) {
-	search := t.rl != nil && t.rl.Operation.IsSearchMode()
-	if search && (key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH) {
+	if t.rl.Operation.IsSearchMode() && (key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH) {
 		return nil, 0, false // it needs the line as the history has it
 	}
-	return t.cells.changed(line, pos, key, len(t.promptText()), screenWidth())
+	text, replaced := t.history.found()
+	if !replaced && pos == len(line) && key > ' ' && key <= '~' {
+		text, replaced = reindent(string(line), int(t.indent.Load()))
+	}
+	if replaced {
+		line = []rune(text)
+		pos = len(line)
+	}
+	if newLine, newPos, ok = t.cells.changed(line, pos, key, len(t.promptText()), screenWidth()); ok || !replaced {
+		return newLine, newPos, ok
+	}
+	return slices.Clone(line), pos, true
 }
 
 // filter sees each key before readline does. Ctrl-C clears the line at once, and a paste
@@ -192,11 +225,15 @@ func (t *terminal) filter(key rune) (rune, bool) {
 			t.rl.Operation.ExitSearchMode(true)
 		}
 	}
+	if key == editKey {
+		t.editing.Store(true)
+		return readline.CharBell, true
+	}
 	if key == deleteKey {
 		t.cells.deleting = true
 		return readline.CharBell, true // ends a search or a list, and OnChange deletes
 	}
-	if t.rl == nil || t.rl.Operation.IsSearchMode() || t.rl.Operation.IsInCompleteMode() {
+	if t.console == nil || t.rl.Operation.IsSearchMode() || t.rl.Operation.IsInCompleteMode() {
 		return key, true
 	}
 	switch key {
@@ -204,6 +241,9 @@ func (t *terminal) filter(key rune) (rune, bool) {
 		if t.cells.moves(key) {
 			return readline.CharBell, true // does nothing, and OnChange moves the cursor
 		}
+	}
+	if t.history.search(key, t.cells.last[:t.cells.at]) {
+		return readline.CharBell, true // OnChange shows the match
 	}
 	return key, true
 }
@@ -219,7 +259,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			t.forget()
 		}
 		t.rl.SetPrompt(t.promptText())
-		line, err := t.readInput()
+		line, err := t.readInput(indentation(t.console.pending))
 		interrupted(interrupts) // one that came before Enter is not for what runs now
 		switch ended := t.ended.Load(); {
 		case ended != nil:
@@ -232,10 +272,9 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		case err != nil: // io.EOF: Ctrl-D, or the terminal is gone
 			return nil
 		}
-		t.typed = append(t.typed, line)
 		var more bool
 		err = Interruptible(ctx, func(ctx context.Context) (err error) {
-			more, err = t.console.Lines(ctx, line)
+			more, err = t.run(ctx, line)
 			return err
 		})
 		if t.more.Store(more); !more {
@@ -255,8 +294,21 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 	}
 }
 
-// readInput reads what is typed until Enter, or pasted.
-func (t *terminal) readInput() (string, error) {
+// confirm asks a question and reports whether the answer is yes.
+func (t *terminal) confirm(question string) bool {
+	question += " [y/N] "
+	t.question.Store(&question)
+	defer t.question.Store(nil)
+	t.rl.SetPrompt(question)
+	answer, err := t.readInput(0)
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return err == nil && (answer == "y" || answer == "yes")
+}
+
+// readInput reads what is typed or pasted until Enter. The line starts with indent spaces.
+func (t *terminal) readInput(indent int) (string, error) {
+	t.indent.Store(int32(indent))
+	t.editing.Store(false)
 	if t.colours { // what an input printed may have left a colour set
 		fmt.Print(tty.Reset)
 	}
@@ -265,7 +317,7 @@ func (t *terminal) readInput() (string, error) {
 		defer io.WriteString(os.Stdout, pasteOff) //nolint:errcheck // as above
 	}
 	t.reading.Store(true)
-	line, err := t.rl.Readline()
+	line, err := t.rl.ReadlineWithDefault(strings.Repeat(" ", indent))
 	t.reading.Store(false)
 	return strings.TrimRight(t.cells.text([]rune(line)), "\n"), err
 }
@@ -314,7 +366,7 @@ func (t *terminal) report(err error) {
 		text += "\n" + advice
 	}
 	if left := t.console.left; left > 0 {
-		text += fmt.Sprintf("\n%s behind it did not run", tty.Count(left, "line"))
+		text += fmt.Sprintf("\n%s skipped", tty.Count(left, "remaining line"))
 	}
 	fmt.Fprintln(t.err, text)
 }
@@ -340,14 +392,14 @@ func (t *terminal) follow(ctx context.Context) {
 			fmt.Fprintf(t.err, "connection lost: %v\n", err)
 		}
 		if err == nil && lost {
-			fmt.Fprintln(t.err, "connected again")
+			fmt.Fprintln(t.err, "reconnected")
 		}
 		lost = err != nil
 		if st != nil && leaderless != (st.Leader == "") {
 			if leaderless = st.Leader == ""; leaderless {
-				fmt.Fprintf(t.err, "no leader: %s waits for one\n", st.Name)
+				fmt.Fprintf(t.err, "no leader: %s is waiting for one\n", st.Name)
 			} else {
-				fmt.Fprintf(t.err, "%s leads, term %d\n", st.Leader, st.Term)
+				fmt.Fprintf(t.err, "%s is the leader, term %d\n", st.Leader, st.Term)
 			}
 		}
 		if after := t.promptText(); after != before {
@@ -369,6 +421,9 @@ func (t *terminal) setPrompt(ctx context.Context) (*client.NodeStatus, error) {
 }
 
 func (t *terminal) promptText() string {
+	if q := t.question.Load(); q != nil {
+		return *q
+	}
 	text := *t.prompt.Load()
 	if t.more.Load() {
 		return strings.Repeat(" ", max(len(text)-4, 0)) + "... "

@@ -2,7 +2,9 @@ package repl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,8 +12,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -21,21 +25,21 @@ const (
 	// newScript is what .edit takes for a script that is not there yet.
 	newScript = "new"
 	// template is what .edit new begins with.
-	template = `--- What it is for: ?stock shows this line.
+	template = `--- A stock of items. ?stock shows this comment.
 local Stock = object "stock"
 
--- The state, when the object comes into being.
+-- Sets the initial state when the object is created.
 function Stock:init()
   self.items = {}
 end
 
---- Puts n pieces of an item into the stock (default 1). Returns how many there are.
+--- Adds n of an item (default 1) and returns the new quantity.
 function Stock.replicated:add(item, n)       -- changes state: goes through the log
   self.items[item] = (self.items[item] or 0) + (n or 1)
   return self.items[item]
 end
 
---- Returns how many pieces of an item there are.
+--- Returns the quantity of an item.
 function Stock.query:left(item)              -- only reads
   return self.items[item] or 0
 end
@@ -58,17 +62,39 @@ func (c *Console) scriptName(source string) string {
 	return m[1] + ".lua"
 }
 
-// deployTyped deploys a script that was typed or pasted.
+// deployTyped deploys a script that was typed or pasted. It replaces the whole script of
+// the same name, so at a terminal it asks first if that removes methods or objects.
 func (c *Console) deployTyped(ctx context.Context, source string) error {
 	if err := c.Session.Refresh(ctx); err != nil {
 		return err
 	}
-	return c.deploy(ctx, []command.Script{{Name: c.scriptName(source), Source: source + "\n"}})
+	to, scripts := c.over(c.Session.Description()), []command.Script{{Name: c.scriptName(source), Source: strings.TrimSuffix(source, "\n") + "\n"}}
+	if cl, ok := c.node.(*client.Client); ok && c.confirm != nil {
+		report, err := deploy.DryRun(ctx, cl, scripts)
+		if err != nil {
+			return err
+		}
+		if lost := slices.DeleteFunc(report, func(line string) bool { return !command.IsRemoval(line) }); len(lost) > 0 {
+			fmt.Fprintf(c.err, "this replaces all of %s:\n  %s\n", scripts[0].Name, strings.Join(lost, "\n  "))
+			if !c.confirm("Deploy anyway?") {
+				return &shell.LuaError{Text: "not deployed; to change a single method, use .edit"}
+			}
+		}
+	}
+	return c.deploy(ctx, to, scripts)
+}
+
+// over returns a Deployer that replaces scripts only while they are as in read.
+func (c *Console) over(read *command.Description) deploy.Deployer {
+	if cl, ok := c.node.(*client.Client); ok {
+		return deploy.Over{Client: cl, Read: read}
+	}
+	return c.node
 }
 
 func dotLoad(ctx context.Context, c *Console, arg string) error {
 	if arg == "" {
-		return &shell.UsageError{Text: ".load needs a file"}
+		return &shell.UsageError{Text: ".load requires a file"}
 	}
 	read, err := deploy.ReadScripts([]string{arg})
 	if err != nil {
@@ -78,7 +104,10 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 		return c.Session.Run(ctx, s.Name, s.Source, nil)
 	}
 	c.CameFrom(arg)
-	return c.deploy(ctx, read)
+	if err = c.deploy(ctx, c.node, read); err == nil && c.reloader != nil {
+		c.reloader.add(arg)
+	}
+	return err
 }
 
 // CameFrom remembers the file of a script, which .edit then writes too. One of the library
@@ -94,12 +123,12 @@ func isFile(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-func (c *Console) deploy(ctx context.Context, scripts []command.Script) error {
+func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []command.Script) error {
 	warnings := deploy.Warnings(ctx, c.node, scripts)
 	for _, line := range warnings {
 		fmt.Fprintln(c.err, line)
 	}
-	lines, err := deploy.Run(ctx, c.node, scripts)
+	lines, err := deploy.Run(ctx, to, scripts)
 	if err != nil {
 		return err
 	}
@@ -109,70 +138,93 @@ func (c *Console) deploy(ctx context.Context, scripts []command.Script) error {
 	return c.Session.Refresh(ctx)
 }
 
+// A draft is an edit that was not deployed. The next .edit of its script opens it again.
+type draft struct {
+	text string
+	base string // the deployed source that it was made from
+}
+
 func dotEdit(ctx context.Context, c *Console, arg string) error {
 	if err := c.Session.Refresh(ctx, arg); err != nil {
 		return err
 	}
-	script := command.Script{Name: newScript}
+	read, script := c.Session.Description(), command.Script{Name: newScript}
 	var err error
 	if arg != newScript {
-		script, err = deploy.ScriptOf(c.Session.Description(), arg)
+		if script, err = deploy.ScriptOf(read, arg); err != nil {
+			return err
+		}
 	}
+	d, ok := c.drafts[script.Name]
+	if !ok {
+		d = draft{cmp.Or(script.Source, template), script.Source}
+	}
+	file := strings.TrimSuffix(filepath.Base(script.Name), ".lua") + ".lua"
+	edited, err := edit(file, []byte(d.text))
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; nothing was deployed", err)
 	}
-	source := script.Source
-	if source == "" {
-		source = template
-	}
-	if refused, ok := c.refused[script.Name]; ok {
-		source = refused
-	}
-	edited, err := edit(strings.TrimSuffix(filepath.Base(script.Name), ".lua")+".lua", []byte(source))
-	if err != nil {
-		return err
-	}
-	if string(edited) == script.Source || script.Source == "" && string(edited) == template {
-		delete(c.refused, script.Name)
+	delete(c.drafts, script.Name)
+	switch d.text = string(edited); {
+	case d.text == cmp.Or(script.Source, template):
 		fmt.Fprintln(c.out, "not changed")
 		return nil
+	case d.base != script.Source && (c.confirm == nil || !c.confirm("Overwrite the deploy made since you began this edit?")):
+		fmt.Fprintf(c.err, "not deployed; the next .edit opens the current source; %s\n", saveDraft(file, d))
+		return nil
+	case script.Source == "":
+		err = c.deployTyped(ctx, d.text)
+	default:
+		d.base = script.Source
+		err = c.deploy(ctx, c.over(read), []command.Script{{Name: script.Name, Source: d.text}})
 	}
-	// What was written is kept if it has an error, or no node answers.
-	c.refused[script.Name] = string(edited)
-	name := script.Name
-	if script.Source == "" {
-		name = c.scriptName(string(edited))
+	if err == nil {
+		return c.writeBack(script, edited)
 	}
-	if err := c.deploy(ctx, []command.Script{{Name: name, Source: string(edited)}}); err != nil {
-		fmt.Fprintf(c.err, "not deployed; %s opens it as you left it\n", strings.TrimSpace(".edit "+arg))
-		return err
+	c.drafts[script.Name] = d
+	fmt.Fprintf(c.err, "not deployed; %s reopens your text\n", strings.TrimSpace(".edit "+arg))
+	if errors.Is(err, client.ErrConflict) {
+		fmt.Fprintln(c.err, saveDraft(file, d))
 	}
-	delete(c.refused, script.Name)
-	return c.writeBack(script, edited)
+	return err
 }
 
-// edit opens a text in the editor, as a file of that name. If the editor fails, what it
-// wrote stays where it is, with the files that it keeps beside it.
-func edit(name string, text []byte) (edited []byte, err error) {
+// saveDraft writes a draft to a file that outlasts the session, and says where.
+func saveDraft(name string, d draft) string {
+	file, err := writeTemp(name, []byte(d.text))
+	if err != nil {
+		return fmt.Sprintf("could not save your text (%v):\n%s", err, d.text)
+	}
+	return "your text is saved in " + file
+}
+
+// writeTemp writes a file of the given name in a new temporary directory.
+func writeTemp(name string, text []byte) (file string, err error) {
 	dir, err := os.MkdirTemp("", "syncsh-edit-")
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	file := filepath.Join(dir, name)
+	file = filepath.Join(dir, name)
 	if err = os.WriteFile(file, text, 0o600); err != nil {
-		os.RemoveAll(dir) //nolint:errcheck // the first error says more
+		os.RemoveAll(dir)
+	}
+	return file, err
+}
+
+// edit opens text in the editor, as a file with the given name. If the editor fails, what
+// it wrote is left in place, along with its swap files.
+func edit(name string, text []byte) (edited []byte, err error) {
+	file, err := writeTemp(name, text)
+	if err != nil {
 		return nil, err
 	}
 	failed := runTool("EDITOR", "vi", os.Stdin, file)
 	edited, err = os.ReadFile(file)
-	if files, _ := os.ReadDir(dir); failed != nil && (len(files) > 1 || !bytes.Equal(edited, text)) {
-		return nil, fmt.Errorf("%w; nothing was deployed; what was written is in %s", failed, file)
+	if files, _ := os.ReadDir(filepath.Dir(file)); failed != nil && (len(files) > 1 || !bytes.Equal(edited, text)) {
+		return nil, fmt.Errorf("%w; your text is saved in %s", failed, file)
 	}
-	os.RemoveAll(dir) //nolint:errcheck // it is that of temporary files
-	if failed != nil {
-		err = fmt.Errorf("%w; nothing was deployed", failed)
-	}
-	return edited, err
+	os.RemoveAll(filepath.Dir(file))
+	return edited, cmp.Or(failed, err)
 }
 
 // writeBack writes an edited script to the file that it came from, unless others have
@@ -183,7 +235,7 @@ func (c *Console) writeBack(script command.Script, edited []byte) error {
 		return nil
 	}
 	if there, err := os.ReadFile(file); err != nil || string(there) != script.Source {
-		fmt.Fprintf(c.err, "%s is not what was deployed before: it stays as it is\n", file)
+		fmt.Fprintf(c.err, "%s differs from the previous deploy and was not updated\n", file)
 		return nil
 	}
 	if err := os.WriteFile(file, edited, 0o644); err != nil { // a new file would have these rights; this one keeps its own
@@ -195,11 +247,38 @@ func (c *Console) writeBack(script command.Script, edited []byte) error {
 
 func dotDrop(ctx context.Context, c *Console, name string) error {
 	if name == "" {
-		return &shell.UsageError{Text: ".drop needs the name of an object; its state is gone then"}
+		return &shell.UsageError{Text: ".drop requires the name of an object"}
+	}
+	if c.confirm != nil {
+		if err := c.Session.Refresh(ctx, name); err != nil {
+			return err
+		}
+		if _, ok := c.Session.Object(name); ok && !c.confirmDrop(ctx, name) {
+			fmt.Fprintln(c.out, "not dropped")
+			return nil
+		}
 	}
 	if err := c.node.Drop(ctx, name); err != nil {
 		return err
 	}
 	fmt.Fprintln(c.out, "dropped "+name)
 	return c.Session.Refresh(ctx)
+}
+
+// fieldsShown bounds the fields that confirmDrop names.
+const fieldsShown = 8
+
+func (c *Console) confirmDrop(ctx context.Context, name string) bool {
+	state := "its state"
+	if fields, _ := shell.KeysAt(ctx, c.node, []string{name}, ""); len(fields) > 0 { // the warning holds without them
+		if slices.Sort(fields); len(fields) > fieldsShown {
+			fields = append(fields[:fieldsShown], "...")
+		}
+		state += " (" + tty.Clean(strings.Join(fields, ", ")) + ")"
+	}
+	if o, _ := c.Session.Object(name); o.Prototype == "" && o.Script != "" {
+		state += ", its script " + o.Script
+	}
+	fmt.Fprintf(c.err, "this permanently deletes %s, %s and its timers\n", name, state)
+	return c.confirm("Drop it?")
 }

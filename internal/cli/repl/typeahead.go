@@ -40,6 +40,11 @@ const (
 	// it receives deleteKey, a noncharacter, instead.
 	deleteSequence = "\x1b[3~"
 	deleteKey      = '\uffff'
+
+	// Ctrl-O opens the input in the editor. It becomes editKey and Enter, after which readline
+	// stops reading the terminal.
+	ctrlO   = 0x0f
+	editKey = '\ufffe'
 )
 
 // otherKeys are Home, End and the arrows with Ctrl as tmux, screen, PuTTY and rxvt send
@@ -141,6 +146,7 @@ func pastedText(text string) string {
 
 // fold replaces each long text between other keys by one key.
 func (t *typeahead) fold(keys []byte) []byte {
+	keys = bytes.ReplaceAll(keys, []byte{ctrlO}, []byte(string(editKey)+"\r"))
 	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // a key of several characters
 		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter
 		return []byte(otherKeys.Replace(text))

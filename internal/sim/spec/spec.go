@@ -89,7 +89,7 @@ func Load(paths []string) ([]*File, error) {
 	return files, nil
 }
 
-// expand replaces directories by the specs in them.
+// expand replaces directories by the specs in them and in their subdirectory spec.
 func expand(paths []string) (out []string, err error) {
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -99,11 +99,13 @@ func expand(paths []string) (out []string, err error) {
 		}
 		n := len(out)
 		for _, ending := range endings {
-			found, err := filepath.Glob(filepath.Join(path, "*"+ending))
-			if err != nil {
-				return nil, &shell.UsageError{Text: err.Error()}
+			for _, dir := range []string{path, filepath.Join(path, "spec")} {
+				found, err := filepath.Glob(filepath.Join(dir, "*"+ending))
+				if err != nil {
+					return nil, &shell.UsageError{Text: err.Error()}
+				}
+				out = append(out, found...)
 			}
-			out = append(out, found...)
 		}
 		if len(out) == n {
 			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no spec in this directory; their names end in %s", path, strings.Join(endings, " or "))}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -30,11 +31,15 @@ const (
 	pagesMax = 8
 	// callsMax bounds the methods that are listed.
 	callsMax = 100
+	// idleMax is how long a page may be silent before its code is stopped. An open page polls
+	// several times a second, or once a second in the background.
+	idleMax = 10 * time.Second
 )
 
 // Console answers the pages of a running cluster, with the rights of a client.
 type Console struct {
-	client *client.Client
+	client  *client.Client
+	idleMax time.Duration
 
 	mu      sync.Mutex
 	pages   map[int]*tab
@@ -50,11 +55,13 @@ type Console struct {
 type tab struct {
 	*play.Prompt
 	objectsIndex uint64 // of the objects that it knows
+	idle         *time.Timer
+	refreshed    atomic.Int64 // when its completion last read the objects, in Unix seconds
 }
 
 // NewConsole returns a Console; Close ends it.
 func NewConsole(c *client.Client) *Console {
-	return &Console{client: c, pages: map[int]*tab{}, view: &top.View{}}
+	return &Console{client: c, idleMax: idleMax, pages: map[int]*tab{}, view: &top.View{}}
 }
 
 // Close ends what runs in the pages.
@@ -115,6 +122,8 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		return errors.New("elsewhere")
 	}
 	a.World = r.World
+	p.idle.Reset(c.idleMax + lookTimeout) // the page is silent while it waits for a response
+	defer p.idle.Reset(c.idleMax)
 	switch r.Op {
 	case "new", "move":
 		err := c.look(ctx, p, a)
@@ -127,7 +136,14 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		p.Input(r.Text)
 	case "interrupt":
 		p.Interrupt()
+	case "leave":
+		p.Abandon()
 	case "hint":
+		if now := time.Now().Unix(); p.refreshed.Swap(now) != now {
+			ctx, cancel := context.WithTimeout(ctx, shell.CompleteTimeout)
+			defer cancel()
+			_ = p.Refresh(ctx) // after an error, the objects that are already known will do
+		}
 		h := p.Hint(r.Text)
 		a.Hint = &h
 	case "deploy":
@@ -143,7 +159,8 @@ func (c *Console) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last++
-	c.pages[c.last] = &tab{Prompt: play.NewPrompt(c.client, shell.Config{}, nil)}
+	p := play.NewPrompt(c.client, shell.Config{}, nil)
+	c.pages[c.last] = &tab{Prompt: p, idle: time.AfterFunc(c.idleMax, p.Abandon)}
 	if old := c.pages[c.last-pagesMax]; old != nil {
 		delete(c.pages, c.last-pagesMax)
 		go old.Close()

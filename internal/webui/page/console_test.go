@@ -153,3 +153,35 @@ func TestConsoleIsDenied(t *testing.T) {
 		t.Error(answer)
 	}
 }
+
+// Completion works before the first input, and a page that falls silent stops writing.
+func TestConsoleWithoutBrowser(t *testing.T) {
+	t.Parallel()
+	e, err := repl.StartEmbedded(t.Context(), "", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	if _, err := deploy.Run(t.Context(), e.Client, scripts.Default()); err != nil {
+		t.Fatal(err)
+	}
+	c := NewConsole(e.Client)
+	defer c.Close()
+	await := func(request, want string) {
+		t.Helper()
+		for by := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+			got := string(c.Ask(t.Context(), []byte(request)))
+			if strings.Contains(got, want) {
+				return
+			} else if time.Now().After(by) {
+				t.Fatalf("%s: got %s, want %s", request, got, want)
+			}
+		}
+	}
+	await(`{"op": "new"}`, `"world":1`)
+	await(`{"op": "hint", "world": 1, "text": "counter:i"}`, `"inc("`)
+	await(`{"op": "input", "world": 1, "text": "every(0.05, function() counter:inc() end)"}`, `"world":1`)
+	await(`{"op": "move", "world": 1}`, `"end"`)
+	c.idleMax = time.Millisecond
+	await(`{"op": "move", "world": 1}`, "timers and watches were stopped")
+}

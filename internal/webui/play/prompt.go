@@ -169,6 +169,29 @@ func (p *Prompt) Interrupt() {
 	p.ended.Go(func() { p.session.StopTimers(p.ctx) }) //nolint:errcheck // the session has ended then
 }
 
+// Abandon is Interrupt for a page that is gone. If it was only suspended, a line tells it
+// what happened.
+func (p *Prompt) Abandon() {
+	p.mu.Lock()
+	for len(p.inputs) > 0 {
+		select {
+		case <-p.inputs:
+			p.lines = append(p.lines, Line{Kind: LineEnd})
+		default:
+		}
+	}
+	if p.interrupt != nil {
+		p.interrupt()
+	}
+	p.mu.Unlock()
+	if n, _ := p.session.StopTimers(p.ctx); n > 0 { // it fails only after Close
+		p.add(LineError, "timers and watches were stopped because this page was inactive")
+	}
+}
+
+// Refresh rereads the objects, for completion.
+func (p *Prompt) Refresh(ctx context.Context) error { return p.session.Refresh(ctx) }
+
 func (p *Prompt) run() {
 	for {
 		select {
@@ -200,8 +223,10 @@ func (p *Prompt) one(ctx context.Context, text string) {
 		}
 	case asked:
 		err = p.session.Help(ctx, name)
+	case text == ".stop":
+		_, err = p.session.StopTimers(ctx)
 	case len(text) > 1 && text[0] == '.' && text[1] >= 'a' && text[1] <= 'z':
-		err = &shell.UsageError{Text: "commands with a dot are those of the REPL in a terminal; here ?counter tells about an object, and buttons do the rest"}
+		err = &shell.UsageError{Text: "the only dot-command on this page is .stop; ?counter shows an object's documentation"}
 	default:
 		err = p.session.Input(ctx, "input", 1, text)
 	}

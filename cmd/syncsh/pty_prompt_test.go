@@ -1,0 +1,213 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// enters types a line at the prompt, and waits for the texts and the next prompt.
+func (p *person) enters(line string, want ...string) {
+	p.t.Helper()
+	p.types(line + "\r")
+	for _, text := range want {
+		p.sees(text)
+	}
+	p.sees("> ")
+}
+
+func save(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPromptRedeploysOnSave(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const script = "local step = require 'lib.step'\nlocal N = object 'n'\nfunction N:init() self.n = 0 end\nfunction N.replicated:up() self.n = self.n + step.by return self.n end\n"
+	save(t, dir+"/n.lua", script)
+	save(t, dir+"/lib/step.lua", "return {by = 1}\n")
+	p, cmd := sit(t, "dev", "--nodes", "1", dir)
+	p.sees("> ")
+	p.enters("n:up()", "\n1\n")
+	save(t, dir+"/lib/step.lua", "return {by = 10}\n")
+	p.sees("deployed lib.step.lua\n")
+	p.enters("n:up()", "\n11\n")
+	save(t, dir+"/n.lua", script+"x = = 1\n")
+	p.sees("not deployed: ")
+	p.sees("    5 | x = = 1\n")
+	p.enters("n:up()", "\n21\n")
+	save(t, dir+"/n.lua", script+"function N.query:twice() return 2 * self.n end\n")
+	p.sees("deployed n.lua\n")
+	p.enters("n:twice()", "\n42\n")
+	save(t, dir+"/m.lua", "object 'm'\n")
+	p.sees("deployed m.lua\n")
+	p.leave(cmd)
+}
+
+func TestPromptAsksBeforeLosing(t *testing.T) {
+	t.Parallel()
+	p, cmd := sit(t)
+	p.sees(prompt)
+	const retyped = "\x1b[200~local C = object 'counter'\rfunction C.query:get() return 'new' end\x1b[201~\r"
+	for _, k := range []struct{ answer, outcome, get string }{{"", "not deployed", "0"}, {"y", "deployed counter.lua", `"new"`}} {
+		p.types(retyped)
+		p.sees("counter: removes methods add, inc")
+		p.sees("Deploy anyway? [y/N] ")
+		p.enters(k.answer, k.outcome)
+		p.enters("counter:get()", "\n"+k.get+"\n")
+	}
+	p.types(retyped) // removes nothing this time
+	p.sees("deployed counter.lua\n" + prompt)
+
+	p.enters("object('mine', 'kv'):set('a', 1)", "\nnil\n")
+	p.types(".drop mine\r")
+	p.sees("permanently deletes mine, its state (count, data)")
+	p.sees("[y/N] ")
+	p.types("\x03")
+	p.sees("not dropped\n" + prompt)
+	p.enters("mine:get('a')", "\n1\n")
+	p.leave(cmd)
+}
+
+func TestPromptRemembers(t *testing.T) {
+	t.Setenv("PAGER", "tail -n 2")
+	p, cmd := sit(t)
+	p.sees(prompt)
+	p.enters("counter:inc(20)", "\n20\n")
+	p.enters("nil", "\nnil\n")
+	p.enters("_ + 1", "\n21\n")
+	p.enters("counter:inc(300)", "\n320\n")
+	p.enters("counter:inc(300)", "\n620\n")
+	p.enters("_ * 2", "\n1240\n")
+
+	const up, down = "\x1b[A", "\x1b[B"
+	p.enters("cou"+up+up+up, "\n640\n") // skips the repeated input, and stops at the oldest
+	p.enters("_"+up+up+down, "\n1280\n")
+	p.enters("_"+up+down+" + 5", "\n1285\n")
+	p.enters(".history 2", "\n_ * 2\n_ + 5\n")
+	p.enters(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
+
+	// Rows beyond those displayed are too wide for the terminal.
+	p.enters("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
+	p.enters(".page", "\n99  "+strings.Repeat("x", 90))
+	p.leave(cmd)
+}
+
+func TestPromptEditsBlocks(t *testing.T) {
+	editor := t.TempDir() + "/editor"
+	save(t, editor, "#!/bin/sh\nsed s/wrong/right/ \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n")
+	t.Setenv("EDITOR", editor)
+	p, cmd := sit(t)
+	p.sees(prompt)
+	block := func(lines ...string) {
+		for _, line := range lines {
+			p.types(line + "\r")
+			p.sees("\n" + strings.Repeat(" ", len(prompt)-4) + "... ")
+		}
+	}
+	block("if kv then", "endless = [[", "a]]", "pcall(print, {", "#endless,", "})", "else", "x = 1")
+	p.enters("end", "\n{1}\n")
+	p.enters(".history 1", "\nif kv then\n  endless = [[\na]]\n  pcall(print, {\n    #endless,\n  })\nelse\n  x = 1\nend\n")
+
+	block("do", "s = 'wrong'")
+	p.enters("print(s) end\x0f", "\nright\n")
+	block("do", "s = 'wrong' .. 2", ".edit")
+	p.enters("print(s) end", "\nright2\n")
+	p.leave(cmd)
+}
+
+// A watch outlasts an outage, and .edit does not undo a deploy made while it was open.
+func TestPromptOnCluster(t *testing.T) {
+	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
+	price := func(n string) {
+		save(t, dir+"/price.lua", "local P = object 'price'\nfunction P.query:get() return "+n+" end\nfunction P.replicated:set(n) self.n = n end\n")
+	}
+	price("1")
+	start := func() *exec.Cmd {
+		node, cmd := sit(t, "node", "--addr", addr, "--expect", "1", "--name", "n1", "--data", dir+"/data", dir+"/price.lua")
+		node.sees("msg=ready")
+		return cmd
+	}
+	node := start()
+	save(t, dir+"/editor", "#!/bin/sh\ngrep -q mine \"$1\" && exit\nsyncsh deploy -c "+addr+" "+dir+"/price.lua >/dev/null && echo '-- mine' >>\"$1\"\n")
+	t.Setenv("EDITOR", dir+"/editor")
+	t.Setenv("TMPDIR", t.TempDir())
+	p, cmd := sit(t, "repl", "-c", addr, "--timeout", "3s")
+	p.sees("> ")
+	p.enters("watch('price.n', function(n) print('n is', n) end)", "n is\tnil\n")
+	_ = node.Process.Kill()
+	_ = node.Wait()
+	p.sees("; still trying\n")
+	start()
+	p.sees("n is\tnil\n")
+	p.sees("reconnected")
+	p.enters("price:set(7)", "n is\t7\n")
+
+	price("2")
+	p.enters(".edit price", "reopens your text\n", "your text is saved in ")
+	p.enters("price:get()", "\n2\n")
+	if saved, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/price.lua"); len(saved) != 1 {
+		t.Errorf("saved: %q", saved)
+	} else if text, err := os.ReadFile(saved[0]); !bytes.HasSuffix(text, []byte("-- mine\n")) {
+		t.Errorf("saved %q, %v", text, err)
+	}
+	p.types(".edit price\r")
+	p.sees("Overwrite the deploy made since you began this edit? [y/N] ")
+	p.enters("y", "deployed price.lua\n")
+	p.enters("price:get()", "\n1\n")
+	p.leave(cmd)
+}
+
+func TestPromptInterrupts(t *testing.T) {
+	t.Parallel()
+	p, cmd := sit(t)
+	p.sees(prompt)
+	p.types("after(0, function() print('be' .. 'gun') end) io.read()\r")
+	p.sees("begun\n")
+	p.types("\x03")
+	p.sees("interrupted\n" + prompt)
+	p.enters("6 * 7", "\n42\n") // not taken by the abandoned read
+	p.enters(`io.write("\27]0;title\27[8m\n")`, `\027]0;title\027[8m`)
+
+	// A command that ignores signals and has changed the terminal.
+	p.types(`os.execute("trap '' TERM HUP; stty raw; echo be''gun; while kill -0 $PPID; do sleep 0.05; done 2>/dev/null")` + "\r")
+	p.sees("begun")
+	for _, signal := range []os.Signal{syscall.SIGHUP, syscall.SIGTERM} {
+		if err := cmd.Process.Signal(signal); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.endsWith(cmd, 128+int(syscall.SIGTERM))
+}
+
+func TestLostOutputFails(t *testing.T) {
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Skip(err)
+	}
+	defer full.Close()
+	for input, args := range map[string][]string{
+		"counter:inc()": nil, "pcall(print, 1)": nil, "io.write(1) exit()": nil, ".objects": nil, "1": {"--json"}, "a": {"--help"}, "b": {"scripts", "--library"},
+	} {
+		cmd := exec.Command("syncsh", args...)
+		var stderr bytes.Buffer
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), full, &stderr
+		if _ = cmd.Run(); cmd.ProcessState.ExitCode() != exitFailed || !strings.Contains(stderr.String(), "no space left") {
+			t.Errorf("%v with %q: exit code %d, %q", args, input, cmd.ProcessState.ExitCode(), &stderr)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package repl
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/parse"
+)
+
+// indentStep is the number of spaces per open block.
+const indentStep = 2
+
+// closesBlock matches a line that belongs one level further out.
+var closesBlock = regexp.MustCompile(`^(?:(?:end|else|elseif|until)\b|[})])`)
+
+// indentation returns the number of spaces for the line after lines. It is 0 inside a
+// string, where they would change the value.
+func indentation(lines []string) int {
+	scanner, lexer := parse.NewScanner(strings.NewReader(strings.Join(lines, "\n")+"\n"), ""), &parse.Lexer{}
+	var open []int // the line of each open block or bracket
+	for {
+		t, err := scanner.Scan(lexer)
+		switch {
+		case err != nil:
+			return 0
+		case t.Type == parse.EOF:
+			return indentStep * len(slices.Compact(open)) // f(function() opens one level
+		}
+		switch t.Type {
+		case parse.TFunction, parse.TDo, parse.TIf, parse.TRepeat, '{', '(':
+			open = append(open, t.Pos.Line)
+		case parse.TEnd, parse.TUntil, '}', ')':
+			open = open[:max(len(open)-1, 0)]
+		}
+	}
+}
+
+// reindent moves a line out by one level when it comes to close a block, and back in when
+// "end" turns into "endpoint". A line that the user indented otherwise stays as it is.
+func reindent(line string, indent int) (string, bool) {
+	code := strings.TrimLeft(line, " ")
+	switch spaces := len(line) - len(code); {
+	case indent == 0:
+	case spaces == indent && closesBlock.MatchString(code):
+		return line[indentStep:], true
+	case spaces == indent-indentStep && !closesBlock.MatchString(code) && code != "" && closesBlock.MatchString(code[:len(code)-1]):
+		return strings.Repeat(" ", indent) + code, true
+	}
+	return "", false
+}
+
+// run runs a line. After Ctrl-O, or .edit within a block, it first opens the whole input in
+// the editor. If the editor fails, the earlier lines remain.
+func (t *terminal) run(ctx context.Context, line string) (more bool, err error) {
+	c := t.console
+	byCommand := len(c.pending) > 0 && strings.TrimSpace(line) == ".edit"
+	if byCommand || t.editing.Load() {
+		lines := slices.Clone(c.pending)
+		if !byCommand && strings.TrimSpace(line) != "" {
+			lines = append(lines, line)
+		}
+		edited, err := edit("input.lua", []byte(strings.Join(lines, "\n")+"\n"))
+		if c.left = 0; err != nil {
+			return len(c.pending) > 0, err
+		}
+		c.reset()
+		t.typed, line = nil, strings.TrimRight(pastedText(string(edited)), "\n")
+		fmt.Fprintln(t.out, line)
+	}
+	t.typed = append(t.typed, line)
+	return c.Lines(ctx, line)
+}
