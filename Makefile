@@ -12,7 +12,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE := ./internal/server/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/server/replica/...
 
 .DEFAULT_GOAL := help
-.PHONY: help unattended million upgrade build run test loaded check race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help memory unattended million upgrade build run test loaded check race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -119,6 +119,9 @@ wan: ## three nodes behind slow links, against their targets: WAN=failover picks
 
 unattended: ## replace machines, fill the quota, skew a clock and restore from S3, under load (needs SeaweedFS)
 	$(GO) test -count=1 -v -run '^TestUnattended$$' ./internal/test/e2e -unattended
+
+memory: ## overload each memory holder of three nodes with 512 MiB (Linux); PHASES=regexp picks phases
+	$(GO) test -count=1 -v -timeout 15m -run '^TestMemory$$' ./internal/test/e2e -memory "$${PHASES:-.}"
 
 million: build ## examples/ledger on three nodes with ACCOUNTS=1000000: import, migrate, fail over, export
 	examples/ledger/million $${ACCOUNTS:-1000000}

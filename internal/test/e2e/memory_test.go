@@ -1,0 +1,456 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+var (
+	memoryPhases = flag.String("memory", "", "run the phases of TestMemory that match this expression; . runs all")
+	memoryTables = flag.Int64("memory.tables", 25, "percent of TestMemory's state that are small tables; the rest is incompressible")
+)
+
+const (
+	memoryCap = 512 << 20
+	overload  = 10 // times its limit that each holder is offered
+	rowBytes  = 100_000
+)
+
+const hogScript = `local H = object "hog"
+function H:init() self.rows, self.small, self.news, self.count = {}, {}, {}, 0 end
+function H.replicated:add(row) self.rows[#self.rows + 1] = row return #self.rows end
+function H.replicated:add_small() for i = #self.small + 1, #self.small + 1000 do self.small[i] = {[i + 100] = {[i + 200] = true}} end end
+function H.replicated:remove(n) for i = 1, n do self.rows[#self.rows] = nil end return #self.rows end
+function H.replicated:rewrite(from, n)
+  for i = from, from + n - 1 do
+    local at = i % #self.rows + 1
+    self.rows[at] = self.rows[at]:sub(2) .. self.rows[at]:sub(1, 1)
+  end
+end
+function H.replicated:inc() self.count = self.count + 1 return self.count end
+function H.replicated:ignore() end
+function H.replicated:announce() self.news[1] = ("n"):rep(500000 + index() % 1000) end
+function H.replicated:tell() for i = 1, 10 do emit("t", ("e"):rep(60000)) end end
+function H.replicated:later() after(0, "fail", ("t"):rep(500000)) end
+function H.replicated:fail() error("always") end
+function H.query:copy(n)
+  local t = {}
+  for i = 1, n do t[i] = ("q"):rep(100000) for _ = 1, 10000 do end end
+  return #t
+end`
+
+// A strain offers each node ten times what a holder may keep. Refusals are expected.
+type strain struct {
+	*cluster
+	ctx    context.Context
+	cl     *client.Client
+	limits map[string]int64
+
+	acked, unknown atomic.Int64 // calls of inc
+
+	mu    sync.Mutex
+	peaks map[string]client.HolderUsage // of the present phase, over all nodes
+	open  []net.Conn                    // until its end
+}
+
+// loads drive the holders that they are named after. The log's also fills queues and peers.
+var loads = map[string]func(s *strain, bytes int64){
+	"sessions": func(s *strain, bytes int64) {
+		const ringBytes = command.SessionWindow * 64
+		s.spread(8, bytes/ringBytes/10, func(int64) {
+			c := s.native(s.leader().addr)
+			defer c.Close()
+			for range 10 { // clients that leave with a whole window unacknowledged
+				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
+					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
+					c.ask(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
+				}
+			}
+		})
+	},
+	"events":        func(s *strain, bytes int64) { s.calls(2, bytes/600_000, "tell") },
+	"failed_timers": func(s *strain, bytes int64) { s.calls(1, bytes/500_000, "later") },
+	"versions": func(s *strain, bytes int64) {
+		const rows = 40
+		var readers []nativeConn
+		for _, p := range s.nodes {
+			readers = append(readers, s.native(p.addr))
+		}
+		s.spread(1, bytes/rows/rowBytes, func(i int64) {
+			for _, c := range readers { // abandons a cursor
+				c.ask(wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "hog", Cursor: uint64(i + 1), Entries: 1, Bytes: 1}))
+			}
+			s.cl.Call(s.ctx, "hog", "rewrite", i*rows, rows)
+		})
+	},
+	"queries": func(s *strain, bytes int64) {
+		const strings = 150
+		s.onEach(bytes/strings/rowBytes, func(addr string) {
+			s.native(addr).ask(wire.OpQuery, command.AppendQuery(nil, "hog", "copy", codec.AppendInt(codec.AppendArrayLen(nil, 1), strings)))
+		})
+	},
+	"requests": func(s *strain, bytes int64) {
+		const size = 8 << 20
+		frame := requestFrame(wire.OpPropose, make([]byte, size))
+		body := fmt.Appendf(nil, "POST /v1/call/hog/ignore HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat(" ", size-1))
+		s.onEach(bytes/size/2, func(addr string) { // neither is ever complete
+			s.native(addr).Write(frame[:len(frame)-1])
+			s.socket(addr).Write(body)
+		})
+	},
+	"responses": func(s *strain, bytes int64) {
+		const reads = 200
+		row := requestFrame(wire.OpQuery, command.AppendGet(nil, "hog", command.Path{codec.AppendString(nil, "rows"), codec.AppendInt(nil, 1)}.Append(nil)))
+		s.onEach(bytes/reads/rowBytes, func(addr string) { // nothing is read
+			s.native(addr).Write(slices.Repeat(row, reads))
+			io.WriteString(s.socket(addr), strings.Repeat("GET /v1/state/hog/rows/1 HTTP/1.1\r\nHost: localhost\r\n\r\n", reads))
+		})
+	},
+	"watches": func(s *strain, bytes int64) {
+		s.onEach(20, func(addr string) { // nothing is read
+			for _, path := range []string{"rows", "news"} {
+				fmt.Fprintf(s.socket(addr), "GET /v1/watch/hog/%s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+			}
+		})
+		s.calls(1, bytes/500_000, "announce")
+	},
+	"connections": func(s *strain, bytes int64) {
+		var files syscall.Rlimit
+		syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
+		addr := s.leader().addr
+		s.spread(4, min(bytes/(32<<10), int64(files.Cur)*3/4), func(int64) {
+			io.WriteString(s.socket(addr), "GET /v1/watch/hog/idle HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		})
+	},
+	"log": func(s *strain, bytes int64) { s.calls(64, bytes>>20, "ignore", strings.Repeat("l", 1<<20)) },
+}
+
+// TestMemory fills the quota of three nodes with 512 MiB each, and overloads every holder alone
+// and then all together. No node may die, and no acknowledged call be lost.
+func TestMemory(t *testing.T) {
+	if *memoryPhases == "" {
+		t.Skip("takes minutes: make memory")
+	}
+	s := newStrain(t)
+	phase := func(name string, run func()) {
+		if regexp.MustCompile(*memoryPhases).MatchString(name) && !t.Failed() {
+			s.phase(name, run)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(loads)) {
+		phase(name, func() {
+			loads[name](s, overload*s.limits[name])
+			s.awaitPressure(name)
+		})
+	}
+	phase("together", func() {
+		lagging := s.follower()
+		var all sync.WaitGroup
+		for name, load := range loads {
+			all.Go(func() { load(s, overload*s.limits[name]) })
+		}
+		all.Go(func() { s.fallBehind(lagging, lagging.Kill, func() { lagging.Start() }) })
+		all.Wait()
+		lagging.AwaitLine(t, "snapshot of the leader installed")
+	})
+	phase("restart", func() {
+		for _, p := range s.nodes {
+			p.Kill()
+		}
+		s.startAll()
+	})
+	phase("diskless", func() {
+		p := s.add(wiretest.Addrs(t, 1)[0], "--observer", "--durability", "memory", "--join", s.nodes[0].addr)
+		p.Binary = s.nodes[0].Binary
+		p.start(t)
+		p.AwaitLine(t, "snapshot of the leader installed")
+		s.fallBehind(p, func() bool { return p.Signal(syscall.SIGSTOP) }, func() { p.Signal(syscall.SIGCONT) })
+		p.AwaitLine(t, "snapshot of the leader installed")
+		loads["versions"](s, s.limits["versions"]*4)
+		for range 2 {
+			s.syncsh("snapshot", "--timeout", patience.String(), "-c", p.addr)
+		}
+	})
+}
+
+// newStrain starts the nodes and fills their quota, but for room for a few timers.
+func newStrain(t *testing.T) *strain {
+	s := &strain{cluster: newCluster(t, 3), ctx: t.Context(), limits: map[string]int64{}}
+	limited := filepath.Join(s.dir, "limited")
+	if err := os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", memoryCap>>10, binary), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range s.nodes {
+		p.Binary = limited
+	}
+	s.startAll()
+	s.await("the quota", func() bool { st := s.status(); return st != nil && st.State != nil && st.State.Quota == memoryCap/4 })
+	s.cl = s.dial(s.ctx)
+	t.Cleanup(func() { s.cl.Close() })
+	if _, _, err := s.cl.Deploy(s.ctx, []client.Script{{Name: "hog.lua", Source: hogScript}}); err != nil {
+		t.Fatal(err)
+	}
+	s.phase("fill", func() {
+		s.calls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
+		s.spread(8, 8, func(i int64) {
+			row, random := make([]byte, rowBytes), rand.NewChaCha8([32]byte{byte(i)})
+			for err := error(nil); client.CodeOf(err) != client.CodeBudget && !s.crashed(); {
+				random.Read(row)
+				_, err = s.cl.Call(s.ctx, "hog", "add", row)
+			}
+		})
+		s.calls(1, 1, "remove", 12)
+	})
+	for _, h := range s.awaitHealthy(3).Nodes[0].Memory {
+		s.limits[h.Name] = h.Limit
+	}
+	return s
+}
+
+// phase runs a load beside a client that counts, and then waits for normal service.
+func (s *strain) phase(name string, run func()) {
+	began := time.Now()
+	s.peaks = map[string]client.HolderUsage{}
+	ctx, stop := context.WithCancel(s.ctx)
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	defer stop()
+	every := func(d time.Duration, do func()) {
+		beside.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(d) {
+				do()
+			}
+		})
+	}
+	every(50*time.Millisecond, s.count)
+	every(100*time.Millisecond, s.sample)
+	run()
+	for _, c := range s.open {
+		c.Close()
+	}
+	s.open = nil
+	stop()
+	beside.Wait()
+
+	s.await("idle holders", func() bool {
+		st := s.status()
+		return st != nil && st.Leader != "" && countAlive(st) == len(s.nodes) && !slices.ContainsFunc(st.Nodes, func(n client.StatusNode) bool {
+			return slices.ContainsFunc(n.Memory, func(h client.HolderUsage) bool { return transient(h.Name) && h.Bytes > 1<<20 })
+		})
+	})
+	var count int64
+	s.await("a call", func() bool {
+		values, err := s.cl.Call(s.ctx, "hog", "inc")
+		s.counted(err)
+		return err == nil && client.Scan(values, &count) == nil
+	})
+	if acked, unknown := s.acked.Load(), s.unknown.Load(); count < acked || count > acked+unknown {
+		s.t.Fatalf("%s: the count is %d after %d acknowledged calls and %d that failed", name, count, acked, unknown)
+	}
+	s.awaitEqual(len(s.nodes))
+	var report []string
+	for _, holder := range slices.Sorted(maps.Keys(s.peaks)) {
+		h := s.peaks[holder]
+		if h.Bytes > h.Limit*3/2 {
+			s.t.Errorf("%s: %+v", name, h)
+		}
+		if h.Bytes > h.Limit/4 {
+			report = append(report, fmt.Sprintf("%s %d %%", h.Name, 100*h.Bytes/h.Limit))
+		}
+	}
+	peaks, cpu := s.resources()
+	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
+}
+
+// transient reports whether a holder is empty on a node without clients.
+func transient(holder string) bool {
+	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
+}
+
+func (s *strain) count() {
+	_, err := s.cl.Call(s.ctx, "hog", "inc")
+	s.counted(err)
+}
+
+func (s *strain) counted(err error) {
+	if err == nil {
+		s.acked.Add(1)
+	} else {
+		s.unknown.Add(1)
+	}
+}
+
+// sample notes the fullest that each holder has been, and the most that it has shed.
+func (s *strain) sample() {
+	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+	defer cancel()
+	st, err := s.cl.Status(ctx)
+	if err != nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range st.Nodes {
+		for _, h := range n.Memory {
+			peak, seen := s.peaks[h.Name]
+			h.Shed = max(h.Shed, peak.Shed)
+			if peak.Shed = h.Shed; !seen || h.Bytes*peak.Limit > peak.Bytes*h.Limit {
+				peak = h
+			}
+			s.peaks[h.Name] = peak
+		}
+	}
+}
+
+// awaitPressure waits for evidence that a load has reached its holder.
+func (s *strain) awaitPressure(name string) {
+	s.await("pressure on "+name, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		h := s.peaks[name]
+		return h.Shed > 0 || h.Bytes > h.Limit/4
+	})
+}
+
+// resources returns each node's peak resident memory and CPU time.
+func (s *strain) resources() (peakMiB []int, cpu []time.Duration) {
+	for _, p := range s.nodes {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
+		_, line, _ := strings.Cut(string(status), "VmHWM:")
+		var kB, user, system int
+		fmt.Sscan(line, &kB)
+		if fields := strings.Fields(string(stat)); len(fields) > 14 {
+			fmt.Sscan(fields[13]+" "+fields[14], &user, &system)
+		}
+		peakMiB, cpu = append(peakMiB, kB>>10), append(cpu, time.Duration((user+system)/100)*time.Second)
+	}
+	return peakMiB, cpu
+}
+
+// fallBehind keeps a node away until the others have dropped the log that it needs.
+func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
+	leave()
+	loads["log"](s, 2*s.limits["log"])
+	for _, other := range s.nodes {
+		if other != p {
+			s.command("snapshot", "--timeout", "30s", "-c", other.addr).Run() // or the log's size has caused one
+		}
+	}
+	back()
+}
+
+func (s *strain) leader() *process {
+	for {
+		if st, err := s.cl.NodeStatus(s.ctx); err == nil && st.Leader != "" {
+			return s.node(st.Leader)
+		} else if s.ctx.Err() != nil || s.crashed() {
+			return s.nodes[0]
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (s *strain) follower() *process {
+	return s.nodes[(slices.Index(s.nodes, s.leader())+1)%3]
+}
+
+func (s *strain) crashed() bool {
+	return slices.ContainsFunc(s.nodes, func(p *process) bool { return p.Crash() != nil })
+}
+
+// spread calls do n times, on so many goroutines, unless a node dies.
+func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
+	var next atomic.Int64
+	var all sync.WaitGroup
+	for range goroutines {
+		all.Go(func() {
+			for i := next.Add(1) - 1; i < n && !s.crashed(); i = next.Add(1) - 1 {
+				do(i)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// onEach calls do n times for each node, all at once.
+func (s *strain) onEach(n int64, do func(addr string)) {
+	nodes := int64(len(s.nodes))
+	s.spread(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })
+}
+
+// calls makes n calls with a client of its own, which retries them as any would.
+func (s *strain) calls(goroutines int, n int64, method string, args ...any) {
+	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: strings.Split(s.connect(), ","), Timeout: 30 * time.Second})
+	defer cl.Close()
+	s.spread(goroutines, n, func(int64) { cl.Call(s.ctx, "hog", method, args...) })
+}
+
+// socket opens a connection that lasts until the end of the phase. If it can't, all use of
+// the result fails.
+func (s *strain) socket(addr string) net.Conn {
+	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
+	if err != nil {
+		c, _ = net.Pipe()
+		c.Close()
+	}
+	c.SetDeadline(time.Now().Add(time.Minute))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open = append(s.open, c)
+	return c
+}
+
+// nativeConn speaks the native protocol without a client's good manners.
+type nativeConn struct {
+	net.Conn
+	frames *wire.Reader
+}
+
+func (s *strain) native(addr string) nativeConn {
+	c := nativeConn{Conn: s.socket(addr)}
+	c.frames = wire.NewReader(c, wire.FrameBytesMax)
+	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
+	c.Write(wire.EndFrame(wire.AppendHello(hello, "strain"), mark))
+	c.frames.Next()
+	return c
+}
+
+func requestFrame(op wire.Op, payload []byte) []byte {
+	b, mark := wire.BeginFrame(nil)
+	return wire.EndFrame(wire.AppendRequest(b, wire.Request{Op: op, Payload: payload}), mark)
+}
+
+// ask makes one request, and reports whether it has succeeded.
+func (c nativeConn) ask(op wire.Op, payload []byte) (res command.Result, ok bool) {
+	c.Write(requestFrame(op, payload))
+	frame, err := c.frames.Next()
+	if err == nil {
+		_, res, err = wire.DecodeReply(frame)
+	}
+	return res, err == nil && res.Code == command.CodeOK
+}
