@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,16 +18,14 @@ const deployRetry = time.Second
 // node is not ready. A failure raises an alarm instead: the node can serve all other objects.
 func (s *Service) runStartup(ctx context.Context) {
 	c, err := s.deploy(ctx)
+	var before *client.Description
 	if c != nil {
 		defer c.Close()
 	}
-	var before []client.Script
 	if c != nil && ctx.Err() == nil {
 		s.node.StartupFailed(err)
 		// The linearizable read also brings this node's state up to the deploy.
-		if d, _, err := c.DescribeSince(ctx, client.Linearizable, 0); err == nil {
-			before = s.deployedOf(d)
-		}
+		before, _, _ = c.DescribeSince(ctx, client.Linearizable, 0)
 	}
 	if ctx.Err() == nil {
 		s.markReady()
@@ -94,13 +93,14 @@ func (s *Service) offer(ctx context.Context, c *client.Client) error {
 
 // awaitCorrection clears the alarm once a deploy has changed one of the startup scripts.
 // Offering them again could undo that deploy.
-func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before []client.Script) {
+func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before *client.Description) {
 	for known := uint64(0); pause(ctx, deployRetry); {
 		d, index, err := c.DescribeSince(ctx, client.Stale, known)
 		if err != nil || d == nil {
 			continue
 		}
-		if known = index; !slices.Equal(s.deployedOf(d), before) {
+		known, before = index, cmp.Or(before, d)
+		if !slices.Equal(s.deployedOf(d), s.deployedOf(before)) {
 			s.node.StartupFailed(nil)
 			return
 		}
