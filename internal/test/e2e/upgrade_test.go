@@ -211,3 +211,15 @@ func refusesNewFeatures(t *testing.T, released string) {
 		}
 	}
 }
+
+// A rolling upgrade waits for each node to be ready, so readiness must not wait for the upgrade,
+// as the startup files do at machine version 1.
+func TestReadyBeforeUpgradeFromRelease(t *testing.T) {
+	eachRelease(t, func(t *testing.T, released string) {
+		c := newCluster(t, 2, "counter")
+		c.nodes[1].Binary = released
+		c.startAll()
+		c.await("the new node to be ready", func() bool { return c.command("status", "--ready", "-c", c.nodes[0].addr).Run() == nil })
+		c.syncsh("call", "counter", "inc", "-c", c.nodes[0].addr)
+	})
+}
