@@ -214,6 +214,7 @@ type Migration = command.Migration
 //		CatchingUp bool    // it replays its log, or trails the leader's
 //		LagSeconds float64 // how long it has been behind
 //		LogMissing string  // which file of its data directory is gone
+//		Deploying  bool    // it has yet to deploy its startup files
 //
 //		Arch     string // operating system and architecture, as linux/amd64
 //		ClockMs  int64  // the wall clock when the node answered, Unix time
@@ -229,6 +230,8 @@ type Migration = command.Migration
 //		Migrating    int // objects whose stepwise migration is running
 //
 //		State *Usage // nil: the node has none yet, or is too old to report it
+//
+//		Memory []HolderUsage // its memory budget
 //
 //		Backup *BackupStatus // if it has a backup schedule
 //
@@ -312,6 +315,13 @@ type Alarm = wire.Alarm
 type Usage = wire.Usage
 
 // HolderUsage is one part of a node's memory budget.
+//
+//	type HolderUsage struct {
+//		Name  string
+//		Bytes int64
+//		Limit int64  // 0: none
+//		Shed  uint64 // items that were refused or evicted
+//	}
 type HolderUsage = wire.HolderUsage
 
 // BackupStatus describes the newest scheduled backup.
