@@ -16,7 +16,7 @@ from .dispatcher import _Dispatcher
 from .lane import _Call, _complete, _Kind, _Lane, _wake
 from .link import _Nodes
 from .mirror import _Mirror
-from .threads import _finish_before_exit, _in_event_loop, _join, _spawn, _Worker
+from .threads import _UNFINISHED, _in_event_loop, _join, _spawn, _Worker
 from .values import SyncshError
 from .watch import _url_path, _Watch
 
@@ -112,7 +112,7 @@ class Cluster(_Nodes):
         """
         if after is not None and from_index is not None:
             raise ValueError("pass either after or from_index")
-        events = self._open_watch(f"watch?topic={quote(topic, '')}&" + ("" if from_index is None else f"from={from_index}&"), after)
+        events = self._open_watch(f"watch?topic={quote(topic, '')}&" + ("" if from_index is None else f"from={from_index:d}&"), after)
         if after is None and from_index is None:  # the first message fixes the position; reading raises its error
             subscribed = events._read_ahead()
             if not _in_event_loop():
@@ -186,8 +186,8 @@ class Cluster(_Nodes):
         call.waiter, call.loop = future, dispatcher and dispatcher.callbacks
         if kind == "write":
             call.caller = threading.get_ident()
+        _UNFINISHED[future] = call.by + 1
         self._start(call, dispatcher, kind)
-        _finish_before_exit(future)
         return future
 
     def _start(self, call: _Call, dispatcher: _Dispatcher | None, kind: _Kind) -> None:

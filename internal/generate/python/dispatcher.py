@@ -12,12 +12,13 @@ import time
 import typing
 from typing import Any
 
-from .lane import _Call, _Kind, _Lane, _wake
+from .lane import _Call, _complete, _Kind, _Lane, _wake
 from .threads import _join, _Worker
 
 _LINES = 1024  # calls per batch: a session's window
 _STALL = 0.05  # seconds for which a batch in flight delays the next one
 _LANES = 32  # batches in flight; each has a thread, a connection and a session
+_LANES_IDLE = 4  # that are kept after a stall
 
 
 class _Flight:
@@ -65,15 +66,21 @@ class _Dispatcher:
             if time.monotonic() >= self._due:
                 self._expire()
             sent = len(self._stalled) < _LANES and self._dispatch(self._batch())
+            if not self._stalled:
+                self._retire(keep=_LANES_IDLE)
         self.stopped = True
-        for lane, worker in self._idle:
-            worker.stop()
-            _join(worker.thread)
-            lane.link.close()
+        self._retire(keep=0)
         self._finisher.stop()
         _join(self._finisher.thread)
         self.callbacks.stop()
         self.drain()
+
+    def _retire(self, keep: int) -> None:
+        while len(self._idle) > keep:
+            lane, worker = self._idle.pop(0)
+            worker.stop()
+            _join(worker.thread)
+            lane.link.close()
 
     def drain(self) -> None:
         """Fails the calls that have raced with the end of run()."""
@@ -81,10 +88,7 @@ class _Dispatcher:
             while True:
                 if isinstance(call := self.inbox.get_nowait(), _Call):
                     call.fail({"code": "closed", "detail": "the client was closed", "happened": False, "status": 409}, False)
-                    if call.loop is self.callbacks:
-                        call.waiter.set_exception(call.answer)
-                    else:
-                        _wake([call])
+                    (_complete if call.loop is self.callbacks else _wake)([call])
 
     def _receive(self, block: bool) -> None:
         inbox, progressed = self.inbox, False

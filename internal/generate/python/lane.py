@@ -8,6 +8,7 @@ import typing
 from typing import Any
 
 from .link import _Link, _Nodes
+from .threads import _UNFINISHED
 from .values import SyncshError, _decode, _encode
 
 _Kind = typing.Literal["write", "query", "renewal"]  # a renewal may be repeated, so it needs no session
@@ -88,6 +89,8 @@ def _complete(calls: list[_Call]) -> None:
                 call.waiter.set_exception(outcome)
             else:
                 call.waiter.set_result(outcome)
+            if _UNFINISHED:
+                _UNFINISHED.pop(call.waiter, None)
 
 
 class _Lane:

@@ -47,7 +47,6 @@ class _LocalNode(Cluster):
                 os.write(self._node.stdin.fileno(), b".status\n")
             for line in self._node.stdout:
                 if address := re.match(r"n1 .* (127\.0\.0\.1:\d+) ", line):
-                    self._node.stdout.readline()  # the size of the state
                     return address[1]
                 output += line
         finally:
@@ -77,4 +76,5 @@ class _LocalNode(Cluster):
 def _echo(lines: Any) -> None:
     """Shows what the node's methods print."""
     for line in lines:
-        print(line, end="", file=sys.stderr)
+        if not re.match(r"state \d", line):  # the rest of .status
+            print(line, end="", file=sys.stderr)

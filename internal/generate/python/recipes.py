@@ -121,7 +121,7 @@ class _Waiter:
         except asyncio.CancelledError:
             self.cancelled = True
             self._wake.set()
-            _finish_before_exit(_in_thread(lambda: undo(future.result())))
+            _finish_before_exit(_in_thread(lambda: undo(future.result())), 3 * self._cluster.timeout)
             raise
 
 
@@ -267,7 +267,7 @@ class ReservedJob(_Lease):
         try:
             return await asyncio.wrap_future(_in_thread(self.__enter__))
         except asyncio.CancelledError:
-            _finish_before_exit(_in_thread(self._give_back))
+            _finish_before_exit(_in_thread(self._give_back), self._cluster.timeout)
             raise
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -275,7 +275,7 @@ class ReservedJob(_Lease):
 
     async def _in_thread(self, function: typing.Callable[..., None], *args: Any) -> None:
         future = _in_thread(function, *args)
-        _finish_before_exit(future)  # also if the task is cancelled meanwhile
+        _finish_before_exit(future, self._cluster.timeout)  # also if the task is cancelled meanwhile
         await asyncio.wrap_future(future)
 
     def _settle(self, *call: Any) -> None:

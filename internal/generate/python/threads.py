@@ -9,6 +9,7 @@ import os
 import queue
 import sys
 import threading
+import time
 import typing
 from typing import Any
 
@@ -42,13 +43,19 @@ def _in_event_loop() -> bool:
         return False
 
 
-_UNFINISHED: set[concurrent.futures.Future[Any]] = set()
+# Futures that the program's exit waits for, with their callbacks, and until when at most.
+_UNFINISHED: dict[Any, float] = {}
 
 
-def _finish_before_exit(future: concurrent.futures.Future[Any]) -> None:
-    """Makes the program's exit wait for a future, which must have a deadline."""
-    _UNFINISHED.add(future)
-    future.add_done_callback(_UNFINISHED.discard)
+def _finish_before_exit(future: concurrent.futures.Future[Any], seconds: float) -> None:
+    _UNFINISHED[future] = time.monotonic() + seconds
+    future.add_done_callback(lambda _: _UNFINISHED.pop(future, None))
+
+
+def _await_unfinished() -> None:
+    for future, by in _UNFINISHED.copy().items():
+        while future in _UNFINISHED and time.monotonic() < by:
+            time.sleep(0.005)
 
 
 def _join(thread: threading.Thread | None) -> None:
@@ -92,6 +99,6 @@ class _Worker:
             del work  # an idle thread must not keep its cluster alive
 
 
-atexit.register(lambda: concurrent.futures.wait(_UNFINISHED.copy()))
+atexit.register(_await_unfinished)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_UNFINISHED.clear)

@@ -30,7 +30,7 @@ def _follow(nodes: _Nodes, link: _Link, url: str, last: Any) -> typing.Generator
         try:
             link.open(nodes, patience, by)
             message: dict[str, str] = {}
-            for lines in link.request(url, None, {} if last is None else {"Last-Event-ID": str(last)}):
+            for lines in link.request(url, None, {} if last is None else {"Last-Event-ID": quote(str(last))}):
                 records: list[dict[str, Any]] = []
                 complete = False
                 for line in lines.split("\n")[:-1]:

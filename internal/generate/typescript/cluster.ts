@@ -79,7 +79,7 @@ export class Cluster {
    * watch does. This client's later calls wait until "now" is fixed; before another client's, await `ready`.
    */
   events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
-    const from = start?.constructor === Object ? `from=${(start as { fromIndex: number }).fromIndex}&` : "", stop = this.#newStream();
+    const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();
     const stream = follow(this.#nodes, `watch?topic=${encodeURIComponent(topic)}&${from}`, from ? "" : `${start ?? ""}`, this.#timeout, stop.signal);
     const first = (start ?? null) === null ? stream.next() : undefined, ready = Promise.resolve(first).then(() => {});
     if (first) this.#writes.barrier(ready);
@@ -92,9 +92,9 @@ export class Cluster {
     await Promise.all(this.#inFlight);
   }
 
-  /** @internal A call of a helper: no other call has to follow it. Its timeout is at most `most`, or for a renewal exactly that. */
+  /** @internal A call of a helper: no other call has to follow it. It has the client's timeout, but at most `most` and at least `least`. */
   _call(kind: _Kind, line: [string, ..._Value[]], returns = 1, most = Infinity, least = 0): Promise<_Value> {
-    return this.#run(kind, line[0], line, returns, kind === "renewal" ? most : Math.max(Math.min(most, this.#timeout), least));
+    return this.#run(kind, line[0], line, returns, Math.max(Math.min(most, this.#timeout), least));
   }
 
   #thisCaller(): object {

@@ -180,7 +180,7 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   }
 
   const lost = new AbortController(), abort = () => lost.abort(signal?.reason);
-  const lease = keep(sent, ttl, lost, name, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout)) === token);
+  const lease = keep(sent, ttl, lost, name, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token);
   signal?.addEventListener("abort", abort);
   let result: Awaited<T>;
   try {
@@ -281,7 +281,7 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
   const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
   for (let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved; (reserved = await reserver.take()); ) {
     const { sent, ...fields } = reserved, { id, receipt } = fields, lost = new AbortController();
-    const lease = keep(sent, seconds, lost, `job ${id}`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout));
+    const lease = keep(sent, seconds, lost, `job ${id}`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout));
     let settled: Promise<void> | undefined;
     /** Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered again. */
     const settle = (method: string, ...args: number[]) => {
