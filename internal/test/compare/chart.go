@@ -17,7 +17,7 @@ func (r *report) chart() string {
 	const (
 		width, height     = 900, 440
 		left, top, bottom = 80, 60, 330
-		panel, gap, inset = 250, 25, 25
+		panel, gap, inset = 185, 20, 22
 	)
 	low, high := math.Inf(1), math.Inf(-1) // powers of ten
 	for c := range r.samples {
@@ -53,7 +53,7 @@ func (r *report) chart() string {
 			text(x(i), bottom+18, "middle", thousands(n))
 		}
 		for j, s := range systems {
-			if !r.measured(s) {
+			if !r.measured(s) || !s.has(w) {
 				continue
 			}
 			var points []string

@@ -19,10 +19,12 @@ const (
 	counter  workload = "counter"
 	transfer workload = "transfer"
 	read     workload = "read"
+	// localRead reads in the client's memory, which only the Python columns do.
+	localRead workload = "local read"
 )
 
 var (
-	workloads = []workload{counter, transfer, read}
+	workloads = []workload{counter, transfer, read, localRead}
 	inFlight  = []int{1, 16, 1024}
 )
 
@@ -41,6 +43,11 @@ func accountName(i int) string { return "account:" + strconv.Itoa(i) }
 // weight is an account's factor in the checksum of all balances. A plain sum would not notice
 // a transfer that was lost or applied twice.
 func weight(i int) int64 { return int64(i%weights + 1) }
+
+// has reports whether a system can run a workload. PySyncObj has no remote reads.
+func (s system) has(w workload) bool {
+	return s == syncshPython || s == pySyncObj3 && w != read || s != pySyncObj3 && w != localRead
+}
 
 // load describes one measurement. workloads/load.py reads it as JSON.
 type load struct {

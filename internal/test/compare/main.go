@@ -143,6 +143,9 @@ func measureRound(ctx context.Context, r *report, clusters []*cluster) error {
 		for _, n := range inFlight {
 			for _, c := range order {
 				for _, d := range c.drivers {
+					if !d.system.has(w) {
+						continue
+					}
 					awaitIdle(r.duration)
 					s, err := d.run(ctx, load{Workload: w, InFlight: n, Seconds: r.duration.Seconds(), Accounts: r.accounts})
 					if err != nil {

@@ -110,6 +110,9 @@ func (r *report) writeRates(b *strings.Builder) {
 	b.WriteString("\nOperations per second, with the 99th percentile of latency in milliseconds:\n\n")
 	writeGrid(b, each(columns, func(s system) string { return string(s) }), func(i int, w workload, n int) string {
 		c := cell{columns[i], w, n}
+		if !c.system.has(w) {
+			return ""
+		}
 		return fmt.Sprintf("%s (%s)", number(r.rate(c)), number(median(each(r.samples[c], func(s sample) float64 { return s.P99 * 1e3 }))))
 	})
 }
@@ -121,6 +124,9 @@ func (r *report) writeRatios(b *strings.Builder) {
 	}
 	b.WriteString("\nThroughput of syncsh relative to each peer. **Bold** marks where syncsh loses:\n\n")
 	writeGrid(b, each(pairs, func(p [2]system) string { return string(p[0] + " ÷ " + p[1]) }), func(i int, w workload, n int) string {
+		if !pairs[i][0].has(w) || !pairs[i][1].has(w) {
+			return ""
+		}
 		ratio := r.ratio(pairs[i], w, n)
 		if ratio < 1 {
 			return "**" + number(ratio) + "**"

@@ -72,7 +72,7 @@ def open_accounts(first: int, end: int, balance: int) -> None:
 
 
 def run(load: dict[str, Any]) -> dict[str, float]:
-    if load["workload"] == "read":  # a local lookup, so never more than one in flight
+    if load["workload"] == "local read":  # a lookup, so never more than one in flight
         m = Measurement(load)
         for _, args in m.operations():
             bank.balance(*args)

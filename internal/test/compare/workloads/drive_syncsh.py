@@ -23,6 +23,13 @@ async def run_tasks(m: Measurement) -> None:
 
 
 def run(load: dict[str, Any]) -> dict[str, float]:
+    if load["workload"] == "local read":  # a lookup, so never more than one in flight
+        with cluster.mirror("bank", "balances") as balances:
+            m = Measurement(load)
+            for _, (account,) in m.operations():
+                balances.value[account]
+            return m.sample()
+
     m = Measurement(load)
     if m.in_flight > 1:
         asyncio.run(run_tasks(m))

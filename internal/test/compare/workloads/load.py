@@ -45,7 +45,7 @@ class Measurement:
         if self.workload == "counter":
             return "increment", ()
         source = random.randrange(self.accounts)
-        if self.workload == "read":
+        if self.workload in ("read", "local read"):
             return "balance", (f"account:{source}",)
         target = (source + random.randrange(1, self.accounts)) % self.accounts
         amount = random.randint(1, 10)
