@@ -108,21 +108,22 @@ func TestEveryMethodIsDocumented(t *testing.T) {
 	}
 }
 
-// Every method of PySyncObj's batteries has a line in the head.
+// docs/PYSYNCOBJ.md says that the bundled objects have the methods of PySyncObj's batteries.
 func TestBatteriesAreCovered(t *testing.T) {
-	head := pageHead(t)
-	for class, methods := range map[string]string{
-		"ReplCounter":       "set add sub inc get",
-		"ReplList":          "reset set append extend insert remove pop sort index count get len",
-		"ReplDict":          "reset set setdefault update pop clear get len contains keys values items",
-		"ReplSet":           "reset add remove discard pop clear update contains len",
-		"ReplQueue":         "maxsize put get qsize empty full",
-		"ReplPriorityQueue": "maxsize put get qsize empty full",
-		"ReplLockManager":   "autoUnlockTime tryAcquire release isAcquired",
+	d := described(t)
+	for object, methods := range map[string]string{
+		"counter": "set add sub inc get",
+		"list":    "reset set append extend insert remove pop sort index count get len values",
+		"dict":    "reset set setdefault update pop clear get len contains keys values items",
+		"set":     "reset add remove discard pop clear update contains len members",
+		"queue":   "configure put get qsize empty full",
+		"pqueue":  "configure put get qsize empty full",
+		"lock":    "try_acquire release is_acquired",
 	} {
-		for m := range strings.FieldsSeq(methods) {
-			if !regexp.MustCompile(`(?m)^\| ` + class + ` \| ` + "`" + m + "\\b.*\\|.*`\\w+:\\w+").MatchString(head) {
-				t.Errorf("no line for %s.%s", class, m)
+		o, _ := d.Object(object)
+		for name := range strings.FieldsSeq(methods) {
+			if _, ok := o.Method(name); !ok {
+				t.Errorf("no method %s:%s", object, name)
 			}
 		}
 	}

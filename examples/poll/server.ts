@@ -1,38 +1,51 @@
-// A web server for a poll: node server.js HOST:PORT. Any number of them show the same
-// votes, as they come.
-import { createServer, type ServerResponse } from "node:http";
+// A web server for a poll: node server.js HOST:PORT. Each browser keeps a mirror of the votes.
+import { readFileSync } from "node:fs";
+import { createServer, get, type IncomingMessage, type ServerResponse } from "node:http";
 import { Cluster, Poll } from "./syncsh.js";
 
-const cluster = new Cluster();
-const poll = new Poll(cluster);
-const browsers = new Set<ServerResponse>();
-let votes: Record<string, number> = {};
+const nodes = (process.env["SYNCSH_CONNECT"] ?? "127.0.0.1:7400").split(",");
+const poll = new Poll(new Cluster());
+const client = readFileSync(new URL("syncsh.js", import.meta.url));
 
 const page = `<!doctype html><title>Tea or coffee?</title>
 <button>tea</button> <button>coffee</button> <pre></pre>
-<script>
+<script type="module">
+  import { Cluster } from "/syncsh.js";
   onclick = (e) => e.target.matches("button") && fetch("/" + e.target.textContent, { method: "POST" });
-  new EventSource("/votes").onmessage = (e) => (document.querySelector("pre").textContent = e.data);
+  const votes = await new Cluster("/syncsh").mirror("poll", "votes");
+  function render() {
+    const { value, error } = votes.getSnapshot();
+    document.querySelector("pre").textContent = JSON.stringify(value) + (error ? " (offline)" : "");
+  }
+  votes.subscribe(render);
+  render();
 </script>`;
 
-async function follow() {
-  for await (const change of cluster.watch("poll", "votes")) {
-    if (change.kind === "picture") votes = change.value;
-    else votes[change.path[1]] = change.value; // the path is votes, choice
-    for (const browser of browsers) browser.write(`data: ${JSON.stringify(votes)}\n\n`);
-  }
+/** Passes a request on to a node. When that fails or ends, the browser's client retries and gets the next node. */
+function proxy(request: IncomingMessage, response: ServerResponse) {
+  const node = nodes[0]!, { prefer = "", "last-event-id": last = "" } = request.headers;
+  const leave = () => {
+    if (nodes[0] === node) nodes.push(nodes.shift()!);
+    response.destroy();
+  };
+  const upstream = get(`http://${node}${request.url!.slice("/syncsh".length)}`, { headers: { prefer, "last-event-id": last } }, (stream) => {
+    stream.on("close", leave).pipe(response.writeHead(stream.statusCode!, stream.headers));
+  });
+  upstream.on("error", leave);
+  response.on("close", () => upstream.destroy());
 }
 
 const server = createServer((request, response) => {
+  const path = request.url!.split("?")[0]!;
   if (request.method === "POST") {
-    poll.vote(request.url!.slice(1)).then(
+    poll.vote(path.slice(1)).then(
       (count) => response.end(`${count}\n`),
       (error) => response.writeHead(503).end(`${error.message}\n`),
     );
-  } else if (request.url === "/votes") {
-    response.writeHead(200, { "Content-Type": "text/event-stream" });
-    response.write(`data: ${JSON.stringify(votes)}\n\n`);
-    browsers.add(response.on("close", () => browsers.delete(response)));
+  } else if (path === "/syncsh/v1/mirror/poll/%22votes%22") { // visitors may read nothing else
+    proxy(request, response);
+  } else if (path === "/syncsh.js") {
+    response.writeHead(200, { "Content-Type": "text/javascript" }).end(client);
   } else {
     response.writeHead(200, { "Content-Type": "text/html" }).end(page);
   }
@@ -40,4 +53,3 @@ const server = createServer((request, response) => {
 
 const [host, port] = process.argv[2]!.split(":");
 server.listen(Number(port), host, () => console.log(`http://${host}:${port}`));
-follow();

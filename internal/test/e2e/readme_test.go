@@ -48,6 +48,13 @@ func TestClientsPage(t *testing.T) {
 	}
 }
 
+func TestPySyncObjPage(t *testing.T) {
+	t.Parallel()
+	if steps, _ := carryOut(t, "docs/PYSYNCOBJ.md"); !t.Failed() && steps < 2 {
+		t.Errorf("%d steps: are the blocks not recognised?", steps)
+	}
+}
+
 // TestHTTPPage: docs/HTTP.md has each request, with what is answered.
 func TestHTTPPage(t *testing.T) {
 	t.Parallel()
