@@ -23,7 +23,8 @@ func newCheck() *cobra.Command {
 		Long: `Runs the static checks of a deploy: file names, encoding, syntax and the static
 rules. Prints file:line:col: message for each finding, and exits with 1 if there
 are any. Mistakes in annotations such as ---@param, and escapes that Lua 5.1
-lacks (\x, \u, \z), are warnings and do not block a deploy. Objects defined in
+lacks (\x, \u, \z), are warnings, though a strict object with such annotations
+fails to deploy. Objects defined in
 other scripts are known only if those scripts are listed too. A directory, by
 default the current one, means the scripts in it that define objects.`,
 		Example: `  syncsh check

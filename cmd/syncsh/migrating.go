@@ -42,7 +42,7 @@ func awaitMigrations(ctx context.Context, c *client.Client, report []string) err
 			return nil
 		case time.Since(printed) >= migrationProgress:
 			if i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" }); i >= 0 {
-				fmt.Fprintf(tty.Stderr, "%s, %s left\n", progress(list.Migrations[i]), shell.Count(int(list.Pending), "object"))
+				fmt.Fprintf(tty.Stderr, "%s, %s left\n", progress(list.Migrations[i]), tty.Count(int(list.Pending), "object"))
 			}
 			printed = time.Now()
 		}
@@ -88,5 +88,5 @@ func progress(m client.Migration) string {
 	if text, err := jsonvalue.Append(nil, m.Cursor); err == nil && len(m.Cursor) > 0 {
 		at = fmt.Sprintf(", cursor %.80s", text)
 	}
-	return fmt.Sprintf("%s: %s after %s%s", m.Object, verb, shell.Count(int(m.Steps), "step"), at)
+	return fmt.Sprintf("%s: %s after %s%s", m.Object, verb, tty.Count(int(m.Steps), "step"), at)
 }

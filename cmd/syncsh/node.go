@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/memory"
@@ -171,7 +172,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	if err := f.prepare(); err != nil {
 		return err
 	}
-	given, err := shell.ReadScripts(files)
+	given, err := deploy.ReadScripts(files)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
@@ -98,7 +97,7 @@ stored are not changed.`,
 			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.NextIndex)
 			fmt.Fprint(tty.Stdout, clockReport(r, o.ResetClock))
 			if leftOut > 0 {
-				fmt.Fprintf(tty.Stdout, "%s left out: 'syncsh user add' lets them in anew, --users would have kept them\n", shell.Count(leftOut, "user"))
+				fmt.Fprintf(tty.Stdout, "%s left out: 'syncsh user add' lets them in anew, --users would have kept them\n", tty.Count(leftOut, "user"))
 			}
 			return nil
 		},
