@@ -19,37 +19,30 @@ type WatchLine struct {
 	Path   []json.RawMessage `json:"path,omitzero"`
 	Value  json.RawMessage   `json:"value,omitzero"` // null: nothing is there
 	Values []json.RawMessage `json:"values,omitzero"`
+	More   bool              `json:"more,omitzero"` // further changes of the same call follow
 }
 
-// WatchLines are the lines of an event.
-func WatchLines(o client.WatchOptions, e client.WatchEvent) ([]WatchLine, error) {
-	return watchLines(o, e, false)
-}
-
-// ExactWatchLines is WatchLines with values in the exact form of package jsonvalue.
-func ExactWatchLines(o client.WatchOptions, e client.WatchEvent) ([]WatchLine, error) {
-	return watchLines(o, e, true)
-}
-
-func watchLines(o client.WatchOptions, e client.WatchEvent, exact bool) (lines []WatchLine, err error) {
+// WatchLines returns the lines of an event.
+func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, err error) {
 	line := WatchLine{Kind: e.Kind.String(), Index: e.Index}
 	switch e.Kind {
 	case client.WatchLagged:
 		return []WatchLine{line}, nil
 	case client.WatchEmitted:
 		line.Number, line.Object, line.Topic = e.Event.Seq, e.Event.Object, e.Event.Topic
-		line.Values, err = jsonList(e.Event.Values, exact)
+		line.Values, err = jsonList(e.Event.Values)
 		return []WatchLine{line}, err
 	}
 	line.Object = o.Object
-	for _, c := range EventChanges(e) {
+	for i, c := range EventChanges(e) {
 		l := line
-		if l.Path, err = jsonList(slices.Concat(o.Path, c.Path), exact); err != nil {
+		l.More = i < len(e.Changes)-1
+		if l.Path, err = jsonList(slices.Concat(o.Path, c.Path)); err != nil {
 			return nil, err
 		}
 		if c.Removed {
 			l.Kind = "removed"
-		} else if value, err := jsonList([]any{c.Value}, exact); err != nil {
+		} else if value, err := jsonList([]any{c.Value}); err != nil {
 			return nil, err
 		} else {
 			l.Value = value[0]
@@ -68,18 +61,14 @@ func EventChanges(e client.WatchEvent) []client.Change {
 }
 
 // jsonList are values of the Go client, each as JSON.
-func jsonList(values []any, exact bool) ([]json.RawMessage, error) {
+func jsonList(values []any) ([]json.RawMessage, error) {
 	b, err := client.EncodeArgs(values...)
 	if err != nil {
 		return nil, err
 	}
-	write := jsonvalue.AppendAs
-	if exact {
-		write = jsonvalue.AppendExact
-	}
 	r := codec.NewReader(b)
 	return codec.List(&r, func(r *codec.Reader) json.RawMessage {
-		text, err := write(nil, r.Raw(), nil)
+		text, err := jsonvalue.Append(nil, r.Raw())
 		r.Refuse(err)
 		return text
 	}), r.Err()
