@@ -11,6 +11,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -88,6 +89,9 @@ func (s *Session) luaExplain(l *lua.LState) int {
 		query = command.AppendExplainAs(nil, user, object, method, encoded)
 	}
 	r, err := s.request(l, wire.OpQuery, s.mode(), query)
+	if command.Unsupported(err) && client.CodeOf(err) != command.CodeDenied {
+		l.RaiseError("this node is too old for .explain as USER; upgrade it")
+	}
 	s.must(l, err)
 	x, err := explained(r)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // Annotations reports what is wrong with the annotations of scripts, for editors and
-// typed clients. A deploy takes no notice: the machine does not know them.
+// typed clients. Only those of strict objects can fail a deploy.
 func Annotations(scripts []command.Script) (out []luafsm.Finding) {
 	types := signature.ReadTypes(scripts)
 	for _, s := range scripts {

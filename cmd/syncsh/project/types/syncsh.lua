@@ -259,6 +259,12 @@ function t:calm() end
 ---@return syncsh.Client
 function t:client(name) end
 
+--- A client that is logged in as a user with these permissions, by default `call`.
+---@param name string
+---@param ... string
+---@return syncsh.Client
+function t:user(name, ...) end
+
 ---@class syncsh.Client
 ---@field name string
 local client = {}
