@@ -299,7 +299,7 @@ func TestImportsPointInward(t *testing.T) {
 
 // layers orders the groups of packages, innermost first. All others, the public packages and
 // what they share, come before them.
-var layers = []string{"internal/server", ".", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
+var layers = []string{"internal/server", ".", "contrib", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
 
 // TestGroupsPointInward keeps the table itself in order: a node never depends on the shell,
 // nor the product on a test rig.
