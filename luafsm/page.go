@@ -3,7 +3,6 @@ package luafsm
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -102,7 +101,7 @@ func (v *Version) entries(t *state.Table, q command.PageQuery) (next func() (key
 
 // TableKeys returns an iterator over the encoded keys of the table at a path, in the order
 // of its pages. A key is valid until the next one.
-func (v *Version) TableKeys(object string, path command.Path) iter.Seq[[]byte] {
+func (v *Version) TableKeys(object string, path command.Path) func(yield func([]byte) bool) {
 	return func(yield func([]byte) bool) {
 		d := codec.NewDecoder(path.Append(codec.AppendString(nil, object)))
 		value, err := v.place(&d)

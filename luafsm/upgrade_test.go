@@ -3,6 +3,7 @@ package luafsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -13,17 +14,18 @@ import (
 // program can't follow stops the machine instead of having it go on alone.
 func TestUpgrade(t *testing.T) {
 	r := newRigV1(t)
-	r.m.runs = 3
+	const next = MachineVersion + 1
+	r.m.runs = next
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))
 	before := r.m.Digest()
 	r.expect("to 1", r.cmd(command.AppendUpgrade(nil, 1)), "bad_argument: the machine has version 1 already")
 	d := r.m.DryRun(command.AppendUpgrade(nil, 9), r.clock, nil)
-	r.expect("dry run", show(decodeResult(t, d)), "closed: luafsm: this program is too old for the cluster's machine version: 9, this program runs 3")
+	r.expect("dry run", show(decodeResult(t, d)), "closed: luafsm: this program is too old for the cluster's machine version: 9, this program runs "+fmt.Sprint(next))
 	if r.m.Err() != nil || r.m.Version() != 1 {
 		t.Error("a dry run stopped the machine")
 	}
-	r.expect("to 3", r.cmd(command.AppendUpgrade(nil, 3)), "")
-	if r.m.Version() != 3 || r.m.Digest() == before {
+	r.expect("to the next", r.cmd(command.AppendUpgrade(nil, next)), "")
+	if r.m.Version() != next || r.m.Digest() == before {
 		t.Error("not raised")
 	}
 	v := r.m.Publish()
@@ -36,7 +38,7 @@ func TestUpgrade(t *testing.T) {
 		t.Errorf("restored by a program that runs less: %v", err)
 	}
 	at := r.m.Index()
-	res := r.apply(command.AppendCall(nil, 0, 0, "counter", "inc", nil), command.AppendUpgrade(nil, 4), command.AppendCall(nil, 0, 0, "counter", "inc", nil))
+	res := r.apply(command.AppendCall(nil, 0, 0, "counter", "inc", nil), command.AppendUpgrade(nil, next+1), command.AppendCall(nil, 0, 0, "counter", "inc", nil))
 	for i, want := range []command.Code{command.CodeOK, command.CodeClosed, command.CodeClosed} {
 		if res[i].Code != want {
 			t.Errorf("%d: %s", i, show(res[i]))
