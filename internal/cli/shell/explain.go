@@ -24,7 +24,8 @@ const nameExplain = "\x00explain"
 
 var errNoCall = &UsageError{".explain needs one call of a method, such as .explain counter:inc(5)"}
 
-var asUser = regexp.MustCompile(`(?s)^as\s+([\w.-]+)\s+(.*)`)
+// asUser matches "as USER call". Leading newlines give piped input its line numbers.
+var asUser = regexp.MustCompile(`(?s)^(\n*)as\s+([\w.-]+)\s+(.*)`)
 
 // explainTextMax bounds a value in a line of an explanation; --json has it whole.
 const explainTextMax = 200
@@ -46,7 +47,7 @@ func (s *Session) Explain(ctx context.Context, name, src string) error {
 func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 	user := &ast.StringExpr{}
 	if m := asUser.FindStringSubmatch(src); m != nil {
-		user.Value, src = m[1], m[2]
+		user.Value, src = m[2], m[1]+m[3]
 	}
 	ret := parseExpression(src)
 	if ret == nil {

@@ -24,6 +24,8 @@ func TestExplainShows(t *testing.T) {
 		{line: "counter:inc(2 + 3)", want: "changes  counter.value  0 -> 5\nnothing was changed\n"},
 		{line: "counter:inc({})", want: "changes  none\nnothing was changed\n"},
 		{line: "as anna counter:inc(2)", want: "changes  counter.value  0 -> 2\nnothing was changed\n"},
+		{line: "\n\nas anna counter:inc(2)", want: "changes  counter.value  0 -> 2\nnothing was changed\n"},
+		{line: "\n\nas anna counter:inc(1 + {})", fault: "input:3:"},
 		{line: "as " + strings.Repeat("a", 65) + " counter:inc()", fault: "want 1 to 64 letters"},
 		{line: "", fault: errNoCall.Text},
 		{line: "counter", fault: errNoCall.Text},
