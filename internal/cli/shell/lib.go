@@ -41,7 +41,7 @@ func (s *Session) openLibraries() {
 		"print":     s.luaPrint, "sleep": s.luaSleep, "every": s.luaEvery, "after": s.luaAfter, "watch": s.luaWatch, "await": s.luaAwait,
 		"help": s.luaHelp, "object": s.createObject, "exit": s.luaExit, "now": s.luaNow,
 	})
-	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"exit": s.luaExit})
+	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"date": luaDate, "exit": s.luaExit})
 	openCoroutines(s, l)
 	l.SetGlobal("json", functions(l, luastd.Library{"encode": luaEncode, "decode": luaDecode}))
 	s.openHTTP(l)
