@@ -49,7 +49,8 @@ the condition lasts, or for an hour after it last occurred.
 their startup files and, with --tolerates N, it could survive the failure of N
 more voters. A voter that is still catching up does not count. No node has to be
 up when the wait begins. On success it shows the cluster and exits with 0; on
-timeout it reports what is missing and exits with 3.
+timeout it reports what is missing and exits with 3. Rejected startup files end
+the wait too, with an ALARM and exit code 0; 'syncsh status' then exits with 1.
 
 --ready checks only the connected node, as GET /readyz does. It exits with 0 if
 that node is ready for clients and with 1 if not. Use it for readiness probes.`,
