@@ -21,6 +21,8 @@ import (
 //	lost LEASE TOKEN      the holder was notified of the loss
 //	leave, finish, fail   likewise: work ends, before the release, ack or fail is sent
 //	event tick N          the Nth event has arrived
+//	mirror pair UP DOWN   a mirror of probe.pair was read
+//	own-write - N WRITTEN a mirror of the counter was read after a call that returned WRITTEN
 //	took WHAT MS          a call or a wait has ended
 //	outage, error WHAT    a helper has raised an error that may pass, or another
 //	left - N              the driver is done, and has N threads or tasks left
@@ -49,6 +51,7 @@ func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.M
 
 type history struct {
 	drivers    []string
+	mirrors    []string // the drivers that have them
 	records    []record // of each driver in order
 	exactTries bool     // the queue can give a job back without using a try
 
@@ -131,6 +134,9 @@ func (h *history) check() []violation {
 		h.checkEvents(driver)
 		h.checkProgress(driver, during)
 	}
+	for _, driver := range h.mirrors {
+		h.checkMirrors(driver, during)
+	}
 	for _, r := range h.of("left", "") {
 		if r.n > 0 {
 			h.report("leak", r.driver, "%d left: %s", r.n, r.text)
@@ -185,6 +191,34 @@ func (h *history) checkEvents(driver string) {
 	}
 	if want := len(h.of("emit", "")); len(events) != want {
 		h.report("events", driver, "got %d events of %d", len(events), want)
+	}
+}
+
+func (h *history) checkMirrors(driver string, during faultFinder) {
+	const age = helperTTL/2 + helperTTL/10 // the limit, and the time to record a read
+	emits, last := h.of("emit", ""), int64(0)
+	for _, r := range h.of("mirror", driver) {
+		switch since := r.at.Add(-age); {
+		case r.text != fmt.Sprint(-r.n):
+			h.report("mirror", driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
+		case r.n < last:
+			h.report("mirror", driver, "went back from %d to %d at %v", last, r.n, r.at)
+		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !during("stall", since, r.at):
+			h.report("mirror", driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
+		}
+		last = r.n
+	}
+	if last != int64(len(emits)) {
+		h.report("mirror", driver, "ended at tick %d of %d", last, len(emits))
+	}
+	reads := h.of("own-write", driver)
+	for _, r := range reads {
+		if written, err := strconv.ParseInt(r.text, 10, 64); err != nil || r.n < written {
+			h.report("mirror", driver, "read %d at %v after writing %s", r.n, r.at, r.text)
+		}
+	}
+	if len(reads) == 0 {
+		h.report("progress", driver, "never read its own write")
 	}
 }
 
@@ -254,6 +288,9 @@ test 1 emit - 1
 test 2 emit - 2
 a 1 event tick 1
 a 2 event tick 2
+a 1.5 mirror pair 1 -1
+a 2.5 mirror pair 2 -2
+a 3 own-write counter 7 7
 a 20 took call 10
 a 21 left - 0
 a 22 exit - 0`
@@ -270,13 +307,18 @@ a 22 exit - 0`
 		{"jobs", "test 3 put job-1 0", "test 3 put job-2 0"},
 		{"events", "tick 2", "tick 1"},
 		{"events", "a 2 event tick 2\n", ""},
+		{"mirror", "pair 1 -1", "pair 1 0"},
+		{"mirror", "a 1.5 mirror pair 1 -1", "a 1.4 mirror pair 1 -1\na 1.5 mirror pair 0 0"},
+		{"mirror", "a 1.5 mirror", "a 5 mirror"},
+		{"mirror", "a 2.5 mirror pair 2 -2\n", ""},
+		{"mirror", "counter 7 7", "counter 6 7"},
 		{"deadline", "call 10", "call 19000"},
 		{"deadline", "a 21 left - 0\n", ""},
 		{"error", "took call 10", "error consume 0"},
 		{"leak", "left - 0", "left - 1"},
 		{"leak", "\na 22 exit - 0", ""},
 	} {
-		h := history{drivers: []string{"a"}, exactTries: true}
+		h := history{drivers: []string{"a"}, mirrors: []string{"a"}, exactTries: true}
 		for line := range strings.SplitSeq(strings.Replace(correct, c.right, c.wrong, 1), "\n") {
 			driver, rest, _ := strings.Cut(line, " ")
 			h.records = append(h.records, parseRecord(driver, rest))

@@ -45,7 +45,8 @@ const (
 // "stop" appears. It competes for the lock "shared", keeps "long-NAME" for as long as it can,
 // and takes "brief-NAME" again and again, staying after a slow acquisition. It waits a second
 // for the lock "taken", calls a counter, and calls an object that is sometimes migrating. It
-// consumes jobs, stopping its consumer often, and follows the topic "tick". Lua also campaigns.
+// consumes jobs, stopping its consumer often, and follows the topic "tick". Lua also campaigns;
+// the others read mirrors.
 //
 // The seed fixes the faults and the jobs, but not how the processes interleave.
 func TestHelpers(t *testing.T) {
@@ -171,10 +172,18 @@ func (r *helperRun) startDrivers(seed uint64) {
 	r.cli = program
 	r.work, _ = r.writeClients("helpers")
 	r.cli = ""
-	for _, name := range []string{"helpers.lua", "helpers.go"} {
-		copyFile(r.t, "testdata/clients/"+name, filepath.Join(r.work, name))
+	copyFile(r.t, "testdata/clients/helpers.lua", filepath.Join(r.work, "helpers.lua"))
+	sources := []string{"helpers.go"}
+	if _, err := os.Stat(filepath.Join(tree, "client/mirror.go")); err == nil {
+		sources = append(sources, "helpers_mirror.go")
+		r.history.mirrors = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
 	}
-	runIn(r.t, tree, "go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver"), filepath.Join(r.work, "helpers.go"))
+	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver")}
+	for _, name := range sources {
+		copyFile(r.t, "testdata/clients/"+name, filepath.Join(r.work, name))
+		build = append(build, filepath.Join(r.work, name))
+	}
+	runIn(r.t, tree, build...)
 	commands := map[string][]string{
 		"lua": {program, "run", "helpers.lua"}, "go": {"./driver"}, "ts": {"node", "helpers.js"},
 		"python": {"python3", "helpers.py"}, "asyncio": {"python3", "helpers.py"},
@@ -186,8 +195,8 @@ func (r *helperRun) startDrivers(seed uint64) {
 		r.inputs = append(r.inputs, p.in)
 		go r.listen(name, p.out)
 	}
-	if !r.awaitAll("ready", 0) {
-		r.t.Fatal("not all drivers have started")
+	for _, name := range r.history.drivers {
+		r.await(name+" to start", func() bool { return r.recorded(name, "ready", 0) })
 	}
 }
 
@@ -209,14 +218,17 @@ func (r *helperRun) noteFault(kind string, began time.Time) {
 	r.note(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
 }
 
-// awaitAll reports whether every driver makes a record with at least the number n in time.
-func (r *helperRun) awaitAll(kind string, n int64) bool {
-	return within(driversEnd, func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return !slices.ContainsFunc(r.history.drivers, func(driver string) bool {
-			return !slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
-		})
+// recorded reports whether a driver has made a record with at least the number n.
+func (r *helperRun) recorded(driver, kind string, n int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
+}
+
+// awaitRecord gives the drivers some time to make such a record.
+func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
+	within(driversEnd, func() bool {
+		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.recorded(driver, kind, n) })
 	})
 }
 
@@ -350,11 +362,12 @@ func (r *helperRun) windDown() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.awaitAll("event", ticks.(int64))
+	r.awaitRecord(r.history.drivers, "event", ticks.(int64))
+	r.awaitRecord(r.history.mirrors, "mirror", ticks.(int64))
 	if err := os.WriteFile(filepath.Join(r.work, "stop"), nil, 0o600); err != nil {
 		r.t.Fatal(err)
 	}
-	r.awaitAll("left", 0)
+	r.awaitRecord(r.history.drivers, "left", 0)
 	var open int64
 	within(driversEnd, func() bool {
 		open = 0
@@ -367,5 +380,5 @@ func (r *helperRun) windDown() {
 	for _, in := range r.inputs {
 		in.Close()
 	}
-	r.awaitAll("exit", 0)
+	r.awaitRecord(r.history.drivers, "exit", 0)
 }

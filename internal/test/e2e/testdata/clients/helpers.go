@@ -25,6 +25,8 @@ var (
 	c       *client.Client
 	running sync.WaitGroup
 
+	startMirrors = func() {}
+
 	ctx, stop = context.WithCancel(context.Background())
 )
 
@@ -44,7 +46,7 @@ func loop(what string, step func(random *rand.Rand) error) {
 		for random := rand.New(rand.NewPCG(seed, uint64(len(what)))); ctx.Err() == nil; sleep(ctx, 200*time.Millisecond) {
 			switch err := step(random); {
 			case err == nil, errors.Is(err, context.Canceled), errors.Is(err, client.ErrLocked), errors.Is(err, client.ErrLost):
-			case client.CodeOf(err) == client.CodeTimeout, client.CodeOf(err).Repeatable():
+			case client.CodeOf(err) == client.CodeTimeout, client.CodeOf(err).String() == "stale", client.CodeOf(err).Repeatable():
 				record("outage", what, 0, err)
 			default:
 				record("error", what, 0, err)
@@ -128,6 +130,7 @@ func main() {
 	if c, err = client.Dial(ctx, client.Config{Addrs: strings.Split(os.Getenv("SYNCSH_CONNECT"), ",")}); err != nil {
 		log.Fatal(err)
 	}
+	startMirrors()
 	running.Go(events)
 	holder("shared", func(random *rand.Rand, _ time.Duration) time.Duration {
 		return time.Duration(random.IntN(200)) * time.Millisecond

@@ -36,7 +36,7 @@ def reporting(what):
         yield
     except SyncshError as e:
         if e.code not in ("locked", "lock_lost") and what != "migrating":
-            record("outage" if e.status >= 503 else "error", what, 0, e)
+            record("outage" if e.status >= 503 or e.code == "stale" else "error", what, 0, e)
     if what in ("call", "migrating", "wait"):
         record("took", what, (time.monotonic() - began) * 1000)
 
@@ -64,7 +64,12 @@ def working(job):
     record("finish", lease, job.receipt)
 
 
-def with_threads(events):
+def read_pair(mirror):
+    pair = mirror.value
+    record("mirror", "pair", pair["up"], pair["down"])
+
+
+def with_threads(events, mirrors):
     def loop(what, step):
         while not stopped():
             with reporting(what):
@@ -88,6 +93,10 @@ def with_threads(events):
                 for pause in working(job):
                     time.sleep(pause)
 
+    def own_write(_):
+        written = cluster.call("counter", "inc")
+        record("own-write", "counter", mirrors[1].value, written)
+
     def follow():
         time.sleep(1)  # the position was fixed before
         with reporting("events"):
@@ -96,6 +105,8 @@ def with_threads(events):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.call("counter", "inc"), migrating=lambda _: cluster.call("rows", "add"))
+    if mirrors:
+        steps.update({"mirror": lambda _: read_pair(mirrors[0]), "own-write": own_write})
     threads = [threading.Thread(target=loop, args=step) for step in steps.items()] + [threading.Thread(target=follow)]
     for thread in threads:
         thread.start()
@@ -107,7 +118,7 @@ def with_threads(events):
     return []
 
 
-async def with_tasks(events):
+async def with_tasks(events, mirrors):
     async def loop(what, step):
         while not stopped():
             with reporting(what):
@@ -149,6 +160,13 @@ async def with_tasks(events):
         with contextlib.suppress(asyncio.CancelledError):
             await task
 
+    async def mirror(_):
+        read_pair(mirrors[0])
+
+    async def own_write(_):
+        written = await cluster.acall("counter", "inc")
+        record("own-write", "counter", mirrors[1].value, written)
+
     async def follow():
         await asyncio.sleep(1)  # the position was fixed before
         with reporting("events"):
@@ -157,6 +175,8 @@ async def with_tasks(events):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.acall("counter", "inc"), migrating=lambda _: cluster.acall("rows", "add"))
+    if mirrors:
+        steps.update({"mirror": mirror, "own-write": own_write})
     following = asyncio.create_task(follow())
     await asyncio.gather(*(loop(*step) for step in steps.items()))
     events.close()
@@ -166,10 +186,13 @@ async def with_tasks(events):
 
 
 def main():
-    events = cluster.events("tick")
-    record("ready", "-", 0)
-    tasks = asyncio.run(with_tasks(events)) if NAME == "asyncio" else with_threads(events)
-    if hasattr(cluster, "close"):  # earlier releases lack it
+    with contextlib.ExitStack() as stack:
+        paths = [("probe", "pair"), ("counter", "value")] if hasattr(cluster, "mirror") else []
+        mirrors = [stack.enter_context(cluster.mirror(*path, max_staleness=TTL / 2)) for path in paths]
+        events = cluster.events("tick")
+        record("ready", "-", 0)
+        tasks = asyncio.run(with_tasks(events, mirrors)) if NAME == "asyncio" else with_threads(events, mirrors)
+    if hasattr(cluster, "close"):  # earlier releases lack it, and mirrors
         cluster.close()
     by = time.monotonic() + TTL
     while threading.active_count() > 1 and time.monotonic() < by:

@@ -20,7 +20,7 @@ const stopped = () => existsSync("stop");
 
 function report(what: string, e: unknown): void {
   if (e instanceof SyncshError && (e.code === "locked" || e.code === "lock_lost" || what === "migrating")) return;
-  record(e instanceof SyncshError && e.status >= 503 ? "outage" : "error", what, 0, e);
+  record(e instanceof SyncshError && (e.status >= 503 || e.code === "stale") ? "outage" : "error", what, 0, e);
 }
 
 async function loop(what: string, step: () => Promise<unknown>): Promise<void> {
@@ -62,6 +62,14 @@ function consume(): Promise<void> {
   }, { seconds: ttl, delay: 0.1, signal: AbortSignal.timeout(Math.round(random() * 1000)), onError: () => {} });
 }
 
+// Earlier releases lack mirrors and events.ready.
+interface Mirroring {
+  mirror?<T>(object: string, field: string, options: { maxStaleness: number }): Promise<{ value: T; close(): unknown }>;
+}
+const mirroring = cluster as unknown as Mirroring, options = { maxStaleness: ttl * 500 };
+const pair = await mirroring.mirror?.<{ up: number; down: number }>("probe", "pair", options);
+const count = await mirroring.mirror?.<number>("counter", "value", options);
+
 const events = cluster.events("tick");
 await (events as { ready?: Promise<unknown> }).ready;
 record("ready", "-", 0);
@@ -78,7 +86,17 @@ await Promise.all([
   loop("migrating", () => cluster.call("rows", "add", [])),
   loop("wait", () => lock.hold("taken", () => record("error", "wait", 0, "entered"), { ttl, wait: 1 })),
   loop("consume", consume),
+  pair && loop("mirror", async () => {
+    const { up, down } = pair.value;
+    record("mirror", "pair", up, down);
+  }),
+  count && loop("own-write", async () => {
+    const written: unknown = await cluster.call("counter", "inc", []);
+    record("own-write", "counter", count.value, written);
+  }),
 ]);
+pair?.close();
+count?.close();
 await events.return();
 await following;
 record("left", "-", 0); // a timer or request that is left keeps the process alive

@@ -1,0 +1,41 @@
+// The mirrors of the Go driver, which are left out with a release that lacks them.
+package main
+
+import (
+	"log"
+	"math/rand/v2"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+func init() { startMirrors = mirrors }
+
+func mirrors() {
+	open := func(object, field string) *client.Mirror {
+		m, err := c.Mirror(ctx, client.MirrorOptions{Object: object, Path: []any{field}, MaxStaleness: ttl / 2})
+		if err != nil {
+			log.Fatal(err)
+		}
+		return m // closing the client closes it
+	}
+	pair, count := open("probe", "pair"), open("counter", "value")
+	loop("mirror", func(*rand.Rand) error {
+		value, err := pair.Get(ctx)
+		if err == nil {
+			p := value.(map[string]any)
+			record("mirror", "pair", p["up"], p["down"])
+		}
+		return err
+	})
+	loop("own-write", func(*rand.Rand) error {
+		written, err := c.Call(ctx, "counter", "inc")
+		if err != nil {
+			return err
+		}
+		value, err := count.Get(ctx)
+		if err == nil {
+			record("own-write", "counter", value, written[0])
+		}
+		return err
+	})
+}
