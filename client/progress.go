@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -36,7 +37,24 @@ func (w *watch) progress(frame []byte) error {
 	if w.o.OnProgress != nil {
 		w.o.OnProgress(Progress{w.seen, w.spec.After, w.current})
 	}
+	if w.slow && w.late() && w.elapsed >= w.repeatAfter {
+		w.repeatAfter = 2*w.repeatAfter + time.Second
+		return errors.New("the request took too long to arrive")
+	}
 	return nil
+}
+
+// noteResponse records whether the request may have been slow to arrive. That delay would stay in
+// the age of all its progress, so progress repeats the request: less and less often, in case the
+// network is always slow. Late progress after a quick response is a backlog, which clears itself.
+func (w *watch) noteResponse() {
+	if w.slow = w.o.OnProgress != nil && w.late(); !w.slow {
+		w.repeatAfter = 0
+	}
+}
+
+func (w *watch) late() bool {
+	return time.Since(w.current) > 2*time.Duration(w.spec.HeartbeatMs)*time.Millisecond
 }
 
 // WatchSync requests progress from one watch: see [WatchOptions]. The zero value is ready for use.

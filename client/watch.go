@@ -183,6 +183,9 @@ type watch struct {
 	since   time.Time // when a node was lost, or the watch began
 	// answered: the node that was asked last has, and not only refused the connection.
 	answered bool
+
+	slow        bool          // the last response took more than two heartbeats
+	repeatAfter time.Duration // how long a slow request is kept
 }
 
 func (w *watch) prepare() error {
@@ -345,6 +348,7 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 		break
 	}
 	w.answered = true
+	w.noteResponse()
 	if err := res.Err(); err != nil {
 		return false, err
 	}

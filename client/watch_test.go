@@ -50,6 +50,38 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
+// The node's clock starts when the request arrives, so a slow request makes all progress look old.
+// The watch sends another, but less and less often, and never because of a backlog.
+func TestSlowRequestIsRepeated(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		took, lag, run time.Duration // of the request; of its progress; on the node's clock
+		repeats        int           // before it
+		want           bool
+	}{
+		{"a slow request", time.Hour, time.Hour, 0, 0, true},
+		{"a slow read", time.Hour, 0, time.Hour, 0, false},
+		{"a backlog", 0, time.Hour, time.Second, 0, false},
+		{"a slow network", time.Hour, time.Hour, 6 * time.Second, 3, false},
+		{"a slow network, later", time.Hour, time.Hour, 7 * time.Second, 3, true},
+	} {
+		w := &watch{o: WatchOptions{OnProgress: func(Progress) {}}}
+		w.spec.HeartbeatMs = 60_000
+		request := func(took, lag, run time.Duration) bool {
+			w.current, w.elapsed = time.Now().Add(-took), 0
+			w.noteResponse()
+			w.current = time.Now().Add(-lag - run)
+			return w.progress(wire.AppendProgress(nil, wire.Progress{ElapsedMs: uint64(run.Milliseconds())})) != nil
+		}
+		for range c.repeats {
+			request(time.Hour, time.Hour, time.Minute)
+		}
+		if got := request(c.took, c.lag, c.run); got != c.want {
+			t.Errorf("%s: repeated is %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
 // A watch that no node takes pauses between its tries. A slow machine makes fewer.
 func TestWatchBacksOff(t *testing.T) {
 	var asked atomic.Int32

@@ -357,6 +357,25 @@ print(e.code, str(e.happened).lower())`,
 		want: "mirrors require a newer version of syncsh: upgrade the nodes",
 	},
 	{
+		name: "a mirror whose first request is slow to arrive",
+		ts:   `console.log((await cluster.mirror("o", { maxStaleness: 1000 })).value)`,
+		py:   `print(cluster.mirror("o", max_staleness=1).snapshot()[0])`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			value := "resumed"
+			if r.Header.Get("Last-Event-ID") != "c.1" {
+				value = "first"
+				time.Sleep(1500 * time.Millisecond)
+			}
+			arrived := time.Now()
+			fmt.Fprintf(w, "data: [{\"kind\":\"load\",\"index\":1,\"stream\":\"s\",\"value\":%q}]\n\n", value)
+			for ; r.Context().Err() == nil; time.Sleep(100 * time.Millisecond) {
+				fmt.Fprintf(w, "id: c.1\ndata: [{\"kind\":\"progress\",\"index\":1,\"elapsed\":%d}]\n\n", time.Since(arrived).Milliseconds())
+				w.(http.Flusher).Flush()
+			}
+		},
+		want: "resumed",
+	},
+	{
 		name: "an error's index and traceback",
 		ts:   `await cluster.call("o", "m", []).catch((e) => console.log(e.index, e.traceback))`,
 		py:   `e = pickle.loads(pickle.dumps(cluster.submit("o", "m").exception())); print(e.index, e.traceback)`,

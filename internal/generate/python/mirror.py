@@ -31,7 +31,8 @@ class _Mirror:
         if max_staleness is not None and not max_staleness >= 0.2:  # two heartbeats
             raise ValueError("max_staleness must be at least 0.2 seconds, or None")
         self._nodes, self._name, self._depth, self._limit = nodes, object, len(path), max_staleness or math.inf
-        self._url = f"mirror/{_url_path(object, path)}?heartbeat={max(min(self._limit / 4, 1), 0.1):.3f}s&"
+        self._heartbeat = max(min(self._limit / 4, 1), 0.1)
+        self._url = f"mirror/{_url_path(object, path)}?heartbeat={self._heartbeat:.3f}s&"
         self._index = 0
         self._wanted = 0  # the index of this client's latest write
         self._required = 0  # the same among the calls that have returned before the mirror reflected them
@@ -204,10 +205,18 @@ class _Mirror:
 
     def _receive(self) -> None:
         link, loading = self._link, None
-        began = confirmed = elapsed = 0.0
-        for records in _follow(self._nodes, link, self._url, None):
+        began = confirmed = elapsed = repeat_after = 0.0
+        slow = repeat = False
+
+        def late() -> bool:
+            return time.monotonic() - confirmed > 2 * self._heartbeat
+
+        messages = _follow(self._nodes, link, self._url, None, lambda: repeat)
+        for records in messages:
             if began != link.began:
                 began, confirmed, elapsed = link.began, link.began, 0.0
+                slow, repeat = late(), False
+                repeat_after = repeat_after if slow else 0.0
             for kind, group in itertools.groupby(records, lambda r: r["kind"].replace("removed", "change")):
                 if kind == "change":
                     self._apply(list(group))
@@ -225,6 +234,10 @@ class _Mirror:
                         elapsed = record["elapsed"] / 1000
                         self._advance(record["index"], confirmed, loading)
                         loading = None
+                        # The time that a request took to arrive stays in the age, so repeat a slow one: less and less
+                        # often, in case the network is always slow. After a quick response, lateness is only a backlog.
+                        if slow and not repeat and late() and elapsed >= repeat_after:
+                            repeat, repeat_after = True, 2 * repeat_after + 1
                     elif kind == "error":
                         raise SyncshError(**record["problem"])
 

@@ -23,8 +23,13 @@ def _url_path(object: str, path: typing.Iterable[Any]) -> str:
     return "/".join(quote(segment, "") for segment in [object, *keys])
 
 
-def _follow(nodes: _Nodes, link: _Link, url: str, last: Any) -> typing.Generator[list[dict[str, Any]], None, None]:
-    """Yields the records of whole messages, possibly none, until the link is stopped. Once begun, it outlasts outages."""
+def _follow(
+    nodes: _Nodes, link: _Link, url: str, last: Any, reconnect: typing.Callable[[], bool] = lambda: False
+) -> typing.Generator[list[dict[str, Any]], None, None]:
+    """Yields the records of whole messages, possibly none, until the link is stopped. Once begun, it outlasts outages.
+
+    After each yield, reconnect() says whether to replace the request.
+    """
     by, patience, outdated = time.monotonic() + nodes.timeout, nodes._first_try(nodes.timeout), 0
     while not link.stopped:
         try:
@@ -43,6 +48,8 @@ def _follow(nodes: _Nodes, link: _Link, url: str, last: Any) -> typing.Generator
                 if complete:
                     by, patience = math.inf, _TRY
                     yield records
+                    if reconnect():
+                        break
         except SyncshError as e:
             if e.status == 404 and e.detail.startswith("there is nothing at /v1/mirror"):
                 if (outdated := outdated + 1) >= len(nodes.nodes) and by < math.inf:

@@ -31,9 +31,9 @@ export class _Mirror<T = _Value> {
     this.#name = object;
     this.#limit = limit;
     this.#stop = stop;
-    const url = `mirror/${urlPath(object, path)}?heartbeat=${Math.round(Math.max(Math.min(limit / 4, 1000), 100))}ms&`;
+    const heartbeat = Math.round(Math.max(Math.min(limit / 4, 1000), 100)), url = `mirror/${urlPath(object, path)}?heartbeat=${heartbeat}ms&`;
     stop.signal.addEventListener("abort", () => this.#end(new SyncshError({ code: "closed", detail: "the mirror is closed", happened: false, status: 409 })));
-    this.#receive(url, path.length, timeout).catch((e) => {
+    this.#receive(url, path.length, timeout, heartbeat).catch((e) => {
       const detail = `invalid data in the mirror of ${object}: ${e}`;
       this.#end(e instanceof SyncshError ? e : new SyncshError({ code: "bad_argument", detail, happened: false, status: 502 }));
     });
@@ -147,10 +147,15 @@ export class _Mirror<T = _Value> {
     for (const listener of this.#listeners) queueMicrotask(() => this.#listeners.has(listener) && listener());
   }
 
-  async #receive(url: string, depth: number, timeout: number) {
-    let loading: _Tree | undefined, request = -1, confirmed = 0, elapsed = 0;
-    for await (const { records, node, began } of follow(this.#nodes, url, "", timeout, this.#stop.signal)) {
-      if (request !== began) [request, confirmed, elapsed] = [began, began, 0];
+  async #receive(url: string, depth: number, timeout: number, heartbeat: number) {
+    let loading: _Tree | undefined, request = -1, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
+    const late = () => now() - confirmed > 2 * heartbeat;
+    for await (const { records, node, began } of follow(this.#nodes, url, "", timeout, this.#stop.signal, () => repeat)) {
+      if (request !== began) {
+        [request, confirmed, elapsed] = [began, began, 0];
+        [slow, repeat] = [late(), false];
+        if (!slow) repeatAfter = 0;
+      }
       let changed = false, call: _Value[] = [];
       for (const r of records) {
         if (r.kind === "change" || r.kind === "removed") {
@@ -171,6 +176,9 @@ export class _Mirror<T = _Value> {
           this.#current = Math.max(this.#current, confirmed);
           this.#index = Math.max(this.#index, r.index);
           if (loading) [this.#tree, changed, loading] = [loading, true, undefined];
+          // The time that a request took to arrive stays in the age, so repeat a slow one: less and less often, in case the
+          // network is always slow. After a quick response, lateness is only a backlog.
+          if (slow && !repeat && late() && elapsed >= repeatAfter) [repeat, repeatAfter] = [true, 2 * repeatAfter + 1000];
         } else if (r.kind === "error") {
           throw new SyncshError(r.problem);
         }

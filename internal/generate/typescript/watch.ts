@@ -17,8 +17,8 @@ export function urlPath(object: string, path: _Value[]): string {
   return [object, ...keys].map(encodeURIComponent).join("/");
 }
 
-/** Follows a stream until `stop` aborts. Once begun, it outlasts outages. */
-export function follow(nodes: _Nodes, url: string, last: string, timeout: number, stop: AbortSignal): AsyncGenerator<_Messages, void> {
+/** Follows a stream until `stop` aborts. Once begun, it outlasts outages. After each yield, `reconnect` says whether to replace the request. */
+export function follow(nodes: _Nodes, url: string, last: string, timeout: number, stop: AbortSignal, reconnect = () => false): AsyncGenerator<_Messages, void> {
   return (async function* () {
     const attempt: _Attempt = { node: "", patience: nodes.firstTry(timeout), by: now() + timeout, stop };
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, attempt.patience / 10), stop)) {
@@ -38,6 +38,7 @@ export function follow(nodes: _Nodes, url: string, last: string, timeout: number
           if (messages.length === 0) continue;
           Object.assign(attempt, { patience: _TRY, by: Infinity });
           yield { records: messages.flat(), node, began };
+          if (reconnect()) break;
         }
       } catch (e: _Value) {
         if (!e.status) throw e;

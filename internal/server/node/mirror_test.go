@@ -47,6 +47,45 @@ func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.M
 	return m
 }
 
+// lateRequest delays the first request that mentions the object bank.
+type lateRequest struct {
+	net.Conn
+	delay *atomic.Int64
+}
+
+func (c lateRequest) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), "bank") {
+		time.Sleep(time.Duration(c.delay.Swap(0)))
+	}
+	return c.Conn.Write(p)
+}
+
+// The time that a request took to arrive does not stay in a mirror's age.
+func TestMirrorAfterSlowRequest(t *testing.T) {
+	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
+	var delay atomic.Int64
+	cl, err := client.Dial(t.Context(), client.Config{Addrs: addrs, Timeout: patience, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return lateRequest{conn, &delay}, err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	deployBank(t, cl)
+	delay.Store(int64(1500 * time.Millisecond))
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // the allowance for drift would need 50 s
+	defer cancel()
+	m, err := cl.Mirror(ctx, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Close()
+	if delay.Load() != 0 {
+		t.Error("the request was not delayed")
+	}
+}
+
 // A mirror shows whole calls and its client's writes, never goes back when its node dies, and
 // ends with its object.
 func TestMirrorCluster(t *testing.T) {
