@@ -28,7 +28,8 @@ type tag struct {
 }
 
 type path struct {
-	Post operation `json:"post"`
+	Get  *operation `json:"get,omitempty"`
+	Post *operation `json:"post,omitempty"`
 }
 
 type operation struct {
@@ -56,20 +57,20 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 		Servers:  []map[string]string{{"url": server}},
 		Security: []map[string][]any{{"login": {}}, {}},
 		Tags:     []tag{},
-		Paths:    map[string]path{"/v1/session": {session}},
+		Paths:    map[string]path{"/v1/session": {Post: &session}, "/v1/mirror/{object}": {Get: &mirror}, "/v1/sync/{stream}": {Post: &mirrorSync}},
 	}
-	schemas := maps.Clone(components)
+	schemas, fixed := maps.Clone(components), len(doc.Paths)
 	for _, o := range objects {
 		doc.Tags = append(doc.Tags, tag{o.Name, signature.Text(o.Doc)})
 		for _, m := range methods(o) {
-			if len(doc.Paths) > methodsMax {
+			if len(doc.Paths)-fixed >= methodsMax {
 				if defined := prototypes(objects); len(defined) < len(objects) && len(defined) > 0 {
 					return OpenAPI(defined, signatures, server, version)
 				}
 				return nil, &command.Error{Code: command.CodeBudget, Message: fmt.Sprintf("a document has at most %d methods; name the objects that it is to have", methodsMax)}
 			}
 			s := signatures.Of(o.Name, m)
-			doc.Paths["/v1/call/"+o.Name+"/"+m.Name] = path{operationOf(o.Name, m, s, types)}
+			doc.Paths["/v1/call/"+o.Name+"/"+m.Name] = path{Post: operationOf(o.Name, m, s, types)}
 			define(schemas, signature.Type{Fields: slices.Concat(s.Params, s.Returns)}, types)
 		}
 	}
@@ -100,8 +101,8 @@ func define(schemas map[string]Schema, t signature.Type, types signature.Types) 
 }
 
 // operationOf is the call of a method.
-func operationOf(object string, m command.Method, s signature.Signature, types signature.Types) operation {
-	op := operation{
+func operationOf(object string, m command.Method, s signature.Signature, types signature.Types) *operation {
+	op := &operation{
 		ID:          object + "." + m.Name,
 		Tags:        []string{object},
 		Summary:     object + ":" + m.Name + s.Short(),
@@ -182,6 +183,39 @@ var session = operation{
 	},
 }
 
+// mirror is the stream of a whole object: an OpenAPI path cannot have a variable number of segments.
+var mirror = operation{
+	ID:          "mirror",
+	Summary:     "Load an object's state and follow its changes",
+	Description: "Append /FIELD/KEY... to the path to mirror a part of the state.",
+	Parameters: []Schema{
+		required("object", "path", "the object's name", Schema{"type": "string"}),
+		query("heartbeat", "interval of progress records, from 100ms to 15s; default 1s", Schema{"type": "string"}),
+		{"name": "Last-Event-ID", "in": "header", "description": "the last id received, when reconnecting", "schema": Schema{"type": "string"}},
+		{"$ref": "#/components/parameters/timeout"},
+	},
+	Responses: map[string]Schema{
+		"200": {
+			"description": "Server-sent events. Each has a JSON array of records of the kinds load, page, change, removed, progress and error.",
+			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
+		},
+		"default": {"$ref": "#/components/responses/problem"},
+	},
+}
+
+var mirrorSync = operation{
+	ID:      "sync",
+	Summary: "Request a mirror's progress up to a log index, from the node that serves it",
+	Parameters: []Schema{
+		required("stream", "path", "the stream of the latest load record", Schema{"type": "string"}),
+		required("index", "query", "the index in a call's response", Schema{"type": "integer", "minimum": 0}),
+	},
+	Responses: map[string]Schema{
+		"204":     {"description": "The stream gets a progress record once the node has applied the index."},
+		"default": {"$ref": "#/components/responses/problem"},
+	},
+}
+
 // problem is the form of errors, RFC 9457.
 var problem = Schema{
 	"type":     "object",
@@ -207,4 +241,8 @@ var parameters = map[string]Schema{
 
 func query(name, text string, schema Schema) Schema {
 	return Schema{"name": name, "in": "query", "description": text, "schema": schema}
+}
+
+func required(name, in, text string, schema Schema) Schema {
+	return Schema{"name": name, "in": in, "required": true, "description": text, "schema": schema}
 }
