@@ -22,6 +22,7 @@ type program struct {
 	in   io.WriteCloser
 	out  *bufio.Scanner
 	kill func() error
+	pid  int
 }
 
 // startProgram starts a program; it ends with the test.
@@ -45,7 +46,7 @@ func (c *cluster) startProgram(dir string, command []string, env ...string) *pro
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	return &program{c.t, command[0], in, bufio.NewScanner(out), cmd.Process.Kill}
+	return &program{c.t, command[0], in, bufio.NewScanner(out), cmd.Process.Kill, cmd.Process.Pid}
 }
 
 func (p *program) tell(line any) {

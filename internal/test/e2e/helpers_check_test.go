@@ -29,6 +29,7 @@ import (
 //	exit                  its process has ended
 //	put JOB, emit - N     by the test
 //	fault KIND MS         by the test, at the end of the fault
+//	starved cpu MS        by the test, for a driver that the host has kept waiting
 type record struct {
 	at                    time.Time
 	driver, kind, subject string
@@ -116,11 +117,10 @@ func (h *history) tenures() map[string][]*tenure {
 
 func (h *history) check() []violation {
 	h.violations = nil
-	faults := h.of("fault", "")
-	// during reports whether a period overlaps a fault of the given kind, or of any.
-	during := func(kind string, from, to time.Time) bool {
+	faults := slices.Concat(h.of("fault", ""), h.of("starved", ""))
+	during := func(kind, driver string, from, to time.Time) bool {
 		return slices.ContainsFunc(faults, func(f record) bool {
-			return (kind == "" || f.subject == kind) && f.began().Before(to) && f.at.After(from)
+			return (kind == "" || f.subject == kind) && (f.driver == "test" || f.driver == driver) && f.began().Before(to) && f.at.After(from)
 		})
 	}
 	tenures := h.tenures()
@@ -145,19 +145,20 @@ func (h *history) check() []violation {
 	return h.violations
 }
 
-type faultFinder func(kind string, from, to time.Time) bool
+// A faultFinder reports whether a fault of the given kind, or of any, affected a driver in a period.
+type faultFinder func(kind, driver string, from, to time.Time) bool
 
 func (h *history) checkHolders(lease string, tenures []*tenure, during faultFinder) {
 	for i, t := range tenures {
 		if i+1 < len(tenures) {
 			next := tenures[i+1].enter
-			if t.end.kind == "" || t.end.at.After(next.at) && !during("stall", next.at.Add(-helperTTL/10), t.end.at) {
+			if t.end.kind == "" || t.end.at.After(next.at) && !during("stall", t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
 		// A fault that ended before the holder entered is no excuse.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
-		if t.end.kind == "lost" && !during("", since, t.end.at) {
+		if t.end.kind == "lost" && !during("", t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
 		}
 	}
@@ -170,7 +171,7 @@ func (h *history) checkJob(put record, runs []*tenure, during faultFinder) {
 	last, tries := &tenure{enter: put, end: record{kind: "fail"}}, 0
 	for _, run := range runs {
 		try, _ := strconv.Atoi(run.enter.text)
-		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && during("", last.enter.at, run.enter.at)
+		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && during("", last.enter.driver, last.enter.at, run.enter.at)
 		switch {
 		case last.end.kind == "finish" && !expired:
 			h.report("jobs", last.enter.driver, "finished %s at %v, and it ran again at %v although no reservation can have been lost", put.subject, last.end.at, run.enter.at)
@@ -203,7 +204,7 @@ func (h *history) checkMirrors(driver string, during faultFinder) {
 			h.report("mirror", driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
 		case r.n < last:
 			h.report("mirror", driver, "went back from %d to %d at %v", last, r.n, r.at)
-		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !during("stall", since, r.at):
+		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !during("stall", driver, since, r.at):
 			h.report("mirror", driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
 		}
 		last = r.n
@@ -229,12 +230,12 @@ func (h *history) checkProgress(driver string, during faultFinder) {
 	for _, r := range h.of("took", driver) {
 		if took := r.at.Sub(r.began()); took > deadlines[r.subject]+slack {
 			h.report("deadline", driver, "a %s took %v until %v", r.subject, took, r.at)
-		} else if took > usual[r.subject]+slack && !during("", r.began(), r.at) {
+		} else if took > usual[r.subject]+slack && !during("", driver, r.began(), r.at) {
 			h.report("healthy", driver, "a %s took %v until %v, although there was no fault", r.subject, took, r.at)
 		}
 	}
 	for _, r := range h.of("outage", driver) {
-		if !during("", r.at.Add(-deadlines["wait"]), r.at) {
+		if !during("", driver, r.at.Add(-deadlines["wait"]), r.at) {
 			h.report("healthy", driver, "%s failed at %v, although there was no fault: %s", r.subject, r.at, r.text)
 		}
 	}
@@ -254,7 +255,8 @@ func (h *history) checkProgress(driver string, during faultFinder) {
 func (h *history) summary() string {
 	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.of("put", "")), len(h.of("emit", "")), len(h.of("fault", "")))
 	for _, d := range h.drivers {
-		text += fmt.Sprintf("\n%-8s %4d leases, %3d jobs finished, %3d notifications of loss", d, len(h.of("enter", d)), len(h.of("finish", d)), len(h.of("lost", d)))
+		text += fmt.Sprintf("\n%-8s %4d leases, %3d jobs finished, %3d notifications of loss, %3d periods without CPU",
+			d, len(h.of("enter", d)), len(h.of("finish", d)), len(h.of("lost", d)), len(h.of("starved", d)))
 	}
 	return text
 }
@@ -299,6 +301,9 @@ a 22 exit - 0`
 		{"overlap", "a 2 leave", "a 3.5 leave"},
 		{"overlap", "b 3 enter shared 2", "b 0.5 enter shared 2"},
 		{"healthy", "b 6 lost", "b 9.5 lost"},
+		{"", "b 6 lost", "b 9 starved cpu 500\nb 9.5 lost"},
+		{"healthy", "b 6 lost", "a 9 starved cpu 500\nb 9.5 lost"},
+		{"overlap", "a 2 leave", "a 3.4 starved cpu 2000\na 3.5 leave"},
 		{"healthy", "b 3 enter", "b 5.5 enter"},
 		{"healthy", "call 10", "call 3000"},
 		{"healthy", "20 took call 10", "30 outage call 0"},

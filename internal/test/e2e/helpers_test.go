@@ -194,6 +194,7 @@ func (r *helperRun) startDrivers(seed uint64) {
 			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.fronts[first:], r.fronts[:first]), ","))
 		r.inputs = append(r.inputs, p.in)
 		go r.listen(name, p.out)
+		go r.noteStarvation(r.t.Context(), name, p.pid)
 	}
 	for _, name := range r.history.drivers {
 		r.await(name+" to start", func() bool { return r.recorded(name, "ready", 0) })
@@ -290,6 +291,24 @@ func (r *helperRun) noteStalls(ctx context.Context) {
 		if time.Sleep(10 * time.Millisecond); time.Since(began) > helperTTL/20 {
 			r.noteFault("stall", began)
 		}
+	}
+}
+
+// noteStarvation records when a driver's main thread spent most of its time waiting for a CPU,
+// where Linux reports that. Unlike a timer in the driver, it can't excuse a client that blocks itself.
+func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) {
+	var before time.Duration
+	for began := time.Now(); ctx.Err() == nil; began = time.Now() {
+		time.Sleep(helperTTL / 8)
+		var ran, waited time.Duration
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/schedstat", pid))
+		if _, err := fmt.Sscan(string(text), &ran, &waited); err != nil {
+			return
+		}
+		if d := time.Since(began); waited-before > d*3/4 {
+			r.note(record{at: time.Now(), driver: driver, kind: "starved", subject: "cpu", n: d.Milliseconds()})
+		}
+		before = waited
 	}
 }
 
