@@ -21,7 +21,8 @@ func (s *Store) Publish() *Version {
 	if len(s.frames) > 0 {
 		panic("state: Publish within a call")
 	}
-	if n := len(s.versions); n > 0 && !s.changed && s.versions[n-1].tryRetain() {
+	// The last version in the list is an older state if the one published last was reaped.
+	if n := len(s.versions); n > 0 && !s.changed && s.versions[n-1].epoch == s.epoch-2 && s.versions[n-1].tryRetain() {
 		return s.versions[n-1]
 	}
 	s.tidy()

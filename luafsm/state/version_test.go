@@ -371,3 +371,28 @@ func TestMemory(t *testing.T) {
 		runtime.KeepAlive(s)
 	}
 }
+
+func TestPublishAfterTheNewestVersionIsReleased(t *testing.T) {
+	s := NewStore()
+	publish := func(n lua.LNumber) *Version {
+		s.Begin()
+		s.Root().SetString("n", n)
+		if err := s.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		return s.Publish()
+	}
+	old := publish(1)
+	publish(2).Release()
+	s.Sweep(0)
+	v := s.Publish()
+	if got := v.Root().GetString(v, "n"); got != lua.LNumber(2) || v.Digest() != s.Digest() {
+		t.Errorf("the published version has n = %v, want 2 and the present digest", got)
+	}
+	if got := old.Root().GetString(old, "n"); got != lua.LNumber(1) {
+		t.Errorf("the old version has n = %v, want 1", got)
+	}
+	if s.Publish() != v {
+		t.Error("an unchanged state got a new version")
+	}
+}
