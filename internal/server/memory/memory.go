@@ -35,12 +35,25 @@ const (
 	// runtimePercent of the rest is the runtime's. The remainder covers fragmentation,
 	// and allocations that overshoot the limit, which is soft.
 	runtimePercent = 80
+	// mappedPercent takes its place under a resource limit. That counts address space, which the
+	// runtime never unmaps, so it includes the gaps that are too small for a large allocation.
+	mappedPercent = 60
 )
 
 // SetLimit makes the garbage collector work harder as the process nears the available
 // memory. GOMEMLIMIT takes precedence. Only a main package should call it.
 func SetLimit() {
 	if n := Available(); n > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(max(n-outsideBytes, n/2) / 100 * runtimePercent)
+		debug.SetMemoryLimit(runtimeLimit(n, smallest(fromRlimits)))
 	}
+}
+
+// runtimeLimit is the runtime's share of the available memory. mappable is what the resource
+// limits allow, or 0 if there are none.
+func runtimeLimit(available, mappable int64) int64 {
+	share := func(n, percent int64) int64 { return max(n-outsideBytes, n/2) / 100 * percent }
+	if mappable == 0 {
+		return share(available, runtimePercent)
+	}
+	return min(share(available, runtimePercent), share(mappable, mappedPercent))
 }

@@ -19,6 +19,15 @@ func TestSmallestIgnoresUnknownAndUnlimited(t *testing.T) {
 	}
 }
 
+func TestResourceLimitsLeaveRoomForGaps(t *testing.T) {
+	const available = outsideBytes + 1e9
+	for mappable, want := range map[int64]int64{0: 8e8, available: 6e8, outsideBytes + 11e8: 66e7, 2 * available: 8e8} {
+		if got := runtimeLimit(available, mappable); got != want {
+			t.Errorf("a resource limit of %d: %d, want %d", mappable, got, want)
+		}
+	}
+}
+
 func TestGCPercentReachesTheFloor(t *testing.T) {
 	const mib = 1 << 20
 	for live, want := range map[int64]int{0: 1600, mib: 1600, 8 * mib: 700, 16 * mib: 300, 32 * mib: 100, 1024 * mib: 100} {
