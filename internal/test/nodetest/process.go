@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -130,8 +131,20 @@ func (p *Process) Crash() error {
 	if p.run == nil || p.run.running() || p.run.expected {
 		return nil
 	}
-	return fmt.Errorf("%s exited unexpectedly (%v): %s", p.Name, p.run.cmd.ProcessState, Tail(p.log.String(), 3))
+	return fmt.Errorf("%s exited unexpectedly (%v): %s", p.Name, p.run.cmd.ProcessState, cause(p.log.String()))
 }
+
+// cause returns the head of the runtime's crash report, or else the end of the log.
+func cause(log string) string {
+	at := crashReport.FindStringIndex(log)
+	if at == nil {
+		return Tail(log, 3)
+	}
+	lines := strings.Split(log[at[0]:], "\n")
+	return strings.Join(lines[:min(len(lines), 60)], "\n")
+}
+
+var crashReport = regexp.MustCompile(`(?m)^(runtime|fatal error|panic): `)
 
 // Wait waits for the node to exit and returns its exit code. If it keeps running, Wait fails
 // the test and makes the node write its stacks to its log.
