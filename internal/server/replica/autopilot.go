@@ -29,6 +29,7 @@ const (
 type roster struct {
 	voters      int // the target
 	deadAfterMs int64
+	upgrading   bool // the leader runs a newer machine version than the one in force
 	members     []standing
 }
 
@@ -87,7 +88,8 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}
 	}
-	if o, ok := longestDown(r.members, r.deadAfterMs); ok {
+	// The observer may be the last member with the old build, and an upgrade can't be undone.
+	if o, ok := longestDown(r.members, r.deadAfterMs); ok && !r.upgrading {
 		return raft.ConfigChange{Expire: []raft.ID{o.ID}}, fmt.Sprintf("expiring observer %s, which has been down for %d s", o.Name, o.downMs/1000)
 	}
 	return raft.ConfigChange{}, ""

@@ -57,7 +57,7 @@ func TestNextChange(t *testing.T) {
 		for i := range c.members {
 			c.members[i].ID = raft.ID(i + 1)
 		}
-		change, _ := nextChange(roster{c.voters, 5 * minute, c.members})
+		change, _ := nextChange(roster{voters: c.voters, deadAfterMs: 5 * minute, members: c.members})
 		if got := fmt.Sprintf("%d %d %d", change.Promote, change.Demote, change.Remove); got != c.want {
 			t.Errorf("%s: promote, demote, remove %s, want %s", c.name, got, c.want)
 		}
@@ -220,6 +220,14 @@ func TestObserverExpires(t *testing.T) {
 	})
 	c.wantMembers(12, "voters=1 observers=2,3", 1)
 	c.wantEqual()
+}
+
+func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
+	c := newTrio(t, 1, 1)
+	c.set("dead_after", 10)
+	c.member(2).down = true
+	c.leader().r.cfg.Runs++
+	c.wantMembers(15, "voters=1 observers=2", 1)
 }
 
 // In a full cluster a new node takes the place of the observer that has been down longest, and is

@@ -136,7 +136,7 @@ func (r *Replica) steer() {
 // roster describes the members to the policy.
 func (r *Replica) roster() roster {
 	state, config := r.applied.Autopilot, r.Configuration()
-	out := roster{voters: r.votersTarget(), deadAfterMs: state.DeadAfterMs}
+	out := roster{voters: r.votersTarget(), deadAfterMs: state.DeadAfterMs, upgrading: r.applied.Version < r.cfg.Runs}
 	for _, m := range config.Members {
 		s := standing{Member: m}
 		if o := r.reports.members[m.ID]; o != nil {
