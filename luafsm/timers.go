@@ -223,6 +223,9 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 		return
 	}
 	waits, migrating := m.blocker(), res.Code == command.CodeOverloaded
+	if waits == waitRoom && -m.room() > int64(m.limits.failedBytes()) {
+		waits = "" // parking takes room too, so beyond this it is an ordinary failure, which may be evicted
+	}
 	if !m.limits.has(quirkTimersLost) {
 		m.keepFailed(id, due, t, res.Message, waits, waits != "" || migrating || !m.prog.x.hasReplicated(o, set.Method))
 	}

@@ -183,6 +183,23 @@ func TestTimerWaitsForRoom(t *testing.T) {
 	}
 }
 
+func TestWaitingTimersAreBounded(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("g.lua", growScript+`
+function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
+	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
+	const bytesEach = 300 // at least, that parking adds
+	for range shareBaseMin/32/bytesEach/1000 + 2 {
+		r.call("g", "many")
+	}
+	r.fillQuota()
+	r.m.limits.derivedQuota = 1
+	r.fireAll()
+	if over, most := -r.m.room(), int64(r.m.limits.failedBytes())+2000; over > most || r.m.store.Section(sectionFailed).Count(nil) == 0 {
+		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, most, r.timerCounts())
+	}
+}
+
 func TestMigrationWaitsForRoom(t *testing.T) {
 	r := newRig(t)
 	r.deployScripts(stepped("a", 1, ""))
