@@ -114,7 +114,7 @@ func (x *exec) start(m mode, steps int) {
 	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
 	x.events, x.reserve, x.credit, x.remedy, x.blocker = x.events[:0], 0, 0, remedyCall, ""
 	x.replaced = slices.Delete(x.replaced, 0, len(x.replaced)) // it would retain deleted tables
-	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes = 0, 0, 0, 0
+	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes, x.store.Overwritten = 0, 0, 0, 0, 0
 	luacode.Forget(x.L)
 }
 
@@ -265,6 +265,10 @@ func (x *exec) settle() error {
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes = 0, 0, 0, 0
 	if bytes > 0 {
 		work += bytes / stateBytesPerWork
+		if !x.limits.has(quirkDeletesTakeMemory) {
+			bytes -= min(x.store.Overwritten, bytes)
+		}
+		x.store.Overwritten = 0
 		if err := x.memory(int(min(bytes, 1<<40))); err != nil {
 			return err
 		}

@@ -37,9 +37,9 @@ func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.
 	if lim.has(quirkTimersLost) {
 		return
 	}
-	slots, work, moves, bytes := store.Slots, store.Work, store.Moves, store.Bytes
+	slots, work, moves, bytes, overwritten := store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten
 	sure(store.Section(sectionTimerOwners).SetString(ownerKey(object, id), is))
-	store.Slots, store.Work, store.Moves, store.Bytes = slots, work, moves, bytes
+	store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten = slots, work, moves, bytes, overwritten
 }
 
 // eachTimer visits the timers in one of their sections, which visit may change.

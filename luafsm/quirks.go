@@ -48,6 +48,8 @@ const (
 
 // Quirks of version 2.
 const (
+	// A long string that a call deletes or overwrites counts against call_bytes.
+	quirkDeletesTakeMemory quirk = 3
 	// The migration steps of one tick all draw the same random numbers.
 	quirkSharedStepSeed quirk = 3
 	// A migration step may use other objects that are being migrated, and a deploy's init and

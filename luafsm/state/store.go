@@ -20,6 +20,8 @@ type Store struct {
 	// values, and of those they replace in the state: a string that sits in many
 	// places is hashed, encoded and dumped as often as that.
 	Bytes uint64
+	// Overwritten is the part of Bytes that was in the state before, and so takes no new memory.
+	Overwritten uint64
 	// Slots counts entries created, Work entries moved within a sequence by Insert
 	// and Remove, looked at by Commit, and for keys without an order of their own.
 	// Moves counts entries that joined or left a sequence because a hole before them

@@ -280,6 +280,7 @@ func (t *Table) assign(k key, i int, v lua.LValue) error {
 	old := t.out(k, t.set(k, i, v)) // finds k once, and leaves the header as it is for touch
 	s.Moves += s.Moves - moved
 	s.Bytes += longBytes(old)
+	s.Overwritten += longBytes(old)
 	if old == v {
 		if longBytes(v) > 0 { // an equal string, but a version may hold the other copy
 			t.set(k, i, old)
