@@ -153,8 +153,10 @@ func TestPromptOnCluster(t *testing.T) {
 	_ = node.Wait()
 	p.sees("; still trying\n")
 	start()
-	p.sees("n is\tnil\n")
-	p.sees("reconnected")
+	p.until(func() bool { // the watch and the prompt reconnect in either order
+		plain := escapes.ReplaceAll(p.seen, nil)
+		return bytes.Contains(plain, []byte("n is\tnil\n")) && bytes.Contains(plain, []byte("reconnected"))
+	}, func() string { return "did not reconnect: " + string(p.seen) })
 	p.enters("price:set(7)", "n is\t7\n")
 
 	price("2")

@@ -310,7 +310,7 @@ func (t *terminal) readInput(indent int) (string, error) {
 	t.indent.Store(int32(indent))
 	t.editing.Store(false)
 	if t.colours { // what an input printed may have left a colour set
-		fmt.Fprint(os.Stdout, tty.Reset)
+		fmt.Fprint(tty.Stdout, tty.Reset)
 	}
 	if os.Getenv("TERM") != "dumb" {
 		io.WriteString(os.Stdout, pasteOn)        //nolint:errcheck // readline will tell

@@ -184,7 +184,7 @@ func TestForeign(t *testing.T) {
 		"without a cluster": {"a", []answer{fresh}, false},
 		"new here":          {"", []answer{other}, false},
 	} {
-		n := &Node{}
+		n := &Node{cfg: Config{Names: FlagNames}}
 		n.cluster.Store(&k.cluster)
 		if err := n.foreign(k.answers); errors.Is(err, ErrRefused) != k.refused {
 			t.Errorf("%s: %v", name, err)

@@ -73,7 +73,7 @@ func (d *Driver) Tick() error {
 		}
 		d.raft.Stored(d.store.Durable())
 		d.full = err
-		if d.store.durability == Memory && d.IsLeader() && d.snapshot.Index > 0 && !d.dumping && d.store.dir.SnapshotBytes() == 0 {
+		if d.store.durability == Memory && d.IsLeader() && d.snapshot.Bytes > 0 && !d.dumping && d.store.dir.SnapshotBytes() == 0 {
 			d.dumpWanted = true // it made room for one that never came, and followers may need one
 		}
 	}
