@@ -84,7 +84,8 @@ func TestFrameTypes(t *testing.T) {
 	for _, f := range forms() {
 		frame := f.append(nil, f.make(r))
 		for _, other := range forms() {
-			if other.name == f.name || isPeer(f.name) && isPeer(other.name) || other.name == "transfer" || other.name == "member-change" {
+			sameForm := strings.TrimSuffix(f.name, "-options") == strings.TrimSuffix(other.name, "-options")
+			if sameForm || isPeer(f.name) && isPeer(other.name) || other.name == "transfer" || other.name == "member-change" {
 				continue
 			}
 			if v, err := other.decode(frame); err == nil {

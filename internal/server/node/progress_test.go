@@ -81,7 +81,8 @@ func TestChunksLeaveInOrder(t *testing.T) {
 	meta, err := w.Finish()
 	must(err)
 	n := &Node{store: replica.NewStore(dir, replica.Fsync, luafsm.Options{})}
-	p := &peer{node: n, id: 2, control: lane{out: newOutbox(), version: wire.Version}}
+	p := &peer{node: n, id: 2}
+	p.control = lane{peer: p, out: newOutbox(), version: wire.Version}
 	fs.others = make(chan struct{}, parts-1)
 	for offset := range uint64(parts) {
 		n.sendChunk(p, raft.Message{Kind: raft.MsgSnapshot, To: 2, Snapshot: &raft.SnapshotChunk{Meta: meta, Offset: offset, Length: 1}})

@@ -45,7 +45,7 @@ func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
 	o.lead()
 	o.ackAll(2)
 	o.r.Done(Done{Applied: Applied{Index: o.r.Commit()}})
-	o.r.snapshot.Index, o.works = 1, nil
+	o.r.snapshot.Index, o.r.snapshot.Bytes, o.works = 1, 100, nil
 	o.r.spaceIn = 0
 	o.ticks(2)
 	if !o.r.dumping {
