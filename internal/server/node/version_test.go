@@ -36,7 +36,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		if c.role == wire.RoleClient {
 			b = wire.AppendHello(b, "raw")
 		} else {
-			b = wire.AppendPeerHello(b, wire.PeerHello{Versions: wire.Versions{Lowest: 4 + c.hello, Highest: 4 + c.hello}, Cluster: n.Cluster(), From: 99, To: n.id, Name: "n2"})
+			b = wire.AppendPeerHello(b, wire.PeerHello{Versions: wire.Versions{Lowest: wire.Version + c.hello, Highest: wire.Version + c.hello}, Cluster: n.Cluster(), From: 99, To: n.id, Name: "n2"})
 		}
 		go conn.Write(wire.EndFrame(b, mark)) //nolint:errcheck // the node may not read it all
 		frame, err := wire.NewReader(conn, wire.FrameBytesMax).Next()
