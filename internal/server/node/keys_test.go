@@ -231,9 +231,11 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 		if k == next {
 			return
 		}
-		frame, err := r.Next()
-		if m, _ := wire.DecodePeer(frame); err != nil || !m.Again {
-			t.Fatalf("%+v %v", m, err)
+		for m := (wire.PeerMessage{}); !m.Again; { // a ping may come first
+			frame, err := r.Next()
+			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
+				t.Fatalf("%+v %v", m, err)
+			}
 		}
 	}
 }
