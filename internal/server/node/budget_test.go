@@ -156,6 +156,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	fillRows(t, cl, 22) // the first of those calls may still have reached the follower
 	for _, n := range nodes {
 		c := dial(t, n)
 		if _, err := c.Snapshot(context.Background()); err != nil {
@@ -164,7 +165,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 		c.Close()
 	}
 	cut.Store(0)
-	count(21)
+	count(22)
 	if discards.Load() == 0 {
 		t.Error("no state was discarded")
 	}
