@@ -8,6 +8,9 @@ import (
 
 // Data takes at most 1.3 times its counted size, as written and as restored.
 func TestCountedSizeIsHonest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tests run under the race detector, which pads small allocations")
+	}
 	const worstShape = "chains of ids" // a table, its one value and its unshared key take 256 bytes and count 192
 	const chain = `local t = {} for d = 1, 60 do t = `
 	for _, c := range []struct {
