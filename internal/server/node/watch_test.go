@@ -315,7 +315,12 @@ func TestWatchLagged(t *testing.T) {
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	topic := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
 	place.picture()
-	const calls, size = 120, 60_000
+	// A subscription that starts late would replay the events instead of falling behind.
+	if _, err := cl.Call(ctx, "tally", "shout", -1, ""); err != nil {
+		t.Fatal(err)
+	}
+	topic.next()
+	const calls, size = 200, 60_000
 	text := strings.Repeat("x", size)
 	for i := range calls {
 		if _, err := cl.Call(ctx, "tally", "put", "x", fmt.Sprint(i, text)); err != nil {
