@@ -8,28 +8,28 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A Holder counts the bytes of one part of the node's memory budget. Add and Load change and
-// read the count regardless of the limit. Any goroutine may use it.
+// A Holder counts the bytes used by one part of the node's memory budget. Add and Load
+// ignore the limit. A Holder is safe for concurrent use.
 type Holder struct {
 	atomic.Int64
 	limit atomic.Int64
 	shed  atomic.Uint64
 }
 
-// NewHolder returns a holder that belongs to no node.
+// NewHolder returns a Holder that is not part of any node's budget.
 func NewHolder(limit int64) *Holder {
 	h := new(Holder)
 	h.limit.Store(limit)
 	return h
 }
 
-// Limit is the holder's share of the memory, in bytes.
+// Limit returns the holder's share of the memory, in bytes.
 func (h *Holder) Limit() int64 { return h.limit.Load() }
 
 // Shed records that something was refused or evicted because of the limit.
 func (h *Holder) Shed() { h.shed.Add(1) }
 
-// Take adds n bytes if they fit, and reports whether they do. Add(-n) returns them.
+// Take adds n bytes if they fit, and reports whether they did. Add(-n) releases them.
 func (h *Holder) Take(n int64) bool {
 	if h.Add(n) <= h.Limit() || n <= 0 {
 		return true
@@ -39,8 +39,8 @@ func (h *Holder) Take(n int64) bool {
 	return false
 }
 
-// Admits reports whether n bytes that exist already may be added. A holder that is mostly
-// empty admits any size, so that nothing is too large for ever.
+// Admits reports whether n bytes that are already allocated may be added. A mostly empty
+// holder admits any size, so that nothing is permanently too large.
 func (h *Holder) Admits(n int) bool {
 	if used := h.Load(); used+int64(n) <= h.Limit() || used < h.Limit()/4 {
 		return true
@@ -58,30 +58,30 @@ type holders struct {
 	querying  Holder                        // Queries
 	retained  Holder                        // Versions
 	peering   Holder                        // Peers
-	machine   atomic.Pointer[luafsm.Memory] // as the applier reported it last
-	entering  Holder                        // messages of peers that are arriving
+	machine   atomic.Pointer[luafsm.Memory] // as last reported by the applier
+	entering  Holder                        // partially received peer messages
 }
 
-// Requests counts the requests that are arriving, and the bodies of HTTP requests in progress.
+// Requests returns the holder for partially received requests and HTTP request bodies.
 func (h *holders) Requests() *Holder { return &h.arriving }
 
-// Responses counts the responses that clients have not read.
+// Responses returns the holder for responses that clients have not read.
 func (h *holders) Responses() *Holder { return &h.unfetched }
 
-// WatchBuffers counts what is on its way to watchers.
+// WatchBuffers returns the holder for changes not yet delivered to watchers.
 func (h *holders) WatchBuffers() *Holder { return &h.watching }
 
 const (
-	// connectionBytes is what an idle client connection takes in buffers and stacks.
+	// connectionBytes is the memory used by an idle client connection's buffers and stacks.
 	connectionBytes = 32 << 10
-	// requestsBytesMin lets the largest deploy arrive on the smallest node.
+	// requestsBytesMin ensures that the smallest node can receive the largest deploy.
 	requestsBytesMin = 8 << 20
-	// enteringBytesMax only guards against faulty members. It does not follow the memory,
-	// because a follower has to accept every entry that its leader has.
+	// enteringBytesMax only guards against faulty members. It does not scale with the
+	// memory limit, because a follower must accept every entry that its leader has.
 	enteringBytesMax = 256 << 20
 )
 
-// connectionsMax is how many client connections the budget has room for.
+// connectionsMax returns how many client connections fit in the budget.
 func (h *holders) connectionsMax() int { return int(max(h.budget.Connections/connectionBytes, 64)) }
 
 func (h *holders) setBudget(b replica.Budget) {
@@ -95,22 +95,22 @@ func (h *holders) setBudget(b replica.Budget) {
 	h.entering.limit.Store(enteringBytesMax)
 }
 
-// account runs on the applier's goroutine. It publishes what the machine holds, and adapts the
-// limits that depend on it.
+// account publishes the state machine's memory use and adjusts the limits that depend on
+// it. It runs on the applier goroutine.
 func (h *holders) account(a *replica.Applier) {
 	m, b := a.Memory(), &h.budget
 	h.machine.Store(&m)
-	// Whatever the settings allow one request must fit.
+	// The largest request that the settings allow must fit.
 	message := m.MessageBytes + m.MessageBytes/4
 	h.arriving.limit.Store(max(b.Requests, message, requestsBytesMin))
 	h.unfetched.limit.Store(max(b.Responses, message))
 	h.querying.limit.Store(max(b.Queries, m.CallBytes))
-	// Old versions may use what the state has left of its quota.
+	// Old versions may use the unused part of the state's quota.
 	state := m.Holders[0]
 	h.retained.limit.Store(b.Versions + max(min(state.Limit, b.State)-state.Bytes, 0))
 }
 
-// memory lists the holders for the status.
+// memory returns the usage of each holder, for the status.
 func (l *loop) memory(logBytes uint64) (list []wire.HolderUsage) {
 	if m := l.machine.Load(); m != nil {
 		for _, h := range m.Holders {

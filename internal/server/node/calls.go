@@ -18,45 +18,42 @@ import (
 )
 
 const (
-	// callKeysMax bounds the methods that are counted apart; the calls of others
-	// are counted together. One key costs some 2 KiB.
+	// callKeysMax bounds the methods that are counted individually, at about 2 KiB each.
+	// Calls of other methods share one counter.
 	callKeysMax = 256
-	// callSweep is how often keys that were not called meanwhile may give their
-	// place to others.
+	// callSweep is how often idle methods may be evicted to make room for others.
 	callSweep = time.Minute
-	// slowKept calls are kept for slowWindow.
+	// The slowKept slowest calls of the last slowWindow are kept.
 	slowKept   = 16
 	slowWindow = time.Minute
 	failedKept = 32
-	// callTextMax cuts names and messages of single calls.
+	// callTextMax bounds the length of the names and message in a call sample.
 	callTextMax = 200
-	// callNamesMax is how long the names of an object and a method may be to be kept
-	// while the call is open; calls under longer ones are counted together.
+	// callNamesMax bounds the object and method names that are kept while a call is in
+	// flight. Calls with longer names go to the shared counter.
 	callNamesMax = 1 << 10
-	// openCallsMax bounds the calls of one connection that are timed at once. Further
-	// ones are counted without.
+	// openCallsMax bounds the calls of one connection that are timed at once. Further calls
+	// are counted but not timed.
 	openCallsMax = 1024
 )
 
-// calls counts what clients call, for `syncsh top`. It stands in the way of
-// every call, so counting takes no lock and allocates nothing: a lock is taken
-// for a method that is new, a call that is slow and one that fails.
+// calls collects call statistics for `syncsh top`. It is on the path of every call, so
+// counting neither locks nor allocates, except for a new method, a slow call or a failure.
 type calls struct {
 	began time.Time
-	// counts by the bytes that name object and method; the map is never changed but
-	// replaced.
+	// counts is keyed by the encoded object and method names. The map is copied on write.
 	counts atomic.Pointer[map[string]*callCount]
 	other  callCount
-	// A call that took longer than slowLeast, or ended after slowUntil, is one for
-	// the list of the slowest; in nanoseconds.
+	// A call that takes longer than slowLeast, or ends after slowUntil, is a candidate for
+	// the slow list. Both are in nanoseconds.
 	slowLeast, slowUntil atomic.Int64
 
-	mu       sync.Mutex // of what follows, and of replacing counts
+	mu       sync.Mutex // guards the fields below, and replacement of counts
 	sweptAt  time.Duration
-	dropped  [wire.LatencyBuckets]uint64 // of methods that have no counter any more
-	slow     []callSample                // the slowest first
+	dropped  [wire.LatencyBuckets]uint64 // latencies of evicted methods
+	slow     []callSample                // slowest first
 	failed   [failedKept]callSample
-	failures uint64 // the next one goes to failed[failures%failedKept]
+	failures uint64 // the next failure goes to failed[failures%failedKept]
 }
 
 // callCount counts the calls of one method.
@@ -67,10 +64,10 @@ type callCount struct {
 	swept          uint64 // calls at the last sweep
 }
 
-// callSample is one call that is kept.
+// A callSample records one slow or failed call.
 type callSample struct {
 	wire.CallSample
-	took, ended time.Duration // ended since calls.began
+	took, ended time.Duration // ended is relative to calls.began
 }
 
 func newCalls() *calls {
@@ -80,19 +77,19 @@ func newCalls() *calls {
 	return c
 }
 
-// openCall is a call that is not answered yet.
+// An openCall is a call that has no response yet.
 type openCall struct {
 	id    uint64
 	began time.Duration
-	count *callCount // nil: of names that were not called before
-	names []byte     // those then
+	count *callCount // nil if the method has no counter yet
+	names []byte     // the encoded names, if count is nil
 }
 
-// openCalls are those of a connection, each at the id of its request modulo openCallsMax.
-// Clients reuse ids, which keeps them small.
+// openCalls holds a connection's open calls, indexed by request id modulo openCallsMax.
+// Clients reuse ids, which keeps the slice short.
 type openCalls []openCall
 
-// put adds a call unless its place is taken.
+// put adds a call if its slot is free, and reports whether it did.
 func (o *openCalls) put(call openCall) bool {
 	i := int(call.id % openCallsMax)
 	for len(*o) <= i {
@@ -105,7 +102,7 @@ func (o *openCalls) put(call openCall) bool {
 	return true
 }
 
-// take returns a call that ends now; false if there is none.
+// take removes and returns the call with the given id, if there is one.
 func (o openCalls) take(id uint64) (call openCall, ok bool) {
 	if i := int(id % openCallsMax); i < len(o) && o[i].id == id {
 		call, o[i] = o[i], call
@@ -116,10 +113,10 @@ func (o openCalls) take(id uint64) (call openCall, ok bool) {
 // used reports whether c is not the zero value.
 func (c *openCall) used() bool { return c.count != nil || c.names != nil }
 
-// now is the time as all of this file takes it.
+// now returns the time since c.began, the time base of this file.
 func (c *calls) now() time.Duration { return time.Since(c.began) }
 
-// arrive appends the calls among requests that have arrived.
+// arrive appends an openCall to arrived for each call in burst.
 func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) []openCall {
 	counts := *c.counts.Load()
 	for i := range burst {
@@ -132,7 +129,7 @@ func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) [
 		case call.count != nil:
 		case len(names) > callNamesMax:
 			call.count = &c.other
-		default: // a copy: names alias the chunk of the stream that the request came in
+		default: // copy, because names aliases the connection's read buffer
 			call.names = bytes.Clone(names)
 		}
 		arrived = append(arrived, call)
@@ -140,7 +137,7 @@ func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) [
 	return arrived
 }
 
-// begin notes calls that wait for their answers from now on.
+// begin records the arrived calls as open. A call whose slot is taken is only counted.
 func (c *calls) begin(open *openCalls, arrived []openCall) {
 	for _, call := range arrived {
 		switch {
@@ -153,10 +150,10 @@ func (c *calls) begin(open *openCalls, arrived []openCall) {
 	}
 }
 
-// callNames are the bytes of a request that name an object and a method, or an
-// object of which a field is read; nil for other requests.
+// callNames returns the encoded object and method names of a call, the encoded object name
+// of a field read, or nil for other requests.
 func callNames(req *wire.Request) []byte {
-	head, _ := req.ReadHead() // what can't be read is of no kind
+	head, _ := req.ReadHead() // an unreadable header matches no case below
 	fields := req.Payload[head.Bytes:]
 	d := codec.NewDecoder(fields)
 	r := d.Reader()
@@ -175,17 +172,17 @@ func callNames(req *wire.Request) []byte {
 	return fields[:d.Offset()]
 }
 
-// splitNames reads what callNames found.
+// splitNames decodes the result of callNames.
 func splitNames(names []byte) (object, method string) {
 	d := codec.NewDecoder(names)
-	object, _ = d.String() // callNames has read both
+	object, _ = d.String() // callNames has validated both
 	if d.Left() > 0 {
 		method, _ = d.String()
 	}
 	return object, method
 }
 
-// end counts a call that is answered.
+// end records a completed call.
 func (c *calls) end(call *openCall, result []byte, now time.Duration) {
 	took := now - call.began
 	code := resultCode(result)
@@ -204,20 +201,19 @@ func (c *calls) end(call *openCall, result []byte, now time.Duration) {
 	}
 }
 
-// resultCode reads how a call ended; an unreadable result does not occur.
+// resultCode returns the code of an encoded result, which must be well formed.
 func resultCode(result []byte) command.Code {
 	d := codec.NewDecoder(result)
-	if _, err := d.ArrayLen(); err != nil { // one more with times
+	if _, err := d.ArrayLen(); err != nil { // the length varies: timed results have an extra element
 		return command.CodeOK
 	}
-	d.Uint() //nolint:errcheck // the index; what follows it fails as well
+	d.Uint() // skip the index; after an error the next read fails too
 	code, _ := d.Uint()
 	return command.Code(code)
 }
 
-// count finds or makes the counter of a method that was not known when the call
-// arrived. Only a method that has run gets one, so that names that don't exist
-// take no room.
+// count returns the counter of a method that had none when the call arrived. It creates one
+// only if the method ran, so that nonexistent names take no space.
 func (c *calls) count(names []byte, code command.Code, now time.Duration) *callCount {
 	if known := (*c.counts.Load())[string(names)]; known != nil {
 		return known
@@ -266,8 +262,8 @@ func (c *calls) sample(call *openCall, took, now time.Duration, code command.Cod
 	return s
 }
 
-// cut makes a copy of the beginning of a text, which may be a client's of any
-// length.
+// cut truncates text, which may come from a client, to callTextMax bytes. A truncated
+// result does not retain the original.
 func cut(text string) string {
 	if len(text) <= callTextMax {
 		return text
@@ -279,7 +275,7 @@ func cut(text string) string {
 	return strings.Clone(text[:n]) + "..."
 }
 
-// keepSlow takes a call among the slowest, if it is one.
+// keepSlow adds a call to the slow list if it is among the slowest.
 func (c *calls) keepSlow(s callSample) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -312,10 +308,10 @@ func (c *calls) keepFailed(s callSample, result []byte) {
 	c.mu.Unlock()
 }
 
-// report tells what was counted.
+// report returns the collected statistics.
 func (c *calls) report(now time.Duration) *wire.Calls {
 	r := &wire.Calls{Counts: []wire.CallCount{}, Slowest: []wire.CallSample{}, Failed: []wire.CallSample{}}
-	c.mu.Lock() // for both: a method is in one of them
+	c.mu.Lock() // read both together, so that each method is in exactly one
 	counts, dropped := *c.counts.Load(), c.dropped
 	c.mu.Unlock()
 	r.Dropped = latencyPairs(func(i int) uint64 { return dropped[i] })
@@ -345,7 +341,7 @@ func (n *callCount) report() wire.CallCount {
 		Latency: latencyPairs(func(i int) uint64 { return n.latency[i].Load() })}
 }
 
-// latencyPairs are the buckets that have calls, as a CallCount has them.
+// latencyPairs returns (bucket, count) pairs for the nonempty buckets, as in CallCount.
 func latencyPairs(bucket func(int) uint64) []uint64 {
 	pairs := []uint64{}
 	for i := range wire.LatencyBuckets {

@@ -20,44 +20,45 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Config of a node. The zero value of a field is its default where one is named.
+// Config configures a node. A zero field selects the default, where one is documented.
 type Config struct {
-	Name      string // unique in the cluster; kept in the data directory
-	Addr      string // host:port to listen on; empty only with Single: no listener
-	Advertise string // address that others use; default Addr
-	Data      string // data directory; empty: everything in memory
+	Name      string // unique in the cluster; stored in the data directory
+	Addr      string // host:port to listen on; with Single, empty means no listener
+	Advertise string // address for other nodes and clients; default Addr
+	Data      string // data directory; if empty, everything is kept in memory
 
 	Durability    string        // fsync (default), async, memory
-	FlushInterval time.Duration // async: how often the log is flushed; default 100 ms
+	FlushInterval time.Duration // how often the log is flushed with async; default 100 ms
 
-	Expect   int      // found a cluster once so many fresh nodes agree
-	Join     []string // members to find the cluster through
+	Expect   int      // bootstrap a cluster once this many new nodes agree
+	Join     []string // addresses of nodes through which to find the cluster
 	Observer bool     // never votes
-	Priority int      // leadership moves to the healthy voter with the highest one
-	// LeaseReads makes promises to leaders, and as leader answers lease reads by
-	// them, on what is said at replica.LeaseMs.
+	Priority int      // leadership moves to the healthy voter with the highest priority
+	// LeaseReads makes the node grant leases to the leader and, as leader, serve reads
+	// under its lease. See replica.LeaseMs for the assumptions.
 	LeaseReads bool
-	// ElectionTimeout, if not 0, replaces the one that follows the measured round trips.
+	// ElectionTimeout, if not 0, overrides the timeout derived from measured round trips.
 	ElectionTimeout time.Duration
-	// KeyFile has the cluster's keys: a client that knows none has to log in as a user.
-	// It is read again when it changes. Without it everybody is let in.
+	// KeyFile names the file with the cluster keys, which is reloaded when it changes. A
+	// client without a key must log in as a user. If KeyFile is empty, nobody is
+	// authenticated.
 	KeyFile string
-	// Cert and CertKey are files of a certificate, for browsers and programs that speak
-	// HTTPS. They are read again when they change.
+	// Cert and CertKey name the certificate and private key files for HTTPS. They are
+	// reloaded when they change.
 	Cert, CertKey string
-	// Insecure lets everybody in although there is a key: while an open cluster gets one,
-	// some of its members don't know it yet.
+	// Insecure accepts unauthenticated connections even if there is a key. This is needed
+	// while a key is being rolled out to an open cluster.
 	Insecure bool
 
-	SnapshotEntries  int           // default: by cost, 100000 for a small state and cheap calls
+	SnapshotEntries  int           // default: adapts to cost; 100000 for a small state and cheap calls
 	SnapshotInterval time.Duration // default 10 min
 
-	// Memory is how many bytes the process may use, from which the leader derives the
-	// default quota of the state; 0: this node sets no bound.
+	// Memory is how many bytes the process may use, or 0 for no limit. The leader derives
+	// the state's default quota from it.
 	Memory int64
 
-	// History is how much of the log and of old snapshots is kept in the data directory
-	// beyond what the node needs.
+	// History is how much old log and how many old snapshots to retain in the data
+	// directory, beyond what the node needs.
 	History persist.History
 
 	Build  string       // version of the binary, for status
@@ -66,35 +67,34 @@ type Config struct {
 
 	// Deploying keeps the node from reporting that it is ready until StartupDone is called.
 	Deploying bool
-	// Single makes a cluster of one without gossip.
+	// Single runs a single-node cluster without gossip.
 	Single bool
-	// Link, if set, says whether traffic with a peer may pass: syncsh dev and
-	// tests cut links with it.
+	// Link, if set, reports whether traffic to and from a peer may pass. Tests and syncsh
+	// dev use it to simulate partitions.
 	Link func(peer raft.ID) bool
-	// Print receives what replicated code prints while this node leads, so that one of
-	// a cluster tells it, and what queries print here; nil: the log does. It is called by
-	// several goroutines.
+	// Print receives the output of local queries, and of replicated code while this node is
+	// the leader, so that only one node reports it. If Print is nil, the output is logged.
+	// It may be called concurrently.
 	Print func(object, text string)
 
-	// FS, if set, keeps the data directory; default: the operating system's. Now,
-	// if set, is the wall clock. A test build puts its faults behind both.
+	// FS and Now, if set, replace the operating system's file system and wall clock. Test
+	// builds use them to inject faults.
 	FS  persist.FS
 	Now func() time.Time
 
-	// onWork, if set, sees each work before the applier does: tests of this package
-	// make a replica's state wrong with it.
+	// onWork, if set, is called with each work item before the applier runs it. Tests use
+	// it to corrupt a replica's state.
 	onWork func(*replica.Work)
-	// segmentBytes, if not 0, is the size of the log's segments.
+	// segmentBytes, if not 0, overrides the size of log segments.
 	segmentBytes int64
-	// onNews, if set, is called by the distributor of changes before it takes the
-	// next ones.
+	// onNews, if set, is called by the watch distributor before it takes the next changes.
 	onNews func()
 }
 
-// OptionNames are the names by which messages refer to the settings of a node.
+// OptionNames holds the names that messages use for a node's options.
 type OptionNames struct{ Addr, Advertise, Data, Name, Join, Expect, KeyFile, Insecure, Scripts string }
 
-// FlagNames are the names on the command line.
+// FlagNames holds the option names of the command line.
 var FlagNames = &OptionNames{
 	Addr: "--addr", Advertise: "--advertise", Data: "--data", Name: "--name", Join: "--join",
 	Expect: "--expect", KeyFile: "--key-file", Insecure: "--insecure", Scripts: "the startup files",
@@ -103,20 +103,20 @@ var FlagNames = &OptionNames{
 // TickInterval is how often the loop passes a tick to the replica.
 const TickInterval = replica.TickMs * time.Millisecond
 
-// Bounds of Config.ElectionTimeout. The lower one is two heartbeats of a leader that runs
-// with the default.
+// These are the bounds of Config.ElectionTimeout. The minimum is two heartbeat intervals of
+// a leader with default settings.
 const (
 	electionTimeoutMin = 2 * replica.HeartbeatTicks * TickInterval
 	electionTimeoutMax = time.Minute
 )
 
-// snapshotEntries is the default of Config.SnapshotEntries, before costs are weighed.
+// snapshotEntries is the default of Config.SnapshotEntries, before adjusting for cost.
 const snapshotEntries = 100_000
 
-// ErrConfig is returned, wrapped, for a configuration that can't be.
+// ErrConfig is returned, wrapped, when the configuration is invalid.
 var ErrConfig = errors.New("bad configuration")
 
-// ConfigError is an ErrConfig with the field of syncsh.Config that is at fault.
+// A ConfigError is an ErrConfig that names the invalid field of syncsh.Config.
 type ConfigError struct{ Field, Text string }
 
 func (e *ConfigError) Error() string { return ErrConfig.Error() + ": " + e.Text }
@@ -126,7 +126,7 @@ func badConfig(field, format string, args ...any) error {
 	return &ConfigError{field, fmt.Sprintf(format, args...)}
 }
 
-// complete fills in the defaults and checks.
+// complete fills in the defaults and validates c.
 func (c *Config) complete() error {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -180,8 +180,8 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// CheckMember checks the name and the address of a node that is to be started
-// later, as its start will: ErrConfig says what it would not take.
+// CheckMember validates the name and address of a node that will be started later. It
+// returns the ErrConfig that Start would return.
 func CheckMember(name, addr string) error {
 	if err := checkName(name); err != nil {
 		return err
@@ -189,7 +189,7 @@ func CheckMember(name, addr string) error {
 	return checkHostPort("Addr", "address", addr, 0)
 }
 
-// checkName holds names to what needs no quoting in a shell, a log or a table.
+// checkName restricts names to characters that need no quoting in a shell, log or table.
 func checkName(name string) error {
 	if name == "" {
 		return badConfig("Name", "a node needs a name")
@@ -207,8 +207,8 @@ func checkName(name string) error {
 	return nil
 }
 
-// checkAddrs checks the addresses before the network is asked. What is empty in
-// Join, as behind a comma too many, is left out.
+// checkAddrs validates the addresses without using the network. It drops empty elements of
+// Join, such as those left by an extra comma.
 func (c *Config) checkAddrs() error {
 	if c.Addr != "" {
 		if err := checkHostPort("Addr", "address", c.Addr, 0); err != nil {
@@ -234,7 +234,7 @@ func (c *Config) checkAddrs() error {
 	return c.checkOpen()
 }
 
-// checkOpen refuses to let other machines in without a key, unless that is wanted.
+// checkOpen rejects a non-loopback address unless there is a key or Insecure is set.
 func (c *Config) checkOpen() error {
 	if c.KeyFile != "" || c.Insecure {
 		return nil
@@ -247,8 +247,8 @@ func (c *Config) checkOpen() error {
 	return nil
 }
 
-// Loopback tells whether a host:port is reached from its own machine only. A name
-// other than localhost may stand for any address.
+// Loopback reports whether a host:port is reachable only from the local host. Names other
+// than localhost don't count, since they may resolve to any address.
 func Loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -258,8 +258,8 @@ func Loopback(addr string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// checkHostPort checks host:port; port 0 lets the system choose, where that is
-// possible.
+// checkHostPort validates a host:port. If least is 0, the host may be empty and port 0 lets
+// the system choose.
 func checkHostPort(field, what, addr string, least uint64) error {
 	if len(addr) > gossip.AddrBytesMax {
 		return badConfig(field, "%s of %d bytes; at most %d", what, len(addr), gossip.AddrBytesMax)

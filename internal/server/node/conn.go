@@ -14,56 +14,56 @@ import (
 )
 
 const (
-	// helloTimeout bounds how long a connection may take to say who it is.
+	// helloTimeout bounds the handshake of a new connection.
 	helloTimeout = 5 * time.Second
-	// writeTimeout bounds a write to a client or peer that does not read.
+	// writeTimeout bounds a write to a client or peer that is not reading.
 	writeTimeout = 30 * time.Second
-	// deadlineSlack is how much longer it may take, so that not every write moves a timer.
+	// deadlineSlack is added to writeTimeout, so that not every write resets the deadline.
 	deadlineSlack = time.Second
-	// writeBytesMax bounds one write, so that a slow link does not look like that.
+	// writeBytesMax bounds a single write, so that a slow link does not hit writeTimeout.
 	writeBytesMax = 1 << 20
-	// arrivingTimeout is how long a large request may take to double the bytes that have
-	// arrived: a client that stops in the middle would hold its memory for ever.
+	// arrivingTimeout is how long a large request may take to double the bytes received so
+	// far. Without it, a client that stalls in mid-request would hold memory forever.
 	arrivingTimeout = time.Minute
-	// connBytesMax bounds answers that a client does not fetch; beyond it the
-	// connection is closed.
+	// connBytesMax bounds a client's unread responses. Beyond it, the connection is closed.
 	connBytesMax = 256 << 20
 	// largeBytes is the size above which a response is sent at once, not at the end of
 	// its batch. While Budget.Responses is used up, a large response is replaced by an error
 	// and a client with more than this unread is disconnected. Other clients are still served.
 	largeBytes = 64 << 10
-	// keepBytesMax is how large an emptied output buffer may be to be kept, and
-	// clientKeepBytesMax the same for a client's, of which there may be thousands.
+	// keepBytesMax is the capacity of the largest output buffer that is reused.
+	// clientKeepBytesMax is the same for client connections, of which there may be
+	// thousands.
 	keepBytesMax       = 1 << 20
 	clientKeepBytesMax = 32 << 10
-	// directBytesMax is how much leaves at once, from the goroutine that wrote it, without its
-	// connection's writer being woken: a wake costs a lone call more than the
-	// write, and nothing beside a large one.
+	// directBytesMax is the most that is written directly, without waking the connection's
+	// writer goroutine. For a single call the wakeup costs more than the write; for a large
+	// write it is negligible.
 	directBytesMax = 16 << 10
 )
 
-// outbox collects bytes for one connection; a goroutine of its own writes all
-// that waits in one call.
+// An outbox buffers the output of one connection. A writer goroutine sends everything that
+// is buffered at once.
 type outbox struct {
 	mu      sync.Mutex
 	buf     []byte
-	writing int // bytes that the writer has taken and not written yet
+	writing int // bytes that the writer has taken but not yet written
 	closed  bool
-	last    int                // not 0: the writer ends behind so many bytes of buf
-	wake    signal             // of the writer
+	last    int                // if not 0, the writer stops after this many bytes of buf
+	wake    signal             // wakes the writer
 	direct  func(b []byte) int // see directWrite; nil without a connection
-	// sent, if set, is told how many bytes have left.
+	// sent, if set, is called with the number of bytes written.
 	sent func(n int)
 	keep int // capacity up to which an emptied buffer is reused
 }
 
 func newOutbox() outbox { return outbox{wake: newSignal(), keep: keepBytesMax} }
 
-// waiting is how many bytes are not written yet. The caller holds mu.
+// waiting returns the number of unwritten bytes. The caller holds mu.
 func (o *outbox) waiting() int { return len(o.buf) + o.writing }
 
-// flush lets what waits leave: directly, if that is wanted, it is little, the writer
-// is idle and the kernel has room; else by the writer.
+// flush sends the buffered bytes. If directly is set, the buffer is small and the writer is
+// idle, it writes as much as the kernel accepts. It wakes the writer for the rest.
 func (o *outbox) flush(directly bool) {
 	o.mu.Lock()
 	n := 0
@@ -82,8 +82,8 @@ func (o *outbox) flush(directly bool) {
 	}
 }
 
-// take empties the box, up to where the connection ends: its bytes are the writer's
-// until written is called.
+// take removes the buffered bytes, up to the point where the connection is to end. The
+// writer owns them until it calls written.
 func (o *outbox) take(spare []byte) (out []byte, ends bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -97,21 +97,21 @@ func (o *outbox) take(spare []byte) (out []byte, ends bool) {
 	return out, ends
 }
 
-// written ends what take began.
+// written records that the bytes returned by take have been sent.
 func (o *outbox) written() {
 	o.mu.Lock()
 	o.writing = 0
 	o.mu.Unlock()
 }
 
-// use has flush write on a connection; nil ends that.
+// use sets the function with which flush writes directly; nil disables direct writes.
 func (o *outbox) use(direct func([]byte) int) {
 	o.mu.Lock()
 	o.direct = direct
 	o.mu.Unlock()
 }
 
-// write sends what was collected until done is closed or the connection breaks.
+// write sends buffered bytes until done is closed or the connection breaks.
 func (o *outbox) write(conn net.Conn, done <-chan struct{}) error {
 	if p, ok := conn.(pipeEnd); ok {
 		o.use(p.WriteNow)
@@ -120,7 +120,7 @@ func (o *outbox) write(conn net.Conn, done <-chan struct{}) error {
 	}
 	defer o.use(nil)
 	var spare []byte
-	var renewed time.Time // the deadline
+	var renewed time.Time // when the write deadline was last extended
 	for {
 		select {
 		case <-o.wake:
@@ -154,26 +154,26 @@ func (o *outbox) write(conn net.Conn, done <-chan struct{}) error {
 	}
 }
 
-// clientConn is a client's connection. It is the Replier of its requests.
+// A clientConn is a client's connection, and the Replier for its requests.
 type clientConn struct {
 	node  *Node
 	conn  net.Conn
 	user  access.User // see caller
-	login string      // of the user, for what is sent on
+	login string      // the user's login, for forwarded requests
 	out   outbox
-	dirty bool // stands in node.dirty; guarded by out.mu
+	dirty bool // queued in node.dirty; guarded by out.mu
 	own   ownInputs
 
-	ctx     context.Context // ends with the connection
-	drained signal          // bytes have left out
+	ctx     context.Context // cancelled when the connection closes
+	drained signal          // signalled when bytes have been written
 
-	// Guarded by out.mu too:
+	// Also guarded by out.mu:
 	open    openCalls
 	watches map[*Watch]bool
 }
 
-// Reply adds an answer; Node.flushReplies lets it leave. Answers that are not
-// fetched are bounded, here and over all clients.
+// Reply queues a response; Node.flushReplies sends it. Unread responses are bounded per
+// connection and across all clients.
 func (c *clientConn) Reply(id uint64, result []byte) {
 	large := len(result) > largeBytes
 	if large && !c.node.unfetched.Admits(len(result)) {
@@ -189,7 +189,7 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 		c.node.unfetched.Shed()
 		c.leave()
 		c.out.mu.Unlock()
-		c.conn.Close() // its reader ends and cleans up
+		c.conn.Close() // the reader goroutine exits and cleans up
 		return
 	}
 	before := len(c.out.buf)
@@ -212,8 +212,9 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 	}
 }
 
-// congested reports whether the client has to read its responses before it gets a query run.
-// That leaves half of the budget to the results of calls, which can't be computed again.
+// congested reports whether the client must read its responses before another of its
+// queries runs. This reserves half of the budget for call results, which can't be
+// recomputed.
 func (c *clientConn) congested() bool {
 	all := &c.node.unfetched
 	if all.Load() < all.Limit()/2 {
@@ -228,36 +229,36 @@ func (c *clientConn) congested() bool {
 	return true
 }
 
-// tooMuchWaits takes the place of an answer that there is no room for.
+// tooMuchWaits replaces a response that does not fit in the budget.
 var tooMuchWaits = command.AppendError(nil, 0, command.CodeTimeout,
 	"the response was dropped: too many responses are waiting for clients to read them; outcome unknown", "", nil)
 
-// leave makes later answers vanish. The caller holds out.mu.
+// leave discards the buffered responses and all later ones. The caller holds out.mu.
 func (c *clientConn) leave() {
 	c.node.unfetched.Add(-int64(len(c.out.buf)))
 	c.out.closed, c.out.buf = true, nil
 }
 
-// write sends answers until done is closed or the connection breaks.
+// write sends responses until done is closed or the connection breaks.
 func (c *clientConn) write(done <-chan struct{}) {
-	c.out.write(c.conn, done) //nolint:errcheck // the reader sees the broken connection too
+	c.out.write(c.conn, done) // the reader sees any error too
 	c.conn.Close()
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	c.leave()
-	c.node.unfetched.Add(-int64(c.out.writing)) // what the broken connection did not take
+	c.node.unfetched.Add(-int64(c.out.writing)) // bytes that were never written
 	c.out.writing = 0
 }
 
-// Gone tells whether the client has left.
+// Gone reports whether the client has disconnected.
 func (c *clientConn) Gone() bool {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	return c.out.closed
 }
 
-// flushReplies wakes the writers of all connections that were answered since the
-// last call: once per batch, not once per answer. It writes to pipes itself, which takes
+// flushReplies wakes the writers of all connections that got responses since the last call,
+// so that each is woken once per batch. It writes to in-process pipes directly, which needs
 // no system call.
 func (n *Node) flushReplies() {
 	for _, c := range n.dirty.take(nil) {
@@ -272,7 +273,7 @@ func (n *Node) flushReplies() {
 	}
 }
 
-// serveClient speaks with a client until the connection ends.
+// serveClient serves a client until the connection closes.
 func (n *Node) serveClient(conn *caller) error {
 	leave, err := n.admitClient(conn)
 	if err != nil {
@@ -328,7 +329,7 @@ func (n *Node) serveClient(conn *caller) error {
 	return c.readRequests(r)
 }
 
-// readRequests gives requests to the loop, a burst at a time.
+// readRequests passes requests to the loop, a burst at a time.
 func (c *clientConn) readRequests(r *wire.Reader) error {
 	var burst []request
 	var arrived []openCall
@@ -355,7 +356,7 @@ func (c *clientConn) readRequests(r *wire.Reader) error {
 		}
 		arrived = c.node.calls.arrive(arrived[:0], burst, c.node.calls.now())
 		if len(arrived) > 0 {
-			c.out.mu.Lock() // which an answer may want: nothing is read under it
+			c.out.mu.Lock() // Reply needs this lock, so the requests were decoded outside it
 			c.node.calls.begin(&c.open, arrived)
 			c.out.mu.Unlock()
 		}

@@ -10,16 +10,16 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A cursor keeps the old contents of everything that is overwritten while it is
-// open, which pins bounds in bytes. Beyond a limit on their number the least recently
-// used cursor is closed: that of the client, or of the node.
+// A cursor retains the old contents of everything that is overwritten while it is open;
+// pins bounds that memory. When a client or the node has too many cursors, its least
+// recently used one is closed.
 const (
 	clientCursorsMax = 128
 	cursorsMax       = 1024
 	cursorIdle       = 10 * time.Minute
 )
 
-// cursors keeps versions of the state between the Page queries of clients.
+// cursors retains versions of the state between a client's Page queries.
 type cursors struct {
 	mu   sync.Mutex
 	open []*cursor // least recently used first
@@ -32,8 +32,8 @@ type cursor struct {
 	idle   *time.Timer
 }
 
-// query is Querier.Query for a client, whose Page queries may read the version of
-// a cursor instead of current.
+// query is like Querier.Query, but a Page query may read its cursor's version instead of
+// current.
 func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm.Version, query, dst []byte) []byte {
 	d := codec.NewDecoder(query)
 	switch kind, _ := command.DecodeQueryKind(&d); kind { // the querier reports errors
@@ -58,7 +58,7 @@ func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm
 	return querier.Query(current, query, dst)
 }
 
-// use returns the version that q continues to read, retained; nil if there is none.
+// use retains and returns the version of q's cursor, or returns nil if there is none.
 func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 	if q.Index == 0 {
 		return nil
@@ -75,7 +75,7 @@ func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 	return k.pin.use()
 }
 
-// keep opens a cursor on v, in place of one with the same id.
+// keep opens a cursor on v, replacing any with the same id.
 func (cs *cursors) keep(c *clientConn, id uint64, v *luafsm.Version) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -96,7 +96,7 @@ func (cs *cursors) keep(c *clientConn, id uint64, v *luafsm.Version) {
 	cs.open = append(cs.open, opened)
 }
 
-// closeAll closes the cursors of a client that is gone.
+// closeAll closes the cursors of a disconnected client.
 func (cs *cursors) closeAll(c *clientConn) { cs.close(func(k *cursor) bool { return k.client == c }) }
 
 func (cs *cursors) close(which func(*cursor) bool) {

@@ -1,8 +1,8 @@
-// Package node is the runtime that drives a replica: goroutines, sockets,
-// timers, the service port and the data directory.
+// Package node runs a replica. It provides the goroutines, sockets, timers, service port
+// and data directory.
 //
-// One goroutine, the loop, feeds the replica and writes the log. One, the
-// applier, owns the Lua machine. A few read versions of it for queries. Each
-// connection has one that reads and one that writes. loop.go is the place to
-// start; boot.go is what happens before there is a cluster.
+// One goroutine, the loop, feeds the replica and writes the log. Another, the applier, owns
+// the Lua state machine. A pool of readers runs queries on versions of its state. Each
+// connection has a reader and a writer goroutine. Start reading at loop.go; boot.go covers
+// the time before the node belongs to a cluster.
 package node

@@ -9,21 +9,20 @@ import (
 )
 
 const (
-	// inboxRequestsMax bounds the requests that wait for the loop, and Budget.Queue their
-	// bytes. The connection's own goroutine responds to more with overloaded.
+	// inboxRequestsMax bounds the number of requests waiting for the loop; Budget.Queue
+	// bounds their size. The connection's goroutine rejects any more as overloaded.
 	inboxRequestsMax = 1 << 16
-	// inboxOwnMax bounds the requests of one connection. What it sends beyond is not
-	// read until the loop has taken those: a client that asks without end would have
-	// the loop work them off by ten thousands, and all others refused.
+	// inboxOwnMax bounds the waiting requests of one connection, which is not read again
+	// until the loop has taken them. Otherwise one client could fill the inbox and get all
+	// the others rejected.
 	inboxOwnMax = 4096
-	// inboxOwnShare likewise keeps one connection to a fraction of the bytes.
+	// inboxOwnShare likewise limits one connection to a fraction of the bytes.
 	inboxOwnShare = 8
-	// peerInputBytes is what a peer's message takes besides its frame.
+	// peerInputBytes is the memory overhead of a peer message, in addition to its frame.
 	peerInputBytes = 512
 )
 
-// signal wakes the one goroutine that waits for it. One that it has not seen yet
-// stands for those that follow.
+// A signal wakes a single goroutine. Wakeups that are not yet received are coalesced.
 type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
@@ -35,7 +34,7 @@ func (s signal) set() {
 	}
 }
 
-// queue passes things to a goroutine that takes all that wait at once.
+// A queue passes items to a goroutine that takes all waiting items at once.
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T
@@ -52,7 +51,7 @@ func (q *queue[T]) push(items ...T) {
 	q.wake.set()
 }
 
-// take swaps what waits against what the caller has worked off.
+// take returns the waiting items, and reuses spare as the new buffer.
 func (q *queue[T]) take(spare []T) []T {
 	clear(spare)
 	q.mu.Lock()
@@ -62,48 +61,48 @@ func (q *queue[T]) take(spare []T) []T {
 	return items
 }
 
-// request is a client's request on its way to the loop.
+// A request is a client request waiting for the loop.
 type request struct {
 	from replica.Replier
 	req  wire.Request
 }
 
-// peerInput is a message of a peer on its way to the loop.
+// A peerInput is a peer message waiting for the loop.
 type peerInput struct {
 	msg wire.PeerMessage
-	at  time.Time // when it came; of forwarded calls that are measured only
+	at  time.Time // arrival time; set only for forwarded calls that are timed
 }
 
-// inputs is what the loop drains at once, in the order in which it works them off.
+// inputs is what the loop drains at once. The fields are in processing order.
 type inputs struct {
 	peers    []peerInput
-	calls    []func(*loop) // things to do on the loop's goroutine
+	calls    []func(*loop) // functions to run on the loop goroutine
 	requests []request
-	waiting  replica.Backlog // the requests
+	waiting  replica.Backlog // number and size of the requests
 }
 
-// inbox collects the loop's inputs. Whoever adds wakes the loop at most once
-// per drain: waking is most of the cost of a fast path.
+// The inbox collects the loop's inputs. The loop is woken at most once per drain, because
+// waking it is most of the cost of the fast path.
 type inbox struct {
 	mu     sync.Mutex
 	in     inputs
-	drains uint64        // times that the loop has taken what was here
-	taken  chan struct{} // closed at the next one; nil while nobody waits for it
+	drains uint64        // number of times the loop has drained the inbox
+	taken  chan struct{} // closed at the next drain; nil if nobody is waiting
 	wake   signal
 
-	bytesMax int // of all requests, and of the messages of one peer
+	bytesMax int // bounds all requests together, and each peer's messages
 }
 
 func newInbox(b *replica.Budget) *inbox { return &inbox{wake: newSignal(), bytesMax: b.Queue()} }
 
-// ownInputs are those of one connection that wait for the loop; guarded by inbox.mu.
+// ownInputs counts one connection's inputs in the inbox. It is guarded by inbox.mu.
 type ownInputs struct {
 	n      int
-	drains uint64 // when n was counted
+	drains uint64 // inbox.drains when n was counted
 }
 
-// count adds n to what a connection has here. If that is as much as may be, wait is not
-// nil, and closed when the loop has taken it.
+// count adds n to a connection's count. If the count reaches most, it returns a channel
+// that is closed at the next drain; otherwise it returns nil.
 func (b *inbox) count(own *ownInputs, n, most int) (wait <-chan struct{}) {
 	if own.drains != b.drains {
 		*own = ownInputs{drains: b.drains}
@@ -117,7 +116,7 @@ func (b *inbox) count(own *ownInputs, n, most int) (wait <-chan struct{}) {
 	return b.taken
 }
 
-// await waits for the loop if there is something to wait for.
+// await blocks until taken is closed or the node stops. A nil channel does not block.
 func (n *Node) await(taken <-chan struct{}) error {
 	if taken != nil {
 		select {
@@ -136,12 +135,12 @@ func (b *inbox) add(change func(*inputs)) {
 	b.wake.set()
 }
 
-// do has the loop do something.
+// do schedules call to run on the loop goroutine.
 func (b *inbox) do(call func(*loop)) {
 	b.add(func(in *inputs) { in.calls = append(in.calls, call) })
 }
 
-// addPeers adds a burst of a peer's messages, which take so many bytes; for wait see count.
+// addPeers adds a burst of peer messages of the given total size. See count for wait.
 func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		in.peers = append(in.peers, burst...)
@@ -150,8 +149,8 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 	return wait
 }
 
-// addRequests adds a burst of requests of a connection; it tells how many found room. For
-// wait see count.
+// addRequests adds a burst of requests from one connection and returns how many fit. See
+// count for wait.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		bytes := 0
@@ -166,17 +165,17 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 	return taken, wait
 }
 
-// smallBatch is the number of requests from which the cost of an fsync no longer matters.
+// smallBatch is the batch size at which the cost of an fsync stops mattering.
 const smallBatch = 256
 
-// hasSmallBatch reports whether requests wait, and fewer than smallBatch.
+// hasSmallBatch reports whether some requests, but fewer than smallBatch, are waiting.
 func (b *inbox) hasSmallBatch() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.in.requests) > 0 && len(b.in.requests) < smallBatch
 }
 
-// take swaps the inputs against an emptied set that the loop has worked off.
+// take returns the waiting inputs, and reuses the buffers of spare for the next ones.
 func (b *inbox) take(spare inputs) inputs {
 	clear(spare.peers)
 	clear(spare.requests)

@@ -11,11 +11,12 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Dial connects a client within the process.
+// Dial opens an in-process client connection.
 func (n *Node) Dial(context.Context) (net.Conn, error) { return n.pipe(access.User{}) }
 
-// pipe connects somebody within the process; a user without a name is a member. The node
-// serves its end like a socket, with the same permissions and bounds.
+// pipe opens an in-process connection for u; a user without a name has a member's
+// permissions. The node serves it like a socket, with the same permission checks and
+// limits.
 func (n *Node) pipe(u access.User) (net.Conn, error) {
 	if n.ctx.Err() != nil {
 		return nil, net.ErrClosed
@@ -25,21 +26,21 @@ func (n *Node) pipe(u access.User) (net.Conn, error) {
 	return localConn{theirs, n, u.Name == ""}, nil
 }
 
-// localConn is the client's end of a connection within the process. It implements wire.Local.
+// A localConn is the client's end of an in-process connection. It implements wire.Local.
 type localConn struct {
 	pipeEnd
 	node   *Node
-	member bool // it has all permissions
+	member bool // has all permissions
 }
 
-// queriers serve ReadStale on its callers' goroutines.
+// queriers is a pool of Queriers for ReadStale, which runs on its caller's goroutine.
 type queriers struct{ sync.Pool }
 
-// ReadStale implements wire.Local. It spares a stale read the way through the loop, the applier
-// and the readers, if the state has not changed since the last one that took it.
+// ReadStale implements wire.Local. It bypasses the loop, the applier and the readers if the
+// state has not changed since the last stale read that went through them.
 func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	if !c.member {
-		return nil, false // permissions are checked on the way of requests
+		return nil, false // only the normal request path checks permissions
 	}
 	n, burst := c.node, [1]request{{req: wire.Request{Op: wire.OpQuery, Payload: query}}}
 	if head, _ := burst[0].req.ReadHead(); head.Query != command.Query && head.Query != command.Get || n.ctx.Err() != nil {
@@ -53,7 +54,7 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	q, _ := n.queriers.Get().(*luafsm.Querier)
 	if q == nil {
 		q = &luafsm.Querier{Print: n.print, Failed: func(f luafsm.Failure) {
-			if f.Result.Code != command.CodeBudget { // retried below
+			if f.Result.Code != command.CodeBudget { // a budget error is retried; see below
 				n.callFailed(f)
 			}
 		}}
@@ -62,7 +63,7 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	var room [1]openCall
 	calls := n.calls.arrive(room[:0], burst[:], n.calls.now())
 	if result = q.Query(v, query, nil); resultCode(result) == command.CodeBudget {
-		return nil, false // the readers have the budget for long queries, and can cancel them
+		return nil, false // fall back to the readers, which can run and cancel long queries
 	}
 	for i := range calls {
 		n.calls.end(&calls[i], result, n.calls.now())

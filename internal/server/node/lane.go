@@ -15,18 +15,18 @@ import (
 const (
 	// dialTimeout, plus the three round trips of TCP, TLS and authentication, bounds a dial.
 	dialTimeout = 3 * time.Second
-	// silenceMax is how long a peer may not say that it lives until it is dialled anew. When a
-	// network drops packets, TCP alone may try the next one minutes after that has ended.
+	// silenceMax is how long a peer may go without a keepalive before it is redialled.
+	// After a period of packet loss, TCP alone may wait minutes before it retransmits.
 	silenceMax = 5 * aliveEvery
 )
 
-// lane is one of the two connections to a peer, and the messages that wait for it.
+// A lane is one of the two connections to a peer, with its queue of outgoing messages.
 type lane struct {
 	peer *peer
 	bulk bool
 	out  outbox
-	// version is the negotiated protocol; 0 while the lane is down and keeps nothing.
-	// Guarded by out.mu.
+	// version is the negotiated protocol version, or 0 while the lane is down and drops
+	// messages. It is guarded by out.mu.
 	version int
 }
 
@@ -35,14 +35,14 @@ type peerConn struct {
 	net.Conn
 	frames  *wire.Reader
 	version int
-	keys    secure.Keys // that were proven
+	keys    secure.Keys // the keys it was authenticated with
 }
 
-// errRenewed ends a connection that another one takes the place of.
+// errRenewed ends a connection that is being replaced.
 var errRenewed = errors.New("the connection is renewed")
 
-// send queues a message and reports whether there was a connection with room, to a peer
-// that understands it.
+// send queues a message. It reports false if the lane is down or full, or if the peer's
+// protocol version is too old for the message.
 func (l *lane) send(m wire.PeerMessage) bool {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
@@ -55,8 +55,8 @@ func (l *lane) send(m wire.PeerMessage) bool {
 	return ok
 }
 
-// renew has the connection replaced by one that proves the keys of now. What is sent
-// meanwhile waits for the new one.
+// renew replaces the connection with one that is authenticated with the current keys.
+// Messages sent in the meantime wait for the new connection.
 func (l *lane) renew() {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
@@ -68,14 +68,14 @@ func (l *lane) renew() {
 	}
 }
 
-// open has the lane accept messages of a protocol version.
+// open makes the lane accept messages for the given protocol version.
 func (l *lane) open(version int) {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
 	l.version = version
 }
 
-// close discards the queued messages, and all until the next open.
+// close discards the queued messages, and drops new ones until the next open.
 func (l *lane) close() {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
@@ -95,7 +95,7 @@ func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error)
 				return fmt.Errorf("the peer's protocol changed from %d to %d", version, conn.version)
 			}
 		}
-		if !slices.Equal(conn.keys, l.peer.node.keys()) { // they have changed since the proof
+		if !slices.Equal(conn.keys, l.peer.node.keys()) { // the keys have changed since the handshake
 			l.renew()
 		}
 		if err = l.write(ctx, conn); !errors.Is(err, errRenewed) {
@@ -127,7 +127,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 			conn.Close()
 		}
 	}()
-	conn.SetDeadline(time.Now().Add(helloTimeout)) //nolint:errcheck // the write below reports it
+	conn.SetDeadline(time.Now().Add(helloTimeout)) // the write below reports any error
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
 		Versions: wire.Spoken(), Cluster: n.Cluster(), From: n.id, To: p.id, Name: n.cfg.Name, Addr: n.advertise, Run: n.run, Bulk: l.bulk,
@@ -148,7 +148,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 	if err != nil {
 		return nil, err
 	}
-	conn.SetDeadline(time.Time{}) //nolint:errcheck // as above
+	conn.SetDeadline(time.Time{})
 	return &peerConn{conn, r, version, keys}, nil
 }
 
@@ -159,20 +159,20 @@ func (l *lane) write(ctx context.Context, conn *peerConn) error {
 	gone := make(chan struct{})
 	l.peer.node.group.Go(func() {
 		defer close(gone)
-		defer conn.Close() // a write may wait
+		defer conn.Close() // unblocks a pending write
 		l.listen(conn)
 	})
-	l.out.wake.set() // for what was queued during the dial
+	l.out.wake.set() // send the messages queued during the dial
 	// directWrite would not recognize the wrapped connection.
 	err := l.out.write(conn.Conn, gone)
 	if l.bulk && errors.Is(err, errRenewed) {
-		<-gone // the next connection would cut off what a slow link has not delivered yet
+		<-gone // a new connection would cut off data still in transit on a slow link
 	}
 	return err
 }
 
-// listen reads what the peer sends back: that it lives, echoes of pings, and why it
-// will end the connection.
+// listen reads the peer's keepalives, its ping echoes, and its reason for closing the
+// connection.
 func (l *lane) listen(conn *peerConn) {
 	p, n := l.peer, l.peer.node
 	for {
@@ -180,7 +180,7 @@ func (l *lane) listen(conn *peerConn) {
 		if err != nil {
 			return
 		}
-		conn.SetReadDeadline(time.Now().Add(silenceMax)) //nolint:errcheck // reading reports it
+		conn.SetReadDeadline(time.Now().Add(silenceMax)) // the next read reports any error
 		switch kind, _ := wire.FrameType(frame); kind {
 		case wire.FramePing:
 			if m, err := wire.DecodePeer(frame); err == nil {

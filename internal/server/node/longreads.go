@@ -13,11 +13,11 @@ import (
 // longReadsMax bounds the long queries in progress. Each pins a version of the state.
 const longReadsMax = 16
 
-// longReads are the queries that have outlasted the budget of a call. Each has left the pool
-// of readers, which has replaced its worker, so short reads never queue behind one. They take
+// longReads tracks the queries that have run past the budget of a call. The reader pool
+// replaces the worker of each, so short reads never queue behind one. Long queries take
 // turns on at most half of the CPUs.
 type longReads struct {
-	turns chan struct{} // a token for each that may run
+	turns chan struct{} // semaphore that bounds how many run at once
 
 	mu      sync.Mutex
 	running []*longRead
@@ -66,7 +66,7 @@ func (ls *longReads) endTurn(l *longRead) {
 	}
 }
 
-// nextTurn lets the other long queries run, and returns an error if l is not to continue.
+// nextTurn yields to the other long queries. It returns an error if l must stop.
 func (ls *longReads) nextTurn(n *Node, l *longRead) error {
 	ls.endTurn(l)
 	select {

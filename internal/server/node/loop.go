@@ -14,46 +14,46 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loop is the one goroutine that feeds the replica, and what it alone may touch. Others hold
-// only the Node, and get to the loop through inbox.do.
+// loop holds the state that is private to the goroutine that feeds the replica. Other
+// goroutines have only the Node, and reach the loop through inbox.do.
 type loop struct {
 	*Node
 	replica *replica.Driver // nil until there is a cluster
 	peers   map[raft.ID]*peer
-	direct  bool // it writes to peers itself around its fsync
+	direct  bool // write to peers from the loop around an fsync; see flushPeers
 	ticks   uint64
-	failed  error         // why the applier has stopped
-	leaving chan struct{} // closed when another member leads, while this one stops
+	failed  error         // the error that stopped the applier
+	leaving chan struct{} // during shutdown, closed when leadership has been transferred
 
 	waits    string // why there is no cluster yet
 	isReady  bool
 	seen     seen
 	statuses statusAnswers
 	progress progress
-	behindAt uint64 // ticks when the log last said how far behind this node is
-	ledAt    uint64 // ticks when this node last heard a leader, had its entries, and was in service
+	behindAt uint64 // tick of the last log line about catching up
+	ledAt    uint64 // last tick at which this node had a leader, was caught up and was in service
 
 	refusals int                // see joinRefused
-	refusers map[raft.ID]uint64 // members that don't want this node, and the reason
-	removed  bool               // the others say so
-	// Most others say that another run of this node answers: since when without a pause,
-	// and last.
+	refusers map[raft.ID]uint64 // members that reject this node, with their reason codes
+	removed  bool               // other members report that this node was removed
+	// duplicateSince is when most other members began to report, without interruption, that
+	// another run of this node is responding. duplicateHeard is the latest such report.
 	duplicateSince, duplicateHeard time.Time
 
 	files      fileWatch
 	pace       pace
-	distrusted bool   // the log may lack what was acknowledged
-	isFull     bool   // the disk, as was told last
-	offered    uint64 // ticks at the last offer of the lead for want of space
+	distrusted bool   // the log may be missing acknowledged entries
+	isFull     bool   // the disk was full at the last report
+	offered    uint64 // tick of the last leadership transfer attempted for lack of space
 }
 
 func newLoop(n *Node) *loop {
 	return &loop{Node: n, peers: map[raft.ID]*peer{}, refusers: map[raft.ID]uint64{}, direct: n.durability() == replica.Fsync}
 }
 
-// drive repeats: drain all that waits, let the core decide, send, write with one
-// fdatasync, send what depended on it. While it writes, the next batch gathers in
-// the inbox: that is the group commit.
+// drive is the main loop. Each iteration drains the inbox, steps the replica, sends
+// messages, writes the log with one fdatasync, and then sends the messages that depended on
+// the write. Meanwhile the next batch gathers in the inbox; this is group commit.
 func (l *loop) drive() error {
 	ticker := time.NewTicker(TickInterval)
 	defer ticker.Stop()
@@ -68,8 +68,9 @@ func (l *loop) drive() error {
 			return nil
 		}
 		if l.direct && l.inbox.hasSmallBatch() {
-			// The first request has put the loop ahead of the goroutines that are ready with
-			// further ones. Let those share its fsync; on an idle node there are none.
+			// The first request woke the loop ahead of runnable goroutines that have more
+			// requests. Yield so that those share the fsync. On an idle node there are
+			// none.
 			runtime.Gosched()
 		}
 		in = l.inbox.take(in)
@@ -87,7 +88,7 @@ func (l *loop) drive() error {
 // feed passes the drained inputs to the replica.
 func (l *loop) feed(in *inputs, tick bool) error {
 	r := l.replica
-	r.SetClocks(l.cfg.Now().UnixMilli(), uint64((monotonic() - l.startedAt).Milliseconds())) // after in was taken
+	r.SetClocks(l.cfg.Now().UnixMilli(), uint64((monotonic() - l.startedAt).Milliseconds())) // must be read after the inputs were taken
 	for i := range in.peers {
 		p := &in.peers[i]
 		if m := p.msg.JoinRefused; m != nil {
@@ -113,7 +114,7 @@ func (l *loop) feed(in *inputs, tick bool) error {
 			l.log.Warn("message refused", "peer", l.nameOf(p.msg.From), "err", err)
 		}
 	}
-	for _, do := range in.calls { // a connection that broke: behind what it has brought
+	for _, do := range in.calls { // after the messages, so a connection's loss follows what it delivered
 		do(l)
 	}
 	if l.failed != nil {
@@ -132,7 +133,7 @@ func (l *loop) feed(in *inputs, tick bool) error {
 	return nil
 }
 
-// submit takes a client's request: most are the replica's.
+// submit dispatches a client request. Most go to the replica.
 func (l *loop) submit(q *request) {
 	switch q.req.Op {
 	case wire.OpStatus:
@@ -148,7 +149,7 @@ func (l *loop) submit(q *request) {
 		if !l.readers.admit(q) {
 			return
 		}
-		// Until the node is ready, a stale read waits for the log that is being replayed.
+		// Until the node is ready, a stale read waits for the log replay.
 		if q.req.Mode == wire.Stale && l.isReady && !l.replica.Consistency().Diverged {
 			l.readStale(replica.Query{Ticket: l.replica.Ticket(q.from, q.req), Payload: q.req.Payload})
 			return
@@ -160,7 +161,7 @@ func (l *loop) submit(q *request) {
 	l.replica.Submit(q.from, q.req)
 }
 
-// carryOut does what the replica asks for, until it asks for nothing more.
+// carryOut executes the replica's outputs until there are none left.
 func (l *loop) carryOut() error {
 	for {
 		out, err := l.replica.Next()
@@ -170,8 +171,8 @@ func (l *loop) carryOut() error {
 		}
 		l.received(out)
 		l.readers.submitted(out.Work)
-		// Without a write the applier comes first: a caller may wait for it, and it
-		// begins when the loop has nothing more to do.
+		// If there is nothing to save, the applier has priority: a caller may be waiting
+		// for it, and it only gets to run once the loop is idle.
 		l.flushPeers(!out.Save.Empty() || len(out.Work) == 0)
 		l.works.push(out.Work...)
 		l.flushReplies()
@@ -196,9 +197,8 @@ func (l *loop) carryOut() error {
 	}
 }
 
-// received looks at the parts of a snapshot that have arrived. That some of it could
-// not be stored is no reason to stop: the core finds the installation failed, and the
-// leader begins anew.
+// received logs the progress of an incoming snapshot. Failing to store a chunk is not
+// fatal: the installation fails, and the leader starts over.
 func (l *loop) received(out *replica.Output) {
 	if out.Unstored != nil {
 		l.log.Warn("part of a snapshot not stored", "err", out.Unstored)
@@ -209,7 +209,7 @@ func (l *loop) received(out *replica.Output) {
 	}
 }
 
-// behindTicks is how often the log says how far a node has come that is behind: 2 s.
+// behindTicks is how often a lagging node logs its progress (2 s).
 const behindTicks = 100
 
 func (l *loop) isBehind(what string, attrs ...any) {
@@ -219,7 +219,7 @@ func (l *loop) isBehind(what string, attrs ...any) {
 	}
 }
 
-// save writes to the log and lets leave what waited for that.
+// save writes to the log and releases the messages that were waiting for the write.
 func (l *loop) save(save raft.Save) error {
 	began := time.Now()
 	err := l.store.Save(save)
@@ -229,7 +229,7 @@ func (l *loop) save(save raft.Save) error {
 	return l.replica.Saved(save.LSN, err)
 }
 
-// send takes a message to a peer; flushPeers lets it leave.
+// send queues a message for a peer; flushPeers sends it.
 func (l *loop) send(to raft.ID, m wire.PeerMessage) bool {
 	if l.removed {
 		return false
@@ -242,9 +242,9 @@ func (l *loop) send(to raft.ID, m wire.PeerMessage) bool {
 	return p.send(m)
 }
 
-// sendChunk reads a part of a snapshot on a goroutine of its own: the disk may
-// be slow, and the loop must not wait for it. The parts leave in order: the peer
-// drops others, and raft sends them again only after an election timeout.
+// sendChunk reads and sends a snapshot chunk on a separate goroutine, so that the loop does
+// not wait for a slow disk. Chunks are sent in order, because the peer drops any that are
+// out of order and raft resends them only after an election timeout.
 func (n *Node) sendChunk(p *peer, m raft.Message) {
 	chunk := *m.Snapshot
 	before, sent := p.chunk, make(chan struct{})
@@ -265,7 +265,7 @@ func (n *Node) sendChunk(p *peer, m raft.Message) {
 	})
 }
 
-// peer finds or makes the connection to a member.
+// peer returns the link to a member, creating it if necessary.
 func (l *loop) peer(id raft.ID) *peer {
 	p, ok := l.peers[id]
 	if !ok {
@@ -275,14 +275,14 @@ func (l *loop) peer(id raft.ID) *peer {
 	return p
 }
 
-// lost hears that a connection to or of a peer broke. Ours to one that is no member
-// ends with it: it may have been answered that it can't become one.
+// lost handles a broken connection to or from a peer. If the peer is not a member, our link
+// to it is closed too; it may have existed only to reject a join request.
 func (l *loop) lost(id raft.ID) {
 	l.replica.LostPeer(id)
 	l.leaveOthers(func(p *peer) bool { return p.id == id })
 }
 
-// leaveOthers ends connections to those that are neither members nor the leader.
+// leaveOthers closes the links to selected peers that are neither members nor the leader.
 func (l *loop) leaveOthers(which func(*peer) bool) {
 	config := l.replica.Configuration()
 	for id, p := range l.peers {
@@ -294,17 +294,17 @@ func (l *loop) leaveOthers(which func(*peer) bool) {
 	}
 }
 
-// flushPeers lets messages leave, directly or by their writers. Directly, with
-// durability fsync, is for those that a write to the disk follows, or that waited for
-// one: a writer that has to be woken first begins when the disk is busy already, and
-// on the other side theirs waits behind it.
+// flushPeers sends the queued messages, either directly or by waking the writer goroutines.
+// With durability fsync, messages that precede or waited for a log write are sent directly:
+// a writer that must first be woken would start when the disk is already busy, and delay
+// the peer's own write in turn.
 func (l *loop) flushPeers(directly bool) {
 	for _, p := range l.peers {
 		p.flush(directly && l.direct)
 	}
 }
 
-// changed follows role, term, leader and configuration.
+// changed handles a change of role, term, leader or configuration.
 func (l *loop) changed() {
 	config := l.replica.Configuration()
 	l.book.setConfig(config, l.replica.Committed())
@@ -325,12 +325,12 @@ func (l *loop) changed() {
 	l.confirmCaughtUp()
 	for _, m := range config.Members {
 		if m.ID != l.id && !l.removed {
-			l.peer(m.ID) // connects ahead of need: an election must not wait for it
+			l.peer(m.ID) // connect early, so that an election does not wait for a dial
 		}
 	}
 }
 
-// everyTick does what needs time but no message.
+// everyTick runs the loop's periodic tasks.
 func (l *loop) everyTick() error {
 	if l.ticks++; l.ticks%replica.JoinTicks == 0 {
 		l.askToJoin()

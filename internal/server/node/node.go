@@ -21,34 +21,34 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Node is a running member: what its goroutines share. What only the loop may touch is in
-// type loop.
+// A Node is a running member. It holds the state that its goroutines share; state that is
+// private to the loop goroutine is in type loop.
 type Node struct {
 	cfg       Config
 	log       *slog.Logger
 	id        raft.ID
-	run       uint64 // see wire.Welcome
+	run       uint64 // random id of this run; see wire.Welcome
 	advertise string
 	started   time.Time
-	startedAt time.Duration // of monotonic
+	startedAt time.Duration // on the monotonic clock
 	cluster   atomic.Pointer[string]
 
 	dir       *persist.Dir
 	recovered *persist.Recovered
 	store     *replica.Store
 	inbox     *inbox
-	works     queue[replica.Work] // for the applier
-	dirty     queue[*clientConn]  // with answers to send
+	works     queue[replica.Work] // work for the applier
+	dirty     queue[*clientConn]  // connections with responses to flush
 	readers   *readers
 	stale     staleReads
 	queriers  queriers
 	watches   *watches
 	calls     *calls
 	backups   backups
-	reports   queue[reportAsk] // status with what was counted of calls
+	reports   queue[reportAsk] // status requests that include call statistics
 	book      *book
 	guard     guard
-	packets   *gossip.Port   // gossip's, until it is started; nil with Single
+	packets   *gossip.Port   // gossip's UDP port until gossip starts; nil with Single
 	gossip    *gossip.Gossip // nil with Single
 
 	incoming incoming
@@ -59,39 +59,40 @@ type Node struct {
 	web         webConns
 	certificate certificate
 	clients     atomic.Int64
-	saveTook    atomic.Int64 // ns that the last write to the log took
-	leads       atomic.Bool  // for machineOptions
+	saveTook    atomic.Int64 // duration of the last log write, in ns
+	leads       atomic.Bool  // whether this node is the leader; for machineOptions
 	backlogged  atomic.Bool  // see Replica.Backlogged
-	applyBegan  atomic.Int64 // when the applier began with its entry, in ns since started
+	applyBegan  atomic.Int64 // when the applier began its current entry, in ns since started
 
 	holders
 	pins   pins
 	alarms raised
 	rescue rescue
 	census census
-	relays atomic.Int64 // see relaysMax
-	timers seenLines    // that failed
+	relays atomic.Int64 // relayed requests in flight; see relaysMax
+	timers seenLines    // rate limits reports of failed timers
 
-	ctx           context.Context // of all goroutines
+	ctx           context.Context // cancelled to stop all goroutines
 	cancel        context.CancelFunc
 	group         sync.WaitGroup
 	ready         chan struct{}
 	deployed      atomic.Bool // see Config.Deploying
 	stopping      atomic.Bool
-	clock         atomic.Int64 // the replica's, for deadlines
+	clock         atomic.Int64 // the replica's clock, for deadlines
 	lags          atomic.Bool  // see Lags
 	done          chan struct{}
-	err           error // why the loop ended; read after done
+	err           error // why the loop ended; valid after done is closed
 	gossipChanged signal
-	// gossipStarted is closed once n.gossip is set, or never will be.
+	// gossipStarted is closed once n.gossip is set or is known to stay nil.
 	gossipStarted chan struct{}
 }
 
-// Start opens the data directory and the service port and begins to find or
-// found the cluster. It returns before there is one; Ready tells when.
+// Start opens the data directory and the service port, and begins to join or bootstrap the
+// cluster. It does not wait for the cluster; use Ready for that.
 func Start(cfg Config) (*Node, error) { return StartContext(context.Background(), cfg) }
 
-// StartContext is Start, which gives up when starting ends. The node does not end with it.
+// StartContext is like Start, but gives up when starting is done. Once it has returned, the
+// context has no effect on the node.
 func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	if err := cmp.Or(cfg.complete(), starting.Err()); err != nil {
 		return nil, err
@@ -125,7 +126,8 @@ func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// open takes everything that can be refused, and writes nothing before it has.
+// open acquires the node's resources. It writes nothing until the directory lock, the port
+// and the cluster's admission check have all succeeded.
 func (n *Node) open() error {
 	if err := n.lookDir(); err != nil {
 		return err
@@ -134,7 +136,7 @@ func (n *Node) open() error {
 		return err
 	}
 	n.group.Go(n.watchKeys)
-	n.group.Go(n.accept) // others that start ask this node as it asks them
+	n.group.Go(n.accept) // other starting nodes probe this one at the same time
 	if err := n.askAround(); err != nil {
 		return err
 	}
@@ -150,11 +152,11 @@ func (n *Node) open() error {
 	return n.startGossip()
 }
 
-// listenTries bounds how many ports the system is asked for.
+// listenTries bounds the attempts to find a port that is free for both TCP and UDP.
 const listenTries = 20
 
-// listen takes the service port, TCP and UDP. One that the system chooses is free for
-// TCP; if it is not for UDP, another one is asked for.
+// listen opens the service port for TCP and UDP. A port chosen by the system may be free
+// only for TCP; in that case listen tries another.
 func (n *Node) listen() error {
 	if n.cfg.Addr == "" {
 		return nil
@@ -176,13 +178,13 @@ func (n *Node) listen() error {
 	}
 }
 
-// live is the life of the node, on the loop's goroutine.
+// live runs the node from boot to shutdown. It is the loop goroutine.
 func (l *loop) live() {
 	err := l.boot()
 	if err == nil {
 		err = l.drive()
 	}
-	if err != nil && !errors.Is(err, ErrRefused) { // which is the caller's to tell, once
+	if err != nil && !errors.Is(err, ErrRefused) { // the caller reports ErrRefused
 		l.log.Error("node stops", "err", err)
 	}
 	l.err = err
@@ -190,8 +192,8 @@ func (l *loop) live() {
 	close(l.done)
 }
 
-// closeLog makes the log whole: the next start need not ask what a crash took. What found
-// no space in it was never acknowledged.
+// closeLog syncs the log and records a clean shutdown, so that the next start can trust the
+// log. A full disk is not an error: entries that did not fit were never acknowledged.
 func (l *loop) closeLog() error {
 	if l.replica == nil {
 		return nil
@@ -205,17 +207,17 @@ func (l *loop) closeLog() error {
 	return l.unmark()
 }
 
-// release ends all goroutines and gives everything back. After Stop it calls stop, if not
-// nil, before it closes the directory.
+// release stops all goroutines and frees the node's resources. On a clean shutdown it calls
+// stop, if not nil, before it closes the directory.
 func (n *Node) release(stop func() error) {
 	n.cancel()
 	if n.listener != nil {
 		n.listener.Close()
 	}
 	if n.gossip != nil {
-		n.gossip.Close() //nolint:errcheck // nothing is left to do about it
+		n.gossip.Close()
 	} else if n.packets != nil {
-		n.packets.Close() //nolint:errcheck // as above
+		n.packets.Close()
 	}
 	n.group.Wait()
 	n.backups.closeAll()
@@ -229,26 +231,27 @@ func (n *Node) release(stop func() error) {
 	}
 }
 
-// Ready is closed once the node belongs to a cluster with a leader and has
-// applied what was committed when it first heard from it.
+// Ready returns a channel that is closed once the node belongs to a cluster with a leader
+// and has applied everything that was committed when it first heard from that leader.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
-// Done is closed when the node has stopped, by itself or by Stop.
+// Done returns a channel that is closed when the node has stopped for any reason.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err is why the node stopped by itself; nil after Stop. Valid after Done.
+// Err returns the error that stopped the node, or nil after a clean Stop. It is valid once
+// Done is closed.
 func (n *Node) Err() error { return n.err }
 
-// Addr is the address that others use; empty without a listener.
+// Addr returns the advertised address, or "" if the node has no listener.
 func (n *Node) Addr() string { return n.advertise }
 
-// ID of the node, drawn when its data directory was made.
+// ID returns the node's id, chosen at random when its data directory was created.
 func (n *Node) ID() raft.ID { return n.id }
 
-// Name of the node.
+// Name returns the node's name.
 func (n *Node) Name() string { return n.cfg.Name }
 
-// Cluster is the id of the cluster, empty while there is none.
+// Cluster returns the cluster id, or "" if the node has no cluster yet.
 func (n *Node) Cluster() string {
 	if p := n.cluster.Load(); p != nil {
 		return *p
@@ -256,12 +259,11 @@ func (n *Node) Cluster() string {
 	return ""
 }
 
-// stopTransferWait bounds how long Stop waits for another member to lead.
+// stopTransferWait bounds how long Stop waits for the leadership transfer.
 const stopTransferWait = 2 * time.Second
 
-// Stop transfers leadership, tells the others and closes (scenario 45). A node that
-// does not vote and keeps nothing can't come back as the same member, so it is taken
-// out of the cluster.
+// Stop transfers leadership, notifies the other nodes and shuts down. A non-voter without a
+// data directory can't return as the same member, so it is removed from the cluster.
 func (n *Node) Stop(ctx context.Context) error {
 	left := make(chan struct{})
 	n.inbox.do(func(l *loop) { l.leave(left) })
@@ -282,13 +284,14 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.err
 }
 
-// Kill ends the node at once, as a crash of the process would.
+// Kill stops the node immediately, as a process crash would.
 func (n *Node) Kill() {
 	n.cancel()
 	<-n.done
 }
 
-// leave does what a node owes the others before it stops, and closes done behind it.
+// leave transfers leadership or removes this member, as described at Stop, and then closes
+// done.
 func (l *loop) leave(done chan struct{}) {
 	r := l.replica
 	switch {
@@ -308,30 +311,30 @@ func (l *loop) leave(done chan struct{}) {
 	}
 }
 
-// watchLeave waits, a tick at a time, for another member to lead.
+// watchLeave checks on each tick whether the leadership transfer has completed.
 func (l *loop) watchLeave() {
 	switch {
 	case l.leaving == nil:
 	case !l.replica.IsLeader():
 		close(l.leaving)
 		l.leaving = nil
-	default: // again, if it was given up
+	default: // retry, in case the transfer was aborted
 		if err := l.replica.Transfer(0); err != nil {
 			l.log.Debug("no transfer of leadership", "err", err)
 		}
 	}
 }
 
-// answered is closed when there is an answer.
+// answered is a Replier whose channel is closed when the response arrives.
 type answered chan struct{}
 
 func (a answered) Reply(uint64, []byte) { close(a) }
 
-// random64 draws a number that is not 0.
+// random64 returns a random nonzero number.
 func random64() uint64 {
 	for {
 		var b [8]byte
-		rand.Read(b[:]) //nolint:errcheck // never fails
+		rand.Read(b[:]) // never fails
 		if v := binary.LittleEndian.Uint64(b[:]); v != 0 {
 			return v
 		}

@@ -13,23 +13,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// pins are the versions of the state that are kept between requests. Each keeps in memory
-// whatever is overwritten meanwhile, so the node evicts them when that exceeds its budget.
+// pins tracks the versions of the state that are retained between requests. Each keeps
+// overwritten data in memory, so the node evicts them when that exceeds its budget.
 type pins struct {
 	mu   sync.Mutex
 	open []*pin
 
-	horizon atomic.Uint64 // queries of a version before this index are ended
+	horizon atomic.Uint64 // queries on versions before this index are aborted
 
-	// The applier's:
+	// Owned by the applier goroutine:
 	applier *replica.Applier
-	dump    struct { // the snapshot that was begun last, if done is not nil
+	dump    struct { // the most recently started snapshot, if done is not nil
 		index raft.Index
 		done  chan struct{}
 	}
 }
 
-// A pin keeps a version until it is closed or evicted. Any goroutine may use it.
+// A pin retains a version until it is closed or evicted. It is safe for concurrent use.
 type pin struct {
 	of      *pins
 	version *luafsm.Version // nil once it is released; guarded by of.mu
@@ -71,7 +71,8 @@ func (p *pin) closeLocked() {
 	}
 }
 
-// evictOldest closes the pin with the oldest version, if that is not after an index.
+// evictOldest closes the pin with the oldest version if its index is at most upTo, and
+// reports whether it did.
 func (ps *pins) evictOldest(upTo raft.Index) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -86,10 +87,10 @@ func (ps *pins) evictOldest(upTo raft.Index) bool {
 	return true
 }
 
-// errOutdated ends a query whose version the node has no memory to keep.
+// errOutdated aborts a query whose version the node has no memory to retain.
 var errOutdated = &command.Error{Code: command.CodeOverloaded, Message: "too much data has changed since the query began; retry, or read less at a time"}
 
-// outdated reports whether the queries of a version have to end.
+// outdated reports whether queries on the version at index must be aborted.
 func (n *Node) outdated(index raft.Index) bool {
 	if uint64(index) >= n.pins.horizon.Load() {
 		return false
@@ -98,10 +99,11 @@ func (n *Node) outdated(index raft.Index) bool {
 	return true
 }
 
-// The following run on the applier's goroutine.
+// The functions below run on the applier goroutine.
 
-// boundVersions keeps what old versions retain within its limit. Oldest first, it evicts pins
-// and waits for the snapshot that is being written; then it ends the queries that are left.
+// boundVersions keeps the memory retained by old versions within its limit. Going from
+// oldest to newest, it evicts pins and waits for any snapshot that is being written. If
+// that is not enough, it aborts the queries on old versions.
 func (n *Node) boundVersions(a *replica.Applier) {
 	ps, over := &n.pins, false
 	for n.retained.Store(a.Retained()); n.retained.Load() > n.retained.Limit(); n.retained.Store(a.Retained()) {
@@ -118,7 +120,8 @@ func (n *Node) boundVersions(a *replica.Applier) {
 	}
 }
 
-// awaitDump waits for the snapshot that was begun last, and reports whether there was one.
+// awaitDump waits for the most recently started snapshot, and reports whether there was
+// one.
 func (n *Node) awaitDump() bool {
 	done := n.pins.dump.done
 	if n.pins.dump.done = nil; done != nil {
@@ -127,7 +130,7 @@ func (n *Node) awaitDump() bool {
 	return done != nil
 }
 
-// evictPins closes all pins, because their machine is replaced.
+// evictPins closes all pins, because their state machine is being replaced.
 func (n *Node) evictPins() {
 	for n.pins.evictOldest(math.MaxUint64) {
 	}

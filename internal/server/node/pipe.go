@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// pipeBytesMax bounds what waits in one direction of a pipe, as a socket's buffer does.
+// pipeBytesMax bounds the data buffered in one direction of a pipe, like a socket buffer.
 const pipeBytesMax = 64 << 10
 
-// pipeEnd is one end of a connection within the process. Unlike net.Pipe it is buffered, so
-// whoever has a request or a response can write it at once instead of waking a writer
-// goroutine, which would then wait for the reader.
+// A pipeEnd is one end of an in-process connection. Unlike net.Pipe it is buffered, so a
+// request or response can be written directly instead of waking a writer goroutine that
+// would then wait for the reader.
 type pipeEnd struct{ in, out *pipeBuffer }
 
 // pipeBuffer is one direction of a pipe.
@@ -39,7 +39,7 @@ func newPipe() (a, b pipeEnd) {
 	return pipeEnd{x, y}, pipeEnd{y, x}
 }
 
-// Read returns io.EOF after all that the other end wrote before it closed.
+// Read returns io.EOF once the other end is closed and all its data has been read.
 func (e pipeEnd) Read(b []byte) (int, error) {
 	p := e.in
 	p.mu.Lock()
@@ -100,7 +100,7 @@ func (e pipeEnd) Close() error {
 }
 
 func (e pipeEnd) SetDeadline(t time.Time) error {
-	e.SetReadDeadline(t) //nolint:errcheck // always nil
+	e.SetReadDeadline(t) // never fails
 	return e.SetWriteDeadline(t)
 }
 
@@ -149,7 +149,7 @@ func (p *pipeBuffer) wait(deadline time.Time) {
 	p.changed.Wait()
 }
 
-// change runs f under mu and wakes those who wait.
+// change runs f under mu and wakes all waiters.
 func (p *pipeBuffer) change(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

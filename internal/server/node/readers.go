@@ -14,46 +14,45 @@ import (
 )
 
 const (
-	// readsQueuedMax bounds queries that wait for a reader, over all clients.
+	// readsQueuedMax bounds the queries waiting for a reader, across all clients.
 	readsQueuedMax = 1 << 16
-	// readerBytes of the budget for queries allow one more reader, which may build a large
-	// response outside of it.
+	// readerBytes is the share of the query budget required per reader, since each reader
+	// may build a large response that the budget does not count.
 	readerBytes = 8 << 20
-	// readCloneMax is up to which size the loop copies a query, which otherwise keeps
-	// the chunk of its connection's stream that it came in, of 64 KiB.
+	// readCloneMax is the size up to which the loop copies a query. Otherwise a small query
+	// would retain the whole 64 KiB read buffer that it arrived in.
 	readCloneMax = 16 << 10
-	// readsTurnMax and readsTurn bound one client's turn: what is left of it
-	// waits until the others had theirs.
+	// readsTurnMax and readsTurn bound one client's turn. Its remaining queries wait until
+	// the other clients have had their turns.
 	readsTurnMax = 64
 	readsTurn    = 5 * time.Millisecond
 )
 
-// read is a query that waits for a reader, and the version that it is to see.
+// A read is a query waiting for a reader, with the version it will run on.
 type read struct {
 	version *luafsm.Version
 	query   replica.Query
 }
 
-// clientReads are the queries of one client that wait.
+// clientReads holds one client's waiting queries.
 type clientReads struct {
 	from  replica.Replier
 	reads []read
 }
 
-// readers is the pool that runs queries beside the applier. Clients take turns,
-// so that one that sends expensive queries in thousands delays itself and not
-// the others.
+// readers is the worker pool that runs queries concurrently with the applier. Clients take
+// turns, so a client that sends thousands of expensive queries delays only itself.
 type readers struct {
 	node    *Node
 	workers int
-	bytes   atomic.Int64 // of the queries that the loop has passed on and that have no response yet
+	bytes   atomic.Int64 // size of the queries dispatched by the loop and not yet completed
 	cursors cursors
 	long    longReads
 
 	mu      sync.Mutex
-	wake    sync.Cond // a client is waiting, or closed
+	wake    sync.Cond // signalled when a client is waiting or the pool closes
 	clients map[replica.Replier]*clientReads
-	waiting []*clientReads // whose turn it is, in order; not those a worker is at
+	waiting []*clientReads // clients in turn order, except those being served
 	queued  int
 	closed  bool
 }
@@ -66,7 +65,7 @@ func newReaders(n *Node) *readers {
 	return r
 }
 
-// start begins to serve; the workers end with the node.
+// start starts the workers, which run until the node stops.
 func (r *readers) start() {
 	for range r.workers {
 		r.node.group.Go(r.run)
@@ -80,8 +79,9 @@ func (r *readers) start() {
 	})
 }
 
-// admit takes a query into the loop, or refuses it: a client can send more bytes
-// than readers, or an applier that is at a long call, work off.
+// admit reports whether the loop may accept a query, and rejects it otherwise. A client can
+// send queries faster than the readers, or an applier busy with a long call, can handle
+// them.
 func (r *readers) admit(q *request) bool {
 	size := len(q.req.Payload)
 	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
@@ -101,8 +101,7 @@ var (
 	unreadWaits    = command.AppendError(nil, 0, command.CodeOverloaded, "too many responses are waiting for this client to read them", "", nil)
 )
 
-// submitted counts the queries that the loop passes on; ended those that were
-// answered.
+// submitted adds the queries that the loop dispatches to r.bytes; ended subtracts them.
 func (r *readers) submitted(works []replica.Work) {
 	for i := range works {
 		for j := range works[i].Queries {
@@ -113,7 +112,7 @@ func (r *readers) submitted(works []replica.Work) {
 
 func (r *readers) ended(q *replica.Query) { r.bytes.Add(-int64(len(q.Payload))) }
 
-// push queues queries on a version.
+// push queues queries to run on v.
 func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 	var refused []replica.Query
 	r.mu.Lock()
@@ -146,7 +145,7 @@ func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 	}
 }
 
-// take waits for a client's turn and takes a part of its queries.
+// take waits for the next client and removes one turn's worth of its queries.
 func (r *readers) take(turn []read) (*clientReads, []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -166,7 +165,7 @@ func (r *readers) take(turn []read) (*clientReads, []read) {
 	return c, turn
 }
 
-// put gives back what is left of a turn and lines the client up again.
+// put returns the unfinished queries of a turn and requeues the client.
 func (r *readers) put(c *clientReads, done int, left []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,7 +181,8 @@ func (r *readers) put(c *clientReads, done int, left []read) {
 	r.wake.Signal()
 }
 
-// run is a worker. It ends with the node, or after a long query, for which it was replaced.
+// run is a worker. It exits when the node stops, or after finishing a long query, by which
+// time another worker has replaced it.
 func (r *readers) run() {
 	var (
 		buf  []byte
@@ -207,7 +207,7 @@ func (r *readers) run() {
 		}
 		return r.long.nextTurn(r.node, long)
 	}
-	borrowed := 0 // by the query that runs
+	borrowed := 0 // bytes borrowed by the running query
 	querier.Lend = func(n int) error {
 		if !r.node.querying.Take(int64(n)) {
 			return errQueriesBusy
@@ -238,10 +238,10 @@ func (r *readers) run() {
 	}
 }
 
-// gone tells whether nobody waits for answers any more.
+// gone is implemented by Repliers that can report that their client has disconnected.
 type gone interface{ Gone() bool }
 
-// answer runs one query, unless its time is over or its client has left.
+// answer runs one query, unless its deadline has passed or its client has disconnected.
 func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 	t := d.query.Ticket
 	defer d.version.Release()

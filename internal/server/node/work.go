@@ -13,29 +13,28 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// doneBytes is after how much applied data the applier reports in the middle of
-// a long queue, so that the replica's bound on unapplied data is given back.
+// doneBytes is how much data the applier applies between progress reports while it works
+// through a long queue. A report frees room under the replica's limit on unapplied data.
 const doneBytes = 4 << 20
 
-// yieldBytes is after how much applied data the applier, in the middle of a long
-// queue, lets others run. On two processors the runtime's collector takes its
-// share in slices that grow with those of the others: up to 8 ms, in which nothing
-// is applied, beside an applier that runs for 10 ms at a time.
+// yieldBytes is how much data the applier applies between yields while it works through a
+// long queue. On two CPUs, the garbage collector's time slices grow with those of other
+// goroutines: an applier that runs for 10 ms at a time is then stalled for up to 8 ms.
 const yieldBytes = 16 << 10
 
-// reportEvery is how often the applier reports in the middle of a long queue, so that the
-// leader admits more calls before the queue runs dry.
+// reportEvery is how often the applier reports progress on a long queue, so that the leader
+// admits more calls before the queue runs dry.
 const reportEvery = 5 * time.Millisecond
 
-// A quiet applier looks at sweepTables tables every sweepEvery, to free what released
-// versions have left in them. Calls do that in passing.
+// An idle applier sweeps sweepTables tables every sweepEvery, to free data that only
+// released versions needed. Calls do this as a side effect.
 const (
 	sweepEvery  = 100 * time.Millisecond
 	sweepTables = 1 << 14
 )
 
-// apply is the applier's goroutine. What waits for it is bounded by the replica, which
-// stops taking proposals and reads before.
+// apply is the applier goroutine. Its queue is bounded by the replica, which stops
+// accepting proposals and reads when too much is waiting.
 func (n *Node) apply(a *replica.Applier) {
 	var works []replica.Work
 	n.backups.changedAt.Store(uint64(a.State().Index))
@@ -65,7 +64,7 @@ func (n *Node) apply(a *replica.Applier) {
 		}
 		works = n.works.take(works)
 		var done replica.Done
-		var yielded uint64 // done.Bytes when it last did
+		var yielded uint64 // done.Bytes at the last yield
 		reported := time.Since(n.started)
 		for i := range works {
 			n.stale.before(&works[i], a)
@@ -116,16 +115,16 @@ func (n *Node) report(a *replica.Applier, done replica.Done) {
 	n.inbox.do(func(l *loop) { l.replica.Done(done) })
 }
 
-// effects does for the applier what needs goroutines and disks.
+// effects implements the applier's side effects, which need goroutines and disks.
 type effects struct{ n *Node }
 
-// Read gives the queries to the pool.
+// Read passes the queries to the reader pool.
 func (e effects) Read(v *luafsm.Version, queries []replica.Query) {
 	e.n.readers.push(v, queries)
 	v.Release()
 }
 
-// Dump writes a snapshot on a goroutine of its own while calls go on.
+// Dump writes a snapshot on a separate goroutine while calls continue.
 func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	n, done := e.n, make(chan struct{})
 	n.pins.dump.index, n.pins.dump.done = meta.Index, done
@@ -144,23 +143,23 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-// Changed gives what is watched to the distributor.
+// Changed passes watched changes to the distributor goroutine.
 func (e effects) Changed(changes []luafsm.Change) { e.n.watches.addChanges(changes) }
 
-// Replaced makes all watches and cursors start over.
+// Replaced makes all watches and cursors start over after the state was replaced.
 func (e effects) Replaced(index raft.Index) {
 	e.n.watches.replaced(index)
 	e.n.evictPins()
 	e.n.pins.horizon.Store(0)
 }
 
-// Users takes the list of users who may log in.
+// Users updates the list of users who may log in.
 func (e effects) Users(u access.Users) {
 	e.n.setUsers(u)
 	e.n.watches.usersChanged()
 }
 
-// discardState lets go of the machine and of all that reads it.
+// discardState releases the state machine and everything that refers to it.
 func (n *Node) discardState(index raft.Index) {
 	n.log.Info("discarding the state to make room for the leader's snapshot", "index", index)
 	n.pins.horizon.Store(math.MaxUint64)
@@ -173,8 +172,8 @@ func (n *Node) discardState(index raft.Index) {
 	n.pins.applier.Discard()
 }
 
-// Install restores the leader's snapshot. The present state serves stale reads meanwhile if it
-// fits the budget for old versions.
+// Install restores the leader's snapshot. Meanwhile the current state serves stale reads,
+// if it fits the budget for old versions.
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	var discard func()
 	if e.n.pins.applier.Size() > e.n.budget.Versions {
@@ -182,7 +181,7 @@ func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	}
 	m, err := e.n.store.InstallOver(meta, discard)
 	if err != nil {
-		if errors.Is(err, luafsm.ErrVersion) { // another try would end the same
+		if errors.Is(err, luafsm.ErrVersion) { // a retry would fail the same way
 			e.n.inbox.do(func(l *loop) { l.failed = err })
 		}
 		e.n.inbox.do(func(l *loop) { l.progress.transferErr = err })
