@@ -12,31 +12,31 @@ type item struct {
 	val lua.LValue
 }
 
-// Sizes of a node, in items.
+// Node sizes, in items.
 const (
-	nodeMax = 31 // its items, and a node with its heads, each fill an allocation class
+	nodeMax = 31 // the items, and a node with its heads, each fill a size class
 	nodeMin = nodeMax/2 - 1
-	// headlessMax is the most items of a leaf that has no heads, which would take a large
-	// part of the memory of a small or thinned table.
+	// headlessMax is the maximum number of items in a leaf without heads. Heads would take
+	// much of the memory of a small or shrunken table.
 	headlessMax = 24
 )
 
-// node of the tree that holds the keys of a wide content other than indexes: a
-// B-tree with items in inner nodes too. epoch is that in which it was made: a
-// node not newer than the newest version held is never changed but copied.
+// A node belongs to the B-tree that holds a wide content's keys other than indexes. Inner
+// nodes hold items too. epoch is the epoch that created the node: unless it is newer than
+// every held version, the node is copied on write.
 type node struct {
 	epoch uint64
 	items []item
-	kids  []*node // none in a leaf; else one more than items
-	// What search looks at instead of the items, each of which is a cache line and
-	// its string another one. skip bytes are the same in all keys, which then are
-	// strings, and heads has the eight bytes behind them, padded with zeros; skip
-	// -1 says that heads has key.n. Keys of one order have heads of that order.
+	kids  []*node // nil in a leaf; otherwise one more than items
+	// heads holds abbreviated keys, in key order. search compares these because reading an
+	// item costs a cache line, and its string another. If skip >= 0, all keys are strings
+	// with a common prefix of skip bytes, and a head is the next eight bytes, zero-padded.
+	// If skip is -1, a head is key.n.
 	skip  int
-	heads *[nodeMax]uint64 // nil: the node is a leaf of few items
+	heads *[nodeMax]uint64 // nil in a leaf with few items
 }
 
-// newNode returns an empty node with its heads next to it in memory.
+// newNode allocates an empty node together with its heads.
 func (s *Store) newNode() *node {
 	both := &struct {
 		node
@@ -46,7 +46,8 @@ func (s *Store) newNode() *node {
 	return &both.node
 }
 
-// thinned returns n, which is owned, or a copy without heads if it is a leaf with few items.
+// thinned returns a copy of n without heads if n is a leaf with few items, and otherwise n.
+// n must be writable.
 func (n *node) thinned() *node {
 	if n.heads == nil || n.kids != nil || len(n.items) > headlessMax-4 {
 		return n
@@ -54,7 +55,7 @@ func (n *node) thinned() *node {
 	return &node{epoch: n.epoch, skip: -1, items: n.items}
 }
 
-// search finds the position of k in a sorted slice, or where it would be.
+// search returns the position, or insertion point, of k in a sorted slice.
 func search(items []item, k key) (int, bool) {
 	lo, hi := 0, len(items)
 	for lo < hi {
@@ -69,7 +70,7 @@ func search(items []item, k key) (int, bool) {
 	return lo, lo < len(items) && items[lo].key == k
 }
 
-// search finds the position of k among the items of n, or where it would be.
+// search returns the position, or insertion point, of k in n.items.
 func (n *node) search(k key) (int, bool) {
 	if n.heads == nil {
 		return search(n.items, k)
@@ -103,8 +104,7 @@ func (n *node) search(k key) (int, bool) {
 	return lo, false
 }
 
-// head is what heads would have for k; false if k can't share the first skip
-// bytes.
+// head returns k's abbreviated key, or false if k cannot have the common prefix.
 func (n *node) head(k key) (uint64, bool) {
 	if n.skip < 0 {
 		return k.n, true
@@ -115,13 +115,12 @@ func (n *node) head(k key) (uint64, bool) {
 	return eightBytes(k.s[n.skip:]), true
 }
 
-// shares says whether k, a string of at least skip bytes, begins as item i does.
+// shares reports whether k, a string of at least skip bytes, has item i's prefix.
 func (n *node) shares(k key, i int) bool {
 	return n.items[i].key.s[:n.skip] == k.s[:n.skip]
 }
 
-// outside is the position of a key that doesn't share the first bytes of the
-// others: before or behind all.
+// outside returns the position of a key that lacks the common prefix: first or last.
 func (n *node) outside(k key) int {
 	if len(n.items) == 0 || k.less(n.items[0].key) {
 		return 0
@@ -129,7 +128,7 @@ func (n *node) outside(k key) int {
 	return len(n.items)
 }
 
-// eightBytes are the first bytes of s as a number that sorts as they do.
+// eightBytes returns the first eight bytes of s as an order-preserving number.
 func eightBytes(s string) uint64 {
 	if len(s) >= 8 {
 		return binary.BigEndian.Uint64([]byte(s[:8]))
@@ -139,7 +138,7 @@ func eightBytes(s string) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// index computes skip and heads anew.
+// index recomputes skip and heads.
 func (n *node) index() {
 	n.skip = -1
 	if len(n.items) == 0 || n.heads == nil && len(n.items) <= headlessMax {
@@ -149,7 +148,7 @@ func (n *node) index() {
 		n.heads = new([nodeMax]uint64)
 	}
 	first, last := n.items[0].key, n.items[len(n.items)-1].key
-	if first.isString() && last.isString() { // and so are those between
+	if first.isString() && last.isString() { // so all keys are strings
 		n.skip = 0
 		for n.skip < min(len(first.s), len(last.s)) && first.s[n.skip] == last.s[n.skip] {
 			n.skip++
@@ -170,7 +169,7 @@ func (n *node) put(i int, it item) {
 	n.rehead(i)
 }
 
-// replace puts another item at position i and returns the one before.
+// replace sets item i and returns the old item.
 func (n *node) replace(i int, it item) item {
 	old := n.items[i]
 	n.items[i] = it
@@ -178,7 +177,7 @@ func (n *node) replace(i int, it item) item {
 	return old
 }
 
-// rehead gives the new item i its head.
+// rehead updates the heads after item i has changed.
 func (n *node) rehead(i int) {
 	h, ok := n.head(n.items[i].key)
 	neighbour := i + 1
@@ -192,7 +191,7 @@ func (n *node) rehead(i int) {
 	n.heads[i] = h
 }
 
-// take removes item i.
+// take removes and returns item i.
 func (n *node) take(i int) item {
 	it := n.items[i]
 	if n.heads != nil {
@@ -216,8 +215,8 @@ func (n *node) get(k key) lua.LValue {
 	return nil
 }
 
-// neighbor finds the first item whose key is greater than k, or with reverse the
-// last whose key is less; the node is nil if there is none.
+// neighbor finds the first item with a key greater than k or, if reverse is set, the last
+// with a smaller key. The node is nil if there is none.
 func (n *node) neighbor(k key, reverse bool) (found *node, at int) {
 	for n != nil {
 		i, ok := n.search(k)
@@ -237,7 +236,7 @@ func (n *node) neighbor(k key, reverse bool) (found *node, at int) {
 	return found, at
 }
 
-// treeSet sets k, which is no index; v nil removes it. It returns the old value.
+// treeSet sets the non-index key k, or removes it if v is nil, and returns the old value.
 func (s *Store) treeSet(l *layout, k key, v lua.LValue) lua.LValue {
 	switch {
 	case v == nil && l.tree.get(k) == nil:
@@ -270,7 +269,7 @@ func (s *Store) treeSet(l *layout, k key, v lua.LValue) lua.LValue {
 	return old
 }
 
-// own returns n if the writer may change it, else a copy.
+// own returns n if it is writable, and otherwise a writable copy.
 func (s *Store) own(n *node) *node {
 	if n.epoch > s.live {
 		return n
@@ -290,8 +289,8 @@ func (s *Store) ownKid(n *node, i int) *node {
 	return k
 }
 
-// split divides the full kid i of n. A kid that is being filled in ascending
-// order keeps all but its last items, so that such maps are dense.
+// split splits n's full child i. A child that is being filled in ascending order keeps all
+// but its last items, so that such maps stay dense.
 func (s *Store) split(n *node, i int, k key) {
 	left := s.ownKid(n, i)
 	at := nodeMax / 2
@@ -301,7 +300,7 @@ func (s *Store) split(n *node, i int, k key) {
 	right, mid := s.newNode(), left.items[at]
 	if at == nodeMax/2 {
 		left.items, right.items = slices.Clone(left.items[:at]), slices.Clone(left.items[at+1:])
-	} else { // right is about to be filled: it takes over the room
+	} else { // right is about to be filled, so it takes over the backing array
 		all := left.items
 		left.items = slices.Clone(all[:at])
 		right.items = slices.Delete(all, 0, at+1)
@@ -315,8 +314,8 @@ func (s *Store) split(n *node, i int, k key) {
 	n.kids = slices.Insert(n.kids, i+1, right)
 }
 
-// insert sets k in the tree under n, which is owned and not full, and returns
-// the value that was there.
+// insert sets k in the subtree n and returns the old value. n must be writable and not
+// full.
 func (s *Store) insert(n *node, k key, v lua.LValue) lua.LValue {
 	for {
 		i, ok := n.search(k)
@@ -337,7 +336,7 @@ func (s *Store) insert(n *node, k key, v lua.LValue) lua.LValue {
 	}
 }
 
-// remove takes k, which is there, from the tree under n, which is owned.
+// remove deletes k, which must be present, from the writable subtree n.
 func (s *Store) remove(n *node, k key) item {
 	for {
 		i, ok := n.search(k)
@@ -370,8 +369,8 @@ func (s *Store) removeLast(n *node) item {
 	return n.take(len(n.items) - 1)
 }
 
-// fill gives the kid i of n an item more than the minimum: from a neighbour that
-// has one to spare, or by joining the two.
+// fill raises n's child i above the minimum size, by borrowing an item from a sibling or by
+// merging with it.
 func (s *Store) fill(n *node, i int) {
 	switch {
 	case i > 0 && len(n.kids[i-1].items) > nodeMin:

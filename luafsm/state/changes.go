@@ -6,24 +6,23 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Observer gets what commits change in the section of objects. It is the
-// writer's, and must not write.
+// An Observer receives the changes that commits make to the objects section. It runs on the
+// writer's goroutine and must not write.
 type Observer interface {
-	// Wants says whether changes of an object are reported.
+	// Wants reports whether the observer is interested in changes to object.
 	Wants(object string) bool
-	// Changed reports one place that has another value than before the call, nil
-	// if none any more. The path begins with the object's name and is valid until
-	// Changed returns. A table whose content changed is reported place by place, but
-	// one in which an Insert or Remove moved values is reported as a whole. Places
-	// within a place that is reported are left out.
+	// Changed reports that the call changed the value at path; value is nil if it was
+	// removed. The path starts with the object's name and is valid until Changed returns.
+	// Changes within a table are reported key by key, unless Insert or Remove shifted its
+	// values: then the whole table is reported. Paths below a reported path are omitted.
 	Changed(path []lua.LValue, value lua.LValue)
 }
 
-// Observe reports all commits to o from now on; nil ends it. Commits within an
-// outer transaction, a dry run, are not reported.
+// Observe reports all later commits to o; nil stops the reports. Commits nested in an outer
+// transaction (a dry run) are not reported.
 func (s *Store) Observe(o Observer) { s.observer = o }
 
-// slot is where a value sits.
+// A slot identifies a table entry.
 type slot struct {
 	t *Table
 	k key
@@ -33,19 +32,19 @@ type slot struct {
 type written struct {
 	slot
 	old   lua.LValue // before the call
-	moved bool       // it has a table in which values moved
-	apart bool       // it is reported as a place of its own
+	moved bool       // holds a table whose values were shifted
+	apart bool       // is reported under its own path
 }
 
-// changes is the working space of one observation, kept for the next.
+// changes is scratch space for observe, reused between commits.
 type changes struct {
 	list []written
-	at   map[slot]int // of list
+	at   map[slot]int // index into list
 	path []lua.LValue
 }
 
-// observe tells the observer what the outermost transaction, whose headers are
-// settled, has changed.
+// observe reports the outermost transaction's changes to the observer. The headers must be
+// up to date.
 func (s *Store) observe() {
 	c := &s.changes
 	objects := s.Root()
@@ -82,7 +81,7 @@ func (s *Store) observe() {
 	clear(c.at)
 }
 
-// objectOf is the name of the object that t belongs to.
+// objectOf returns the name of the object that contains t.
 func objectOf(objects, t *Table) (string, bool) {
 	for t.h.parent != nil {
 		if t.h.parent == objects {
@@ -90,7 +89,7 @@ func objectOf(objects, t *Table) (string, bool) {
 		}
 		t = t.h.parent
 	}
-	return "", false // another section, or taken out of the state by this call
+	return "", false // in another section, or removed by this call
 }
 
 func (c *changes) add(at slot, old lua.LValue, moved bool) {
@@ -105,7 +104,7 @@ func (c *changes) add(at slot, old lua.LValue, moved bool) {
 	c.list = append(c.list, written{slot: at, old: old, moved: moved})
 }
 
-// covered says whether t lies in a place that is reported.
+// covered reports whether t is at or below a reported path.
 func (c *changes) covered(t *Table) bool {
 	for ; t.h.parent != nil; t = t.h.parent {
 		if i, ok := c.at[slot{t.h.parent, t.h.place.key()}]; ok && c.list[i].apart {
@@ -115,7 +114,7 @@ func (c *changes) covered(t *Table) bool {
 	return false
 }
 
-// pathTo is the path of a slot, from the object's name down.
+// pathTo returns the path of a slot, starting with the object's name.
 func (c *changes) pathTo(objects *Table, w *written) []lua.LValue {
 	clear(c.path)
 	c.path = append(c.path[:0], w.k.value())

@@ -7,23 +7,23 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// content is what a table holds in one or more epochs. Once a version may read
-// it, only prev is changed.
+// A content holds a table's entries during one or more epochs. Once a version can read it,
+// only prev may change.
 //
-// It has one of two forms, which nothing outside can tell apart. A compact content,
-// that of records, short lists and tiny maps, is one slice: the values of the keys of a
-// shape, then those of 1..n. A wide one has two trees in a layout of its own.
+// It has two representations, indistinguishable from outside. A compact content, used for
+// records, short lists and tiny maps, is one slice: the values for a shape's keys, then
+// those for 1..n. A wide content has two trees in a layout of its own.
 type content struct {
 	epoch uint64
 	prev  atomic.Pointer[content] // an older content that a version still needs
 	*layout
-	vals []lua.LValue // of a compact content
+	vals []lua.LValue // the values, if compact
 }
 
-// layout says where the values of a content are.
+// A layout describes where a content's values are stored.
 type layout struct {
-	shape  // of a compact content, whose layout may be shared and never changes
-	*trees // of a wide one
+	shape  // if compact; such a layout is immutable and may be shared
+	*trees // if wide
 }
 
 // wideLayout returns a layout that owns a copy of t.
@@ -38,11 +38,11 @@ func wideLayout(t trees) *layout {
 
 // trees hold the entries of a wide content.
 type trees struct {
-	ints   *intNode // the keys that are indexes, in the sequence or not; nil: none
-	tree   *node    // all other keys; nil: none
-	named  int      // items in tree
-	length int      // of the sequence
-	edits  uint64   // counts writes, so that a cursor notices them
+	ints   *intNode // all indexes, in the sequence or not; nil if none
+	tree   *node    // all other keys; nil if none
+	named  int      // number of items in tree
+	length int      // length of the sequence
+	edits  uint64   // write counter, which invalidates cursors
 }
 
 // at returns the content that v sees.
@@ -50,14 +50,14 @@ func (t *Table) at(v *Version) *content {
 	c := t.cur.Load()
 	if v != nil {
 		if v.fork != nil {
-			if own := v.fork.made[t]; own != nil { // what holds t was not written to
+			if own := v.fork.made[t]; own != nil { // the fork has its own copy, but t's parent still refers to t
 				return own.cur.Load()
 			}
 		}
 		for c.epoch > v.epoch {
 			p := c.prev.Load()
 			if p == nil {
-				return &noContent // made after v: a table that v can't reach
+				return &noContent // the table was created after v, so v cannot reach it
 			}
 			c = p
 		}
@@ -67,7 +67,7 @@ func (t *Table) at(v *Version) *content {
 
 var noContent = content{layout: &noKeys}
 
-// mut returns the content for writing.
+// mut returns a writable content, copying the current one if a version can see it.
 func (t *Table) mut() *content {
 	c := t.cur.Load()
 	s := t.store
@@ -91,7 +91,7 @@ func (t *Table) mut() *content {
 	return n
 }
 
-// len is the length of the sequence.
+// len returns the length of the sequence.
 func (c *content) len() int {
 	if c.wide {
 		return c.length
@@ -99,7 +99,7 @@ func (c *content) len() int {
 	return len(c.vals) - len(c.keys)
 }
 
-// count is the number of entries.
+// count returns the number of entries.
 func (c *content) count() int {
 	if c.wide {
 		return c.named + c.ints.size()
@@ -107,7 +107,7 @@ func (c *content) count() int {
 	return len(c.vals)
 }
 
-// get is the value at k, which is index i if that isn't 0; nil if there is none.
+// get returns the value at k, or nil. i is k as an index, or 0 if k is not an index.
 func (c *content) get(k key, i int) lua.LValue {
 	switch {
 	case i > 0:
@@ -121,7 +121,7 @@ func (c *content) get(k key, i int) lua.LValue {
 	return nil
 }
 
-// index is get of an index.
+// index returns the value at index i, or nil.
 func (c *content) index(i int) lua.LValue {
 	if c.wide {
 		return c.ints.get(i)
@@ -135,7 +135,7 @@ func (c *content) index(i int) lua.LValue {
 	return nil
 }
 
-// ceiling is the smallest index from i on, which is beyond the sequence; 0 if there is none.
+// ceiling returns the smallest index >= i, or 0 if none. i must be beyond the sequence.
 func (c *content) ceiling(i int) int {
 	if c.wide {
 		if leaf, j := c.ints.ceiling(i); leaf != nil {
@@ -150,7 +150,7 @@ func (c *content) ceiling(i int) int {
 	return 0
 }
 
-// floor is the greatest index up to i that is beyond the sequence; 0 if there is none.
+// floor returns the greatest index <= i that is beyond the sequence, or 0 if none.
 func (c *content) floor(i int) int {
 	if c.wide {
 		if leaf, j := c.ints.floor(i); leaf != nil && leaf.key(j) > c.length {
@@ -165,8 +165,7 @@ func (c *content) floor(i int) int {
 	return 0
 }
 
-// set sets k, which is index i if that isn't 0; v nil removes it. It returns the
-// old value.
+// set sets k, or removes it if v is nil, and returns the old value. i is as for get.
 func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	s, c := t.store, t.mut()
 	if !c.wide {
@@ -195,8 +194,8 @@ func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	return old
 }
 
-// setItem is set of an index of the sequence, or the next one, in a compact content; false if
-// it can't stay compact.
+// setItem sets index i, in or just after the sequence, in a compact content. It reports
+// false if the content cannot stay compact.
 func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	n := c.len()
 	switch {
@@ -217,7 +216,7 @@ func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	return old, true
 }
 
-// setField is setItem for other keys. With exact, no room is kept for further ones.
+// setField is like setItem for other keys. If exact is set, it leaves no spare capacity.
 func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok bool) {
 	j := c.find(k)
 	if j >= 0 && v != nil {
@@ -243,7 +242,7 @@ func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok 
 	return nil, true
 }
 
-// widen turns a compact content into a wide one.
+// widen converts a compact content to a wide one.
 func (s *Store) widen(c *content) {
 	l := wideLayout(trees{length: c.len()})
 	if l.length > 0 {
@@ -267,8 +266,8 @@ func (s *Store) widen(c *content) {
 	c.layout, c.vals = l, nil
 }
 
-// narrow turns a wide content with few entries into a compact one. It leaves room for more
-// keys, so that a table at the limit does not change its form with every write.
+// narrow converts a wide content with few entries to a compact one. Its threshold is below
+// the limit, so that a table near the limit is not converted on every write.
 func (c *content) narrow() {
 	n := c.count()
 	if !c.wide || n > smallKeysMax-2 {
@@ -288,8 +287,8 @@ func (c *content) narrow() {
 	c.layout, c.vals = l, vals
 }
 
-// setIndex is set of an index in a wide content. No entry moves when the length of
-// the sequence jumps, but those that join or leave it are counted in Moves.
+// setIndex sets an index in a wide content. No entry is moved when the sequence's length
+// jumps, but entries that join or leave the sequence are counted in Moves.
 func (s *Store) setIndex(c *content, i int, v lua.LValue) lua.LValue {
 	old := s.intsSet(c.layout, i, v)
 	switch {
@@ -305,8 +304,8 @@ func (s *Store) setIndex(c *content, i int, v lua.LValue) lua.LValue {
 	return old
 }
 
-// moves is how many other entries would leave the sequence if index i were
-// cleared, or join it if i were set. The count of those that join ends at most.
+// moves returns how many other entries would leave the sequence if index i were cleared, or
+// join it if i were set. The number that would join is capped at most.
 func (c *content) moves(i int, clear bool, most int) int {
 	n := c.len()
 	switch {
@@ -326,8 +325,8 @@ func (c *content) moves(i int, clear bool, most int) int {
 	return run
 }
 
-// run returns, for writing, the values at from and at the indexes after it that are
-// stored next to it, up to index to. All of from..to must be there.
+// run returns a writable slice of the contiguously stored values from index from up to at
+// most index to. All of from..to must be present.
 func (s *Store) run(c *content, from, to int) []lua.LValue {
 	if !c.wide {
 		return c.vals[len(c.keys)+from-1 : len(c.keys)+to]
@@ -338,8 +337,8 @@ func (s *Store) run(c *content, from, to int) []lua.LValue {
 	return leaf.vals[j:min(len(leaf.vals), j+to-from+1)]
 }
 
-// shiftUp puts v at from, moves the values of from..to up by one, and returns the
-// last of them, which has no place left.
+// shiftUp moves the values at from..to up by one and stores v at from. It returns the
+// displaced last value.
 func (s *Store) shiftUp(c *content, from, to int, v lua.LValue) lua.LValue {
 	for from <= to {
 		run := s.run(c, from, to)
@@ -351,8 +350,7 @@ func (s *Store) shiftUp(c *content, from, to int, v lua.LValue) lua.LValue {
 	return v
 }
 
-// shiftDown overwrites from by moving the values after it, up to index to, down by
-// one. The last of them stays at to as well.
+// shiftDown moves the values at from+1..to down by one. The value at to is unchanged.
 func (s *Store) shiftDown(c *content, from, to int) {
 	for from < to {
 		run := s.run(c, from, to)
@@ -363,7 +361,7 @@ func (s *Store) shiftDown(c *content, from, to int) {
 	}
 }
 
-// trim gives back the spare room of a table that enters the state: most don't grow there.
+// trim frees the spare capacity of a table that enters the state, where few tables grow.
 func (t *Table) trim() {
 	if c := t.cur.Load(); c.epoch > t.store.live {
 		if c.narrow(); len(c.vals) < cap(c.vals) {
@@ -372,7 +370,7 @@ func (t *Table) trim() {
 	}
 }
 
-// withRoom is a copy of l with room for n more elements.
+// withRoom returns a copy of l with capacity for n more elements.
 func withRoom[T any](l []T, n int) []T {
 	if len(l)+n == 0 {
 		return nil
@@ -380,8 +378,8 @@ func withRoom[T any](l []T, n int) []T {
 	return append(make([]T, 0, len(l)+n), l...)
 }
 
-// with inserts v at j of a node's slice. It grows by a quarter: doubling would
-// leave a large tree half empty.
+// with inserts v at position j of a node's slice. The slice grows by a quarter, since
+// doubling would leave a large tree half empty.
 func with[T any](l []T, j int, v T) []T {
 	if len(l) == cap(l) {
 		l = append(slices.Grow([]T(nil), len(l)+len(l)/4+1), l...)
@@ -393,15 +391,15 @@ func with[T any](l []T, j int, v T) []T {
 	return l
 }
 
-// without removes element j of a node's slice, and gives back the room once a fifth is spare.
+// without removes element j of a node's slice, and shrinks it once a fifth is unused.
 func without[T any](l []T, j int) []T {
 	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > len(l)+len(l)/4+1 {
-		return withRoom(l, min(len(l), 1)) // so that a push after a pop does not grow it again
+		return withRoom(l, min(len(l), 1)) // one spare, so that a push after a pop need not reallocate
 	}
 	return l
 }
 
-// withoutValue is without for the values of a compact content, which grow by doubling.
+// withoutValue is like without for a compact content's values, which grow by doubling.
 func withoutValue(l []lua.LValue, j int) []lua.LValue {
 	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > 2*len(l)+len(l)/2+2 {
 		return withRoom(l, 0)

@@ -6,25 +6,25 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// cursor walks a content in the order of its keys, merging the indexes with the
-// other keys. In a wide content it keeps its place in the leaves of both trees and
-// searches again only at the end of a leaf or after a write.
+// A cursor iterates over a content in key order, merging indexes with other keys. In a wide
+// content it caches its position in both trees, and searches again only at the end of a
+// leaf or after a write.
 type cursor struct {
-	at      key // the key visited last
-	skip    int // the indexes up to this one are left out; 0 in reverse
+	at      key // last key visited
+	skip    int // indexes up to skip are omitted; 0 in reverse
 	reverse bool
 
-	of    *layout // what the places below are valid for, with edits
+	of    *layout // with edits, identifies the trees that the positions below refer to
 	edits uint64
-	node  *node // has the next key that is no index, at item; nil: search for it
+	node  *node // holds the next non-index key, at item; nil if a search is needed
 	leaf  *intNode
 	item  int
-	pos   int  // in leaf, of the next index
-	ended bool // no key that is no index is left
-	spent bool // no index is left
+	pos   int  // position of the next index in leaf
+	ended bool // the non-index keys are exhausted
+	spent bool // the indexes are exhausted
 }
 
-// next advances to the entry after at; its value is nil if there is none.
+// next advances to the entry after u.at. At the end it returns a nil value.
 func (u *cursor) next(c *content) item {
 	var named, indexed item
 	if c.wide {
@@ -108,7 +108,7 @@ func (u *cursor) peekWide(l *layout) (named, indexed item) {
 	return named, indexed
 }
 
-// nearestIndex is the first index that may come after at, 0 if none can.
+// nearestIndex returns the first possible index after u.at, or 0 if there is none.
 func (u *cursor) nearestIndex() int {
 	const most = min(indexBound, math.MaxInt)
 	below, above := u.at.n < indexKey(1).n, u.at.n > indexKey(most).n

@@ -10,15 +10,14 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Digest of a state. It is a function of the logical content: of the entries of
-// a table in whatever order, of the digests of the tables in it, and of the
-// sections that aren't empty.
+// A Digest is a hash of a state's logical content: the entries of all tables, regardless of
+// order, in all non-empty sections.
 type Digest [16]byte
 
 func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 
-// u128 is a number modulo 2^128. Sums of it don't depend on the order, and an
-// entry is taken out by subtracting what was added.
+// u128 is a number modulo 2^128. Sums are independent of order, and an entry is removed
+// from a sum by subtracting its hash.
 type u128 struct{ hi, lo uint64 }
 
 func (a u128) add(b u128) u128 {
@@ -39,7 +38,7 @@ func (a u128) digest() (d Digest) {
 	return d
 }
 
-// total is what entries add up to: their part of the digest, and their size.
+// A total is the combined hash and size of some entries.
 type total struct {
 	hash  u128
 	bytes int64
@@ -48,7 +47,7 @@ type total struct {
 func (a total) add(b total) total { return total{a.hash.add(b.hash), a.bytes + b.bytes} }
 func (a total) sub(b total) total { return total{a.hash.sub(b.hash), a.bytes - b.bytes} }
 
-// scramble is a bijection of 64 bits (the finalizer of MurmurHash3).
+// scramble is a bijection on 64 bits (the MurmurHash3 finaliser).
 func scramble(x uint64) uint64 {
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
@@ -57,7 +56,7 @@ func scramble(x uint64) uint64 {
 	return x ^ x>>33
 }
 
-// Tags that keep values of different types apart.
+// These tags distinguish the hashes of values of different types.
 const (
 	tagBool   = 0x9e3779b97f4a7c15
 	tagNumber = 0xd1b54a32d192ed03
@@ -65,7 +64,7 @@ const (
 	tagTable  = 0xaaaaaaaaaaaaaaab
 )
 
-// mix combines the hash of a key with 128 bits of a value.
+// mix combines a key's hash with a value's 128-bit hash.
 func mix(kh uint64, v u128, tag uint64) u128 {
 	x := scramble(v.lo ^ kh*0x9ddfea08eb382d69 ^ tag)
 	y := scramble(v.hi + bits.RotateLeft64(kh, 32)*0xc2b2ae3d27d4eb4f + x)
@@ -79,8 +78,8 @@ func (a key) hash() uint64 {
 	return scramble(a.n + tagNumber)
 }
 
-// scalar is what the entry of a value that isn't a table adds to its table's
-// sum. Tables add their contribution; everything else isn't in a state.
+// scalar returns the amount that an entry with a boolean, number or string value adds to
+// its table's sum, and zero for other values. For tables, see contribution.
 func scalar(at place, v lua.LValue) total {
 	bits, tag := valueBits(v)
 	if tag == 0 {
@@ -90,8 +89,8 @@ func scalar(at place, v lua.LValue) total {
 	return total{mix(at.hash(), bits, tag), int64(EntryBytes + len(at.s) + len(s))}
 }
 
-// rehashed is what a sum gains when v moves from one key to another: a long
-// string is hashed once for both.
+// rehashed returns the change in a sum when v moves between the keys with the given hashes.
+// A long string is hashed only once.
 func rehashed(from, to uint64, v lua.LValue) total {
 	if bits, tag := valueBits(v); tag != 0 {
 		return total{hash: mix(to, bits, tag).sub(mix(from, bits, tag))}
@@ -99,8 +98,8 @@ func rehashed(from, to uint64, v lua.LValue) total {
 	return total{}
 }
 
-// valueBits are 128 bits of a value that isn't a table, and the tag of its type;
-// 0 for everything else.
+// valueBits returns the 128-bit hash input and type tag of a boolean, number or string. The
+// tag is 0 for other values.
 func valueBits(v lua.LValue) (u128, uint64) {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -117,10 +116,10 @@ func valueBits(v lua.LValue) (u128, uint64) {
 	return u128{}, 0
 }
 
-// contribution of a table to the sum of the one that it sits in.
+// contribution returns the amount that t adds to its parent's sum.
 func (t *Table) contribution() total {
 	if t.is(section) && t.h.sum.bytes == 0 {
-		return total{} // of an empty section: the same as of none
+		return total{} // an empty section is the same as an absent one
 	}
 	return total{mix(t.h.place.hash(), t.h.sum.hash, tagTable+t.form()), int64(EntryBytes+len(t.h.place.s)) + t.Size()}
 }

@@ -1,47 +1,44 @@
-// Package state holds the tables that replicated and query code sees: their
-// content, versions, undo, digest and encoding.
+// Package state implements the tables that replicated code and queries use, with versions,
+// rollback, a digest and encoding.
 //
-// # What it promises
+// # Guarantees
 //
-// Everything that can be observed of a table (order, length, encoding, digest,
-// dump, the work that is charged) is a function of its content, never of the
-// history that led to it. A call is Begin, writes, then Commit or Rollback;
-// Rollback restores the state exactly. After Commit the state is a tree of
-// plain values. A Version shows the state as it was when it was published, for
-// as long as it is held, whatever the writer does meanwhile.
+// Everything observable about a table (order, length, encoding, digest, dump, charged work)
+// depends only on its content, never on its history. A call is Begin, writes, then Commit
+// or Rollback; Rollback restores the state exactly. After Commit the state is a tree of
+// plain values. A Version is an immutable view of the state at the time of Publish, valid
+// for as long as it is held.
 //
-// # What it asks of the caller
+// # Caller's obligations
 //
-// One goroutine at a time, the writer, uses a Store, the tables made by it and
-// Publish. Any goroutine may read tables that are in the state through a
-// Version that it holds: Get, Len, Next, Iter, Each, AppendValue, Dump. A query
-// makes its own tables with a Store of its own, which no other goroutine uses,
-// and checks Table.Store before it writes. Every write to a table that is in
-// the state happens between Begin and Commit or Rollback. A table that a commit
-// took out of the state isn't used after it.
+// Only one goroutine at a time, the writer, may use a Store, use its tables or call
+// Publish. Any goroutine may read tables in the state through a Version that it holds, with
+// Get, Len, Next, Iter, Each, AppendValue and Dump. A query creates its tables in a private
+// Store, and checks Table.Store before it writes. Tables in the state may be written only
+// between Begin and Commit or Rollback. A table must not be used after a commit has removed
+// it from the state.
 //
 // # Storage
 //
-// The sequence of a table is the keys 1..n without a hole, with the largest such
-// n. Setting or removing any key takes logarithmic time, however much n changes.
-// A record, a short list or a tiny map is one slice of values, and records with
-// the same fields share their keys. Any other table has two trees: one for the indexes,
-// holes or not, and one for the remaining keys.
-// Order: 1..n, false, true, numbers ascending, strings bytewise, and in tables
-// outside the state tables and functions in the order of their insertion.
+// A table's sequence is the longest run of keys 1..n without a hole. Setting or removing
+// any key takes logarithmic time, however much n changes. A record, a short list or a tiny
+// map is one slice of values, and records with the same fields share their keys. Any other
+// table has two trees: one for the indexes (positive integer keys, with or without holes)
+// and one for the remaining keys. The canonical order is 1..n, false, true, numbers
+// ascending, strings bytewise and, outside the state only, tables and functions in
+// insertion order.
 //
 // # Versions
 //
-// Publish gives the present epoch to a version and starts the next. Contents
-// and tree nodes carry the epoch that made them; the writer changes in
-// place what is newer than the newest version held, and copies what is not.
-// The content that a version needs stays reachable from the newer one, and goes
-// when the version is released: on the next write to the table, or by Sweep, a
-// little of which every Begin does.
+// Publish assigns the current epoch to a version and starts the next. Contents and tree
+// nodes record the epoch that created them. The writer modifies them in place if they are
+// newer than every held version, and otherwise copies them. A content that a version needs
+// stays reachable from its successor. Once the version is released, the content is freed by
+// the next write to the table or by Sweep, which every Begin runs briefly.
 //
 // # Where to start reading
 //
-// table.go has the operations; content.go, shape.go, ints.go and btree.go what is
-// under them; store.go a call and its undo; header.go and tree.go the check at the
-// end of a call; version.go, retained.go, digest.go, size.go, encode.go and dump.go the rest.
+// table.go has the operations, built on content.go, shape.go, ints.go and btree.go.
+// store.go has transactions and the undo log; header.go and tree.go have the check at
+// commit.
 package state

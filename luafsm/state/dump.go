@@ -13,20 +13,19 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// docs/FORMATS.md has the byte tables of a dump.
+// The dump format is documented in docs/FORMATS.md.
 const (
 	dumpMagic   = "syncsh-s"
 	dumpVersion = 1
-	// dumpChunk is the length at which a chunk is written: what a dump holds in
-	// memory besides one string, and what it does, about 0.5 ms of work, before the
-	// writer may let others run.
+	// dumpChunk is the length at which a chunk is flushed. It bounds a dump's memory, apart
+	// from one string, and its work between chances to yield (about 0.5 ms).
 	dumpChunk = 64 << 10
-	// dumpChunkMax bounds the length of a chunk: one string may make it longer.
+	// dumpChunkMax limits a chunk, which one long string can extend beyond dumpChunk.
 	dumpChunkMax = 1 << 30
 )
 
 var (
-	// ErrDump is returned when what is restored is no dump, or a damaged one.
+	// ErrDump is returned when the input is not a dump or is corrupt.
 	ErrDump        = errors.New("not a valid dump of a state")
 	errDumpVersion = errors.New("dump of another format version")
 	errDigest      = errors.New("digest of the restored state differs from the dump's")
@@ -39,12 +38,13 @@ type dumper struct {
 	err  error
 }
 
-// Dump writes the state at v: equal states give equal bytes. The caller holds v.
+// Dump writes the state at v to w. Equal states produce equal bytes. The caller must hold
+// v.
 func (v *Version) Dump(w io.Writer) error {
 	if _, err := io.WriteString(w, dumpMagic+string(byte(dumpVersion))); err != nil {
 		return err
 	}
-	d := dumper{w: w, view: v, buf: make([]byte, 4)} // grows: most states are far smaller than a chunk
+	d := dumper{w: w, view: v, buf: make([]byte, 4)} // starts small, as most states are far smaller than a chunk
 	for _, sec := range v.sections {
 		if sec.t.Count(v) > 0 {
 			d.buf = codec.AppendString(d.buf, sec.name)
@@ -55,7 +55,7 @@ func (v *Version) Dump(w io.Writer) error {
 	if d.err != nil {
 		return d.err
 	}
-	_, err := w.Write(append(make([]byte, 4, 4+len(v.digest)), v.digest[:]...)) // an empty chunk ends them
+	_, err := w.Write(append(make([]byte, 4, 4+len(v.digest)), v.digest[:]...)) // an empty chunk marks the end
 	return err
 }
 
@@ -70,7 +70,7 @@ func (d *dumper) flush() {
 		binary.BigEndian.PutUint32(d.buf, uint32(len(d.buf)-4))
 		_, d.err = d.w.Write(d.buf)
 	}
-	if cap(d.buf) > 2*dumpChunk { // a long string made it
+	if cap(d.buf) > 2*dumpChunk { // grown by a long string
 		d.buf = make([]byte, 4)
 	}
 	d.buf = d.buf[:4]
@@ -118,8 +118,8 @@ type restorer struct {
 	chunk bytes.Buffer
 	d     codec.Decoder
 	ended bool
-	// recent are short strings that were read, by their hash: field names and many values
-	// repeat in each record, and need only one copy.
+	// recent interns short strings by hash: field names and many values repeat in every
+	// record and need only one copy.
 	recent [512]lua.LValue
 }
 
@@ -139,9 +139,9 @@ func (rs *restorer) scalar() (lua.LValue, error) {
 	return *slot, nil
 }
 
-// Restore reads what Dump wrote, and no byte more. Whatever the bytes, it
-// returns an error or a state whose digest is the one in the dump, and takes
-// memory in proportion to what it read.
+// Restore reads a dump from r, and nothing beyond it. For any input, it returns either an
+// error or a state that matches the dump's digest, and it allocates memory in proportion to
+// the bytes read.
 func Restore(r io.Reader) (*Store, error) {
 	s, want, err := restore(r)
 	if err != nil {
@@ -153,7 +153,7 @@ func Restore(r io.Reader) (*Store, error) {
 	return s, nil
 }
 
-// restore reads a dump and the digest that it claims.
+// restore reads a dump and returns the digest recorded in it, unverified.
 func restore(r io.Reader) (*Store, Digest, error) {
 	var want Digest
 	if err := readDumpHead(r); err != nil {
@@ -183,8 +183,7 @@ func readDumpHead(r io.Reader) error {
 	return nil
 }
 
-// dumpError marks the end of the bytes as damage, and leaves other errors of
-// the reader as they are.
+// dumpError converts a premature EOF to ErrDump and returns other errors unchanged.
 func dumpError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it ends early", ErrDump)
@@ -192,7 +191,7 @@ func dumpError(err error) error {
 	return err
 }
 
-// fill makes the decoder have bytes, unless the chunks have ended.
+// fill reads the next chunk, if any, once the decoder has consumed the current one.
 func (rs *restorer) fill() error {
 	if rs.d.Left() > 0 || rs.ended {
 		return nil
@@ -213,7 +212,7 @@ func (rs *restorer) fill() error {
 	if rs.chunk.Cap() > 2*dumpChunk {
 		rs.chunk = bytes.Buffer{}
 	}
-	if m, err := io.CopyN(&rs.chunk, rs.r, int64(n)); err != nil || m < int64(n) { // grows with what arrives, not by the length
+	if m, err := io.CopyN(&rs.chunk, rs.r, int64(n)); err != nil || m < int64(n) { // grows with the data, as the length is untrusted
 		return dumpError(err)
 	}
 	rs.d.Reset(rs.chunk.Bytes())
@@ -248,7 +247,7 @@ func (rs *restorer) sections() error {
 	}
 }
 
-// table reads the content of t, which is nested in depth others.
+// table reads the content of t, which is at the given nesting depth.
 func (rs *restorer) table(t *Table, depth int) error {
 	if depth > DepthMax {
 		return fmt.Errorf("%w: %w", ErrDump, ErrDepth)
@@ -307,7 +306,7 @@ func (rs *restorer) tableHead(t *Table) (n, m uint64, err error) {
 	return n, m, err
 }
 
-// form reads the start of a table's head, which has a third value if the table has a form.
+// form reads the start of a table's header, including the table's form if it has one.
 func (rs *restorer) form(t *Table) error {
 	fields, err := rs.d.ArrayLen()
 	if err != nil || fields == 2 {
@@ -336,8 +335,7 @@ func (rs *restorer) key(t *Table) (k key, i int, err error) {
 	return k, i, nil
 }
 
-// value reads a value that is going to sit in t under k, and adds it to the sum
-// of t.
+// value reads the value for t's key k and adds it to t's sum.
 func (rs *restorer) value(t *Table, k key, depth int) (v lua.LValue, err error) {
 	if err := rs.fill(); err != nil {
 		return nil, err

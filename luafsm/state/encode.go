@@ -8,24 +8,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Limits of an encoded or decoded value; zero means the default.
+// Limits bounds the encoding or decoding of a value. A zero field selects the default.
 type Limits struct {
-	Depth int // tables within tables; DepthMax
-	Bytes int // encoded length; when decoding, the memory of the tables is bounded by it too; BytesMax
+	Depth int // nesting depth of tables; default DepthMax
+	Bytes int // encoded length, which also bounds the memory for decoding; default BytesMax
 
-	// Charge, unless nil, is asked before a table of n entries is encoded or, when
-	// decoding, made; its error is returned.
+	// Charge, if not nil, is called before a table of n entries is encoded or decoded. An
+	// error aborts the operation.
 	Charge func(n int) error
 
-	// Spend, unless nil, is asked before a string of n bytes is encoded, as key or
-	// value, if it has longMin bytes or more; its error is returned.
+	// Spend, if not nil, is called before encoding a key or value that is a string of n >=
+	// longMin bytes. An error aborts the operation.
 	Spend func(n int) error
 
 	// KeepForm makes a decoded empty array, or a map with the keys 1..n, encode that way again.
 	KeepForm bool
 }
 
-// BytesMax is the default limit of an encoded value.
+// BytesMax is the default size limit of an encoded value.
 const BytesMax = 64 << 20
 
 func (l Limits) orDefault() Limits {
@@ -39,15 +39,13 @@ func (l Limits) orDefault() Limits {
 }
 
 var (
-	// ErrDepth is returned when tables are nested too deep, and so for a table
-	// that contains itself.
+	// ErrDepth is returned when tables are nested too deeply or a table contains itself.
 	ErrDepth = errors.New("tables are nested too deep, or a table contains itself")
 	// ErrBytes is returned when an encoding would be too long.
 	ErrBytes = errors.New("value is too large")
-	// ErrValue is returned when a function, a thread or userdata is to be encoded.
+	// ErrValue is returned on an attempt to encode a function, thread or userdata.
 	ErrValue = errors.New("not data")
-	// ErrBadKey is returned when a decoded map has a key that no table can have,
-	// or one key twice.
+	// ErrBadKey is returned when a decoded map has an invalid or duplicate key.
 	ErrBadKey = errors.New("bad key in a map")
 )
 
@@ -56,18 +54,18 @@ type encoder struct {
 	view  *Version
 	lim   Limits
 	start int
-	all   lua.LValue // the value that was given
-	sized bool       // there is room for all of it
-	path  []key      // of the value being encoded, for errors
+	all   lua.LValue // the top-level value
+	sized bool       // the buffer has been sized for all of it
+	path  []key      // path of the current value, for errors
 	few   [4]key
 }
 
-// AppendValue appends v as msgpack: a table whose keys are exactly 1..n, n >= 1,
-// as an array, any other as a map in canonical order, unless its form says otherwise. A table that sits in two
-// places is written twice. On error dst
-// is returned, with the room that it has got by then.
+// AppendValue appends v to dst as msgpack. A table with exactly the keys 1..n, n >= 1,
+// becomes an array and any other a map in canonical order, unless its form says otherwise.
+// A table that is referenced twice is written twice. On error, AppendValue returns dst with
+// any capacity that it has gained.
 func AppendValue(dst []byte, view *Version, v lua.LValue, lim Limits) ([]byte, error) {
-	if _, ok := v.(lua.LString); !ok { // most values are no tables
+	if _, ok := v.(lua.LString); !ok { // fast path: most values are not tables
 		if out, ok := appendScalar(dst, v); ok {
 			return out, nil
 		}
@@ -76,7 +74,7 @@ func AppendValue(dst []byte, view *Version, v lua.LValue, lim Limits) ([]byte, e
 	e.path = e.few[:0]
 	out, err := e.value(dst, v)
 	if err == nil && len(out)-e.start > e.lim.Bytes {
-		err = ErrBytes // by its last key or number
+		err = ErrBytes // exceeded by the last key or number
 	}
 	if err != nil {
 		return out[:e.start], err
@@ -84,7 +82,8 @@ func AppendValue(dst []byte, view *Version, v lua.LValue, lim Limits) ([]byte, e
 	return out, nil
 }
 
-// appendScalar appends a value that is no table; false: it is one, or no data.
+// appendScalar appends a nil, boolean, number or string, and reports false for other
+// values.
 func appendScalar(b []byte, v lua.LValue) ([]byte, bool) {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -99,7 +98,7 @@ func appendScalar(b []byte, v lua.LValue) ([]byte, bool) {
 	return b, false
 }
 
-// at is the path of the value being encoded.
+// at formats path for an error message.
 func (e *encoder) at(path []key) (p string) {
 	for _, k := range path {
 		p = joinPath(p, k)
@@ -108,7 +107,7 @@ func (e *encoder) at(path []key) (p string) {
 }
 
 func (e *encoder) fail(err error) error {
-	const show = 8 // of a table that contains itself the rest says nothing
+	const show = 8 // in a cyclic table, the rest of the path only repeats
 	if p := e.at(e.path[:min(len(e.path), show)]); p != "" {
 		return fmt.Errorf("%s: %w", p, err)
 	}
@@ -209,14 +208,14 @@ func (e *encoder) text(b []byte, s string) ([]byte, error) {
 	return codec.AppendString(e.room(b, headMax+len(s)), s), nil
 }
 
-// headMax is how long the head of a value is at most, or a number.
+// headMax is the maximum encoded length of a header or a number.
 const headMax = 9
 
-// Buffers of more than growMax bytes are made once: growing by a quarter each
-// time, a large one would take five times its size.
+// growMax is the size above which a buffer is allocated once, at its final size. Growing by
+// a quarter each time would allocate five times as much.
 const growMax = 1 << 20
 
-// room makes room for n bytes more; once, when b gets large, for all that is left.
+// room grows b to the value's estimated full size when n more bytes would make it large.
 func (e *encoder) room(b []byte, n int) []byte {
 	if e.sized || cap(b)-len(b) >= n || len(b)-e.start+n <= growMax {
 		return b
@@ -224,24 +223,24 @@ func (e *encoder) room(b []byte, n int) []byte {
 	e.sized = true
 	z := sizer{view: e.view, room: e.lim.Bytes, left: sizeMax}
 	z.value(e.all, 0)
-	// Not slices.Grow, which takes the room twice under the race detector.
+	// slices.Grow would allocate twice under the race detector.
 	out := make([]byte, len(b), len(b)+max(e.lim.Bytes-z.room-(len(b)-e.start), n))
 	copy(out, b)
 	return out
 }
 
-// sizer counts the bytes of a value, up to a limit.
+// sizer estimates a value's encoded length, up to a limit.
 type sizer struct {
 	view *Version
-	room int // bytes that are left
-	left int // values that are looked at
+	room int // bytes remaining
+	left int // values that may still be visited
 }
 
-// sizeMax is about the most values that the budget of a call can encode. A table
-// that sits in many places may have any number.
+// sizeMax limits the values that a sizer visits to about what a call's budget can encode.
+// With tables that are referenced repeatedly, there could be any number.
 const sizeMax = 1 << 20
 
-// value says whether there is more to look at.
+// value counts v and reports whether to continue.
 func (z *sizer) value(v lua.LValue, depth int) bool {
 	z.left--
 	if s, ok := v.(lua.LString); ok {
@@ -259,7 +258,7 @@ func (z *sizer) value(v lua.LValue, depth int) bool {
 
 func (z *sizer) take(n int) { z.room = max(z.room-n, 0) }
 
-// appendKey appends a key that is no ref.
+// appendKey appends a boolean, number or string key.
 func appendKey(b []byte, k key) []byte {
 	switch {
 	case k.isString():
@@ -292,12 +291,12 @@ type decoder struct {
 	s     *Store
 	lim   Limits
 	start int
-	room  int // estimate of the memory that may still be taken
+	room  int // estimated memory that may still be allocated
 }
 
-// What a decoded value takes in memory, about: an empty table is one byte of
-// msgpack and some 250 bytes of memory, and all replicas must refuse alike what
-// would take too much. A value may take memoryFactor times its limit of bytes.
+// These constants estimate a decoded value's memory, which may be memoryFactor times
+// Limits.Bytes. An empty table is one byte of msgpack but about 250 bytes of memory, and
+// all replicas must agree on which values are too large.
 const (
 	tableMemory  = 256
 	entryMemory  = 48
@@ -320,9 +319,8 @@ func (dec *decoder) take(n int) error {
 	return nil
 }
 
-// DecodeValue reads one value and makes new tables of its arrays and maps. A
-// nil in an array is a hole, in a map an absent entry. The entries are
-// counted in Slots.
+// DecodeValue reads one value, creating new tables for its arrays and maps. A nil is a hole
+// in an array and an absent entry in a map. The entries are counted in Slots.
 func (s *Store) DecodeValue(d *codec.Decoder, lim Limits) (lua.LValue, error) {
 	dec := decoder{d: d, s: s, lim: lim.orDefault(), start: d.Offset()}
 	dec.room = dec.lim.Bytes * memoryFactor
@@ -440,10 +438,10 @@ func (dec *decoder) mapping(depth int) (lua.LValue, error) {
 	return &t.ud, nil
 }
 
-// Copy makes a deep copy of v, which may be read with view, out of new tables.
-// A table that sits in two places is copied twice; metatables aren't copied.
-// It fails at the depth of a table that contains itself, and with the error of
-// spend, which is asked, if it is not nil, before the entries of a table are copied.
+// Copy returns a deep copy of v, read through view. A table that is referenced twice is
+// copied twice; metatables are not copied. A table that contains itself fails with
+// ErrDepth. If spend is not nil, it is called before each table is copied, and an error
+// from it aborts the copy.
 func (s *Store) Copy(view *Version, v lua.LValue, lim Limits, spend func(entries int) error) (lua.LValue, error) {
 	return s.copyValue(view, v, lim.orDefault().Depth, spend)
 }

@@ -2,26 +2,25 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// A fork is a store whose state begins as that of a version and goes its own way:
-// what is tried out on it nobody else sees, and no writer waits for it. Only what
-// is looked at costs something. Contents stay those of the version until they are
-// written to; a table of the version becomes one of the fork's own when it is
-// reached from above.
+// A fork makes a store a copy-on-write branch of a version. Its writes are private, and it
+// never blocks the writer. It costs only as much as is accessed: a table of the version is
+// wrapped in one of the fork's when it is reached from its parent, and the content is
+// shared until it is written.
 //
-// The header of a table is its writer's, so a fork makes its own: place and
-// nesting are right as far as it was looked at, digest and sizes mean nothing.
+// Table headers belong to the writer, so a fork builds its own. Their keys and heights are
+// correct for the tables reached so far; digests and sizes are meaningless.
 type fork struct {
 	view *Version
-	made map[*Table]*Table // of the tables of the version
+	made map[*Table]*Table // maps the version's tables to the fork's
 }
 
-// Fork returns a store with the state of v, and the version that its tables are
-// read with. The caller holds v for as long as it uses either. Nothing is to be
-// published of the store.
+// Fork returns a copy-on-write store with the state of v, and the version with which to
+// read its tables. The caller must hold v while it uses either, and must not call Publish
+// on the store.
 func (v *Version) Fork() (*Store, *Version) {
-	// Publish leaves the epoch behind that of a version to its forks: what they
-	// make is newer than all that v has and older than all that the writer makes,
-	// so that one view shows the tables of both.
+	// Publish reserves the epoch after a version's for its forks. A fork's contents are
+	// thus newer than v's and older than the writer's, so one view shows both v and the
+	// fork.
 	s := &Store{epoch: v.epoch + 1, live: v.epoch, changed: true}
 	s.fork = &fork{made: map[*Table]*Table{}}
 	s.fork.view = &Version{store: s, epoch: s.epoch, fork: s.fork}
@@ -33,8 +32,8 @@ func (v *Version) Fork() (*Store, *Version) {
 	return s, s.fork.view
 }
 
-// reach is the fork's own of a table of the version that sits at k of up, which
-// is nil for a section.
+// reach returns the fork's counterpart of the version's table t, which is at key k of up.
+// up is nil for a section.
 func (s *Store) reach(t, up *Table, k key) *Table {
 	if own := s.fork.made[t]; own != nil {
 		return own
@@ -50,7 +49,8 @@ func (s *Store) reach(t, up *Table, k key) *Table {
 	return own
 }
 
-// out is the value at k of t as it is handed out.
+// out returns v, the value at key k of t, as callers see it: in a fork, a table is replaced
+// by the fork's counterpart.
 func (t *Table) out(k key, v lua.LValue) lua.LValue {
 	if !t.is(forked) {
 		return v
@@ -65,7 +65,8 @@ func (t *Table) reached(k key, v lua.LValue) lua.LValue {
 	return v
 }
 
-// tableIn is the table that v is; in a fork one that was reached, nil for others.
+// tableIn returns v as a table, or nil. In a fork, it returns nil for tables not yet
+// reached.
 func (s *Store) tableIn(v lua.LValue) *Table {
 	t, ok := TableOf(v)
 	if ok && s.fork != nil && t.store != s {

@@ -2,22 +2,22 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// Lua has one kind of table where clients have lists and maps. The keys usually tell which is
-// meant, but not for an empty list or a map with the keys 1..n. A table made from either
-// remembers that as its form, so that it is encoded as it arrived. Scripts can't see the
-// form; copies, dumps and the digest include it.
+// Lua has one kind of table, whereas clients have lists and maps. The keys usually show
+// which is meant, except for an empty list or a map with the keys 1..n. A table decoded
+// from either records that as its form, so that it is encoded as it arrived. Scripts cannot
+// see the form; copies, dumps and the digest include it.
 const (
-	listForm trait = 1 << (6 + iota) // while it is empty, it is encoded as an array
-	mapForm                          // it is encoded as a map even if its keys are 1..n
+	listForm trait = 1 << (6 + iota) // encoded as an array while empty
+	mapForm                          // encoded as a map even if its keys are 1..n
 
 	forms     = listForm | mapForm
 	formShift = 6
 )
 
-// form is 0, 1 for listForm or 2 for mapForm: the number in dumps and digests.
+// form returns the form as stored in dumps and digests: 0 (none), 1 (list) or 2 (map).
 func (t *Table) form() uint64 { return uint64(t.traits & forms >> formShift) }
 
-// NewList makes an empty table that is encoded as an array.
+// NewList returns an empty table that is encoded as an array.
 func (s *Store) NewList() *lua.LUserData {
 	t := s.NewTable(0, 0)
 	t.traits |= listForm

@@ -2,17 +2,16 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// header is what a table knows of its place in the state. The tree of headers is
-// right after each Commit; within a call, sum follows the values that aren't
-// tables, and the rest waits for the next Commit.
+// A header records a table's position in the state. All headers are accurate after each
+// Commit. During a call, sum tracks only scalar values; the rest is updated by Commit.
 type header struct {
 	parent *Table
-	sum    total // of the contributions of all entries
-	place  place // under which parent has it; of a section, its name
+	sum    total // sum of all entries' contributions
+	place  place // key in parent, or the name of a section
 }
 
-// place is a key with its hash, in the room of the key alone: n is the hash if s
-// isn't empty, as s may be long.
+// A place is a key with its cached hash, in the same space: if s is not empty, n holds the
+// hash, since s may be long.
 type place key
 
 func placeOf(k key) place {
@@ -36,18 +35,17 @@ func (p place) hash() uint64 {
 	return key(p).hash()
 }
 
-// extra is what few tables need. A record of plain values has none.
+// extra holds the fields that few tables need. A record of scalars has none.
 type extra struct {
 	kids heights
 	meta *Table
 	refs *refs
-	// shifted is the last epoch in which entries moved within the sequence, if a version was
-	// held then.
+	// shifted is the last epoch in which the sequence was shifted while a version was held.
 	shifted uint64
 }
 
-// refs orders keys that have no order of their own. A removed key keeps its
-// place until the table is gone or enters the state.
+// refs assigns an order to reference keys (tables, functions), which have no natural one. A
+// removed key keeps its position until the table is freed or enters the state.
 type refs struct {
 	place map[lua.LValue]int
 	list  []lua.LValue
@@ -55,7 +53,7 @@ type refs struct {
 
 var noExtra extra
 
-// rare is the extra of t, for reading.
+// rare returns t's extra for reading.
 func (t *Table) rare() *extra {
 	if e := t.extra.Load(); e != nil {
 		return e
@@ -63,7 +61,7 @@ func (t *Table) rare() *extra {
 	return &noExtra
 }
 
-// ownExtra is the extra of t, for writing.
+// ownExtra returns t's extra for writing.
 func (t *Table) ownExtra() *extra {
 	e := t.rare()
 	if e == &noExtra || e == e.kids.shared() {
@@ -73,8 +71,8 @@ func (t *Table) ownExtra() *extra {
 	return e
 }
 
-// touched is a table that a transaction has changed or looked at: what Rollback
-// restores, and what a table needs only until the transaction ends.
+// touched records a table that a transaction has changed or examined. It holds the fields
+// that Rollback restores, and data that is needed only until the transaction ends.
 type touched struct {
 	t       *Table
 	h       header
@@ -82,11 +80,11 @@ type touched struct {
 	slot    int32
 	inState bool
 
-	node    int32 // in the tree check, if that node's table is t
-	counted total // what the parent's sum, or the store's, has of t
+	node    int32 // index into check.nodes; valid only if that node's table is t
+	counted total // t's contribution as included in the parent's or store's sum
 }
 
-// touchedOf is the newest record of t, nil if no open transaction has one.
+// touchedOf returns the newest record of t, or nil if no open transaction has one.
 func (s *Store) touchedOf(t *Table) *touched {
 	if int(t.slot) < len(s.touched) && s.touched[t.slot].t == t {
 		return &s.touched[t.slot]
@@ -121,8 +119,8 @@ func (r *touched) restore() {
 	}
 }
 
-// recount makes the sum above t, its parent's or the store's, follow its
-// contribution, and says whether that had changed.
+// recount updates the sum of t's parent, or of the store, with t's current contribution,
+// and reports whether it changed.
 func (s *Store) recount(t *Table) bool {
 	r, c := s.touch(t), t.contribution()
 	if c == r.counted {

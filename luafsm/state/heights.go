@@ -2,19 +2,19 @@ package state
 
 import "slices"
 
-// heights counts the tables that sit in a table by their height; one without
-// tables in it has height 1. So the nesting of the state is known exactly,
-// whatever is moved about, and a limit on it holds equally on every replica.
+// heights counts a table's child tables by height; a table without any has height 1. This
+// keeps the state's nesting depth exact however tables are moved, so that every replica
+// enforces the depth limit identically.
 type heights struct {
-	low  [3]uint32 // of height 1, 2, 3
-	deep *[]tally  // see tall; nil: none. Behind a pointer because few tables have any
+	low  [3]uint32 // counts for heights 1, 2 and 3
+	deep *[]tally  // see tall; a pointer because it is nil for most tables
 }
 
 // tally is the number of tables of one height.
 type tally struct{ height, count uint32 }
 
-// tall are the counts of height 4 and more, ascending and none zero; replaced,
-// never changed in place, as headers are saved by value.
+// tall returns the non-zero counts for heights 4 and above, in ascending order. The slice
+// is never modified in place, because heights are saved by value for rollback.
 func (h *heights) tall() []tally {
 	if h.deep == nil {
 		return nil
@@ -22,7 +22,7 @@ func (h *heights) tall() []tally {
 	return *h.deep
 }
 
-// top is the greatest height counted, 0 if none.
+// top returns the greatest height counted, or 0 if none.
 func (h *heights) top() int {
 	if n := len(h.tall()); n > 0 {
 		return int(h.tall()[n-1].height)
@@ -35,7 +35,7 @@ func (h *heights) top() int {
 	return 0
 }
 
-// count adds by, which is 1 or -1, to the tables of the given height.
+// count adds by, which is 1 or -1, to the count for the given height.
 func (h *heights) count(height, by int) {
 	if height <= len(h.low) {
 		h.low[height-1] += uint32(by)
@@ -54,8 +54,8 @@ func (h *heights) count(height, by int) {
 	}
 }
 
-// Most tables with tables in them have a few shallow ones or a single deep one. Those that
-// need nothing else of an extra share one of these, which never change.
+// Most tables with child tables have a few shallow ones or a single deep one. If they need
+// no other field of extra, they share one of these immutable values.
 var (
 	fewKids [8][4][4]extra
 	onlyKid [DepthMax + 1]extra
@@ -71,7 +71,7 @@ func init() {
 	}
 }
 
-// shared is the shared extra with these counts, nil if there is none.
+// shared returns the shared extra with these counts, or nil if there is none.
 func (h *heights) shared() *extra {
 	switch tall := h.tall(); {
 	case tall == nil && h.low[0] < 8 && h.low[1] < 4 && h.low[2] < 4:
@@ -96,11 +96,11 @@ func (t *Table) setKids(h heights) {
 	}
 }
 
-// height of t: 1 without tables in it.
+// height returns the height of t, which is 1 if it contains no tables.
 func (t *Table) height() int { return t.rare().kids.top() + 1 }
 
-// countKid tells t of a table of some height that comes (by 1) or goes (by -1),
-// and those above t if that changes its height.
+// countKid records that t gains (by = 1) or loses (by = -1) a child of the given height,
+// and propagates any change in t's height to its ancestors.
 func (s *Store) countKid(t *Table, height, by int) {
 	s.touchKids(t)
 	before := t.height()
@@ -116,7 +116,7 @@ func (s *Store) countKid(t *Table, height, by int) {
 	}
 }
 
-// touchKids is touch, but for a fork, which also reaches tables between calls.
+// touchKids calls touch if a transaction is open. A fork also reaches tables between calls.
 func (s *Store) touchKids(t *Table) {
 	if len(s.frames) > 0 {
 		s.touch(t)

@@ -7,28 +7,28 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// intsMax is the number of values in a full leaf, and of kids in a full inner node.
-// The first write after a Publish copies about 2 KiB for each level.
+// intsMax is the number of values in a full leaf, and of children in a full inner node. The
+// first write after a Publish copies about 2 KiB per level.
 const (
 	intsShift = 7
 	intsMax   = 1 << intsShift
 )
 
-// intNode is a node of the B+tree that holds the indexes of a wide content. It
-// counts its entries, which finds the first hole in logarithmic time. Where there
-// are no holes it works like an array in chunks: a leaf stores no keys, and a
-// position is computed instead of searched for. Epochs are as in node.
+// An intNode is a node of the B+tree that holds a wide content's indexes. Nodes count their
+// entries, so the first hole is found in logarithmic time. Without holes the tree works
+// like a chunked array: leaves store no keys, and positions are computed rather than
+// searched for. Epochs work as in node.
 type intNode struct {
 	epoch uint64
-	first int   // the smallest index below
-	count int   // entries below; never 0 between operations
-	shift uint  // of an inner node: a full kid has 1<<shift entries
-	keys  []int // of vals, or the first of each kid; nil in a leaf without holes
+	first int   // smallest index in the subtree
+	count int   // entries in the subtree; never 0 between operations
+	shift uint  // in an inner node, a full child has 1<<shift entries
+	keys  []int // index of each value, or first index of each child; nil in a leaf without holes
 	vals  []lua.LValue
 	kids  []*intNode // nil in a leaf
 }
 
-// size is count, also of an empty tree.
+// size returns n.count, or 0 if n is nil.
 func (n *intNode) size() int {
 	if n == nil {
 		return 0
@@ -38,7 +38,7 @@ func (n *intNode) size() int {
 
 func (n *intNode) width() int { return len(n.vals) + len(n.kids) }
 
-// key is the index at position j.
+// key returns the index at position j.
 func (n *intNode) key(j int) int {
 	if n.keys == nil {
 		return n.first + j
@@ -46,7 +46,7 @@ func (n *intNode) key(j int) int {
 	return n.keys[j]
 }
 
-// kidFor is the position of the kid in which index i belongs.
+// kidFor returns the position of the child that covers index i.
 func (n *intNode) kidFor(i int) int {
 	last := len(n.keys) - 1
 	j := min(max(i-n.first, 0)>>(n.shift&63), last)
@@ -60,7 +60,7 @@ func (n *intNode) kidFor(i int) int {
 	return j
 }
 
-// find is the position of index i in a leaf, or where it would be.
+// find returns the position, or insertion point, of index i in a leaf.
 func (n *intNode) find(i int) (int, bool) {
 	j := i - n.first
 	switch {
@@ -87,7 +87,7 @@ func (n *intNode) get(i int) lua.LValue {
 	return nil
 }
 
-// ceiling finds the smallest index from i on; the leaf is nil if there is none.
+// ceiling finds the smallest index >= i. The leaf is nil if there is none.
 func (n *intNode) ceiling(i int) (leaf *intNode, j int) {
 	switch {
 	case n == nil:
@@ -98,7 +98,7 @@ func (n *intNode) ceiling(i int) (leaf *intNode, j int) {
 		}
 		return n, j
 	}
-	for _, kid := range n.kids[n.kidFor(i):] { // the second one has it, if not the first
+	for _, kid := range n.kids[n.kidFor(i):] { // at most two iterations
 		if leaf, j = kid.ceiling(i); leaf != nil {
 			break
 		}
@@ -106,7 +106,7 @@ func (n *intNode) ceiling(i int) (leaf *intNode, j int) {
 	return leaf, j
 }
 
-// floor finds the greatest index up to i; the leaf is nil if there is none.
+// floor finds the greatest index <= i. The leaf is nil if there is none.
 func (n *intNode) floor(i int) (leaf *intNode, j int) {
 	if n == nil || i < n.first {
 		return nil, 0
@@ -121,8 +121,8 @@ func (n *intNode) floor(i int) (leaf *intNode, j int) {
 	return n, j
 }
 
-// leading counts the entries that have at most so many holes before them: with 0
-// it is the length of the sequence.
+// leading counts the entries that are preceded by at most the given number of holes.
+// leading(0) is the length of the sequence.
 func (n *intNode) leading(holes int) int {
 	before := 0
 	for n.kids != nil {
@@ -135,7 +135,7 @@ func (n *intNode) leading(holes int) int {
 	return before + sort.Search(len(n.vals), func(j int) bool { return n.key(j) > before+j+1+holes })
 }
 
-// ownInts returns n if the writer may change it, else a copy.
+// ownInts returns n if it is writable, and otherwise a writable copy.
 func (s *Store) ownInts(n *intNode) *intNode {
 	if n.epoch > s.live {
 		return n
@@ -153,7 +153,7 @@ func (s *Store) ownIntKid(n *intNode, j int) *intNode {
 	return n.kids[j]
 }
 
-// ownLeaf returns the leaf of index i, for writing.
+// ownLeaf returns the leaf for index i, made writable.
 func (s *Store) ownLeaf(l *layout, i int) *intNode {
 	l.ints = s.ownInts(l.ints)
 	n := l.ints
@@ -163,7 +163,7 @@ func (s *Store) ownLeaf(l *layout, i int) *intNode {
 	return n
 }
 
-// intsSet sets index i, v nil removes it. It returns the old value.
+// intsSet sets index i, or removes it if v is nil, and returns the old value.
 func (s *Store) intsSet(l *layout, i int, v lua.LValue) lua.LValue {
 	switch {
 	case v == nil && i > l.length && l.ints.get(i) == nil:
@@ -194,8 +194,8 @@ func (s *Store) intsSet(l *layout, i int, v lua.LValue) lua.LValue {
 	return old
 }
 
-// intsPut sets index i below n, which is owned; last says that no node follows n on
-// its level. If n had to split, right is its new neighbor.
+// intsPut sets index i in the writable subtree n. last is true if n is the rightmost node
+// on its level. If n splits, right is its new sibling.
 func (s *Store) intsPut(n *intNode, i int, v lua.LValue, last bool) (old lua.LValue, right *intNode) {
 	if n.kids == nil {
 		j, ok := n.find(i)
@@ -203,7 +203,7 @@ func (s *Store) intsPut(n *intNode, i int, v lua.LValue, last bool) (old lua.LVa
 		case ok:
 			old, n.vals[j] = n.vals[j], v
 			return old, nil
-		case last && j == intsMax: // appending leaves full leaves behind
+		case last && j == intsMax: // keep leaves full when appending
 			return nil, &intNode{epoch: s.epoch, first: i, count: 1, vals: append(make([]lua.LValue, 0, intsMax), v)}
 		}
 		n.insert(j, i, v)
@@ -246,7 +246,7 @@ func (n *intNode) insert(j, i int, v lua.LValue) {
 	n.count++
 }
 
-// spellKeys makes a leaf store its keys, as it is about to get a hole.
+// spellKeys makes a leaf store its keys explicitly, before it gets a hole.
 func (n *intNode) spellKeys() {
 	if n.keys != nil {
 		return
@@ -257,7 +257,7 @@ func (n *intNode) spellKeys() {
 	}
 }
 
-// split moves what n has from position j on to a new node.
+// split moves n's entries or children from position j onwards to a new node.
 func (n *intNode) split(j int) *intNode {
 	right := &intNode{epoch: n.epoch, first: n.key(j), shift: n.shift}
 	if n.keys != nil {
@@ -276,7 +276,7 @@ func (n *intNode) split(j int) *intNode {
 	return right
 }
 
-// intsRemove takes index i, which is there, from below n, which is owned.
+// intsRemove deletes index i, which must be present, from the writable subtree n.
 func (s *Store) intsRemove(n *intNode, i int) (old lua.LValue) {
 	if n.kids == nil {
 		j, _ := n.find(i)
@@ -308,7 +308,7 @@ func (s *Store) intsRemove(n *intNode, i int) (old lua.LValue) {
 	return old
 }
 
-// join merges the kids j and j+1 of n, if both exist and leave room to grow.
+// join merges n's children j and j+1, if both exist and the result has room to grow.
 func (s *Store) join(n *intNode, j int) bool {
 	if j < 0 || j+1 >= len(n.kids) || n.kids[j].width()+n.kids[j+1].width() > intsMax*3/4 {
 		return false

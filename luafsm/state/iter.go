@@ -2,12 +2,11 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// Next returns the entry after k in canonical order, the first for nil; ok is
-// false after the last. k may just have been removed: when it was in the
-// sequence, what followed it now sorts among the numbers, and all
-// entries are visited once. Only if entries before k are removed, k itself is
-// not, and both were in the sequence, booleans and smaller numbers may be
-// missed; Iter has no such case.
+// Next returns the entry after k in canonical order, or the first entry if k is nil; ok is
+// false at the end. k may just have been removed: if it was in the sequence, its successors
+// now sort among the numbers, and every entry is still visited once. Booleans and smaller
+// numbers can be missed only if k is in the sequence and an earlier element of the sequence
+// is removed while k is kept. Iter does not have this limitation.
 func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok bool, err error) {
 	c := t.at(view)
 	after, i := noKey, 0
@@ -20,7 +19,7 @@ func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok boo
 	if (after == noKey || i > 0) && i < n {
 		return number(float64(i + 1)), t.out(indexKey(i+1), c.index(i+1)), true, nil
 	}
-	if i > 0 && i <= n+1 { // the end of the sequence, or it was removed
+	if i > 0 && i <= n+1 { // k was the last of the sequence, or has been removed
 		after = noKey
 	}
 	u := cursor{at: after, skip: n}
@@ -28,7 +27,7 @@ func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok boo
 	return key, value, ok, nil
 }
 
-// entry is an item as it is handed out; ok is false for none.
+// entry converts an item to Lua values; ok is false if the item is empty.
 func (t *Table) entry(it item) (k, v lua.LValue, ok bool) {
 	if it.val == nil {
 		return lua.LNil, lua.LNil, false
@@ -39,15 +38,15 @@ func (t *Table) entry(it item) (k, v lua.LValue, ok bool) {
 // noKey sorts before all keys.
 var noKey key
 
-// Iter visits the entries of a table in the order that is canonical when it
-// starts: the sequence first. Whatever is assigned or removed meanwhile, an
-// entry that stays is visited once; one that is added is visited if it sorts
-// later, a key that extends the sequence sorting among the numbers.
+// An Iter visits a table's entries in the canonical order as of its creation, the sequence
+// first. An entry that is not removed is visited exactly once, whatever else changes. An
+// added entry is visited if it sorts after the current one; a key that extends the sequence
+// sorts among the numbers.
 type Iter struct {
 	t    *Table
 	view *Version
-	i    int    // last index visited of the sequence
-	rest cursor // skips the sequence as it was at the start
+	i    int    // last visited index in the sequence
+	rest cursor // skips the original sequence
 }
 
 // Iter starts a traversal.
@@ -63,7 +62,7 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 		if v := c.index(it.i); v != nil {
 			return it.t.entry(item{indexKey(it.i), v})
 		}
-		if next := c.ceiling(it.i); next > 0 { // over all that was removed
+		if next := c.ceiling(it.i); next > 0 { // skip the removed indexes
 			it.i = min(next-1, n)
 		} else {
 			it.i = n
@@ -71,8 +70,8 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 	}
 	found := it.rest.next(c)
 	if found.val == nil && n > c.len() {
-		// The traversal has passed the indexes that it skipped after a hole, too: a
-		// key that is added before them is not visited if Next is called again.
+		// Move past the indexes skipped after a hole too, so that a later call to Next does
+		// not visit a key that is added before them.
 		if i := c.floor(n); i > 0 && it.rest.at.less(indexKey(i)) {
 			it.rest.at = indexKey(i)
 		}
@@ -80,8 +79,8 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 	return it.t.entry(found)
 }
 
-// Each calls yield for every entry in canonical order until it says false. The
-// table isn't to be changed meanwhile.
+// Each calls yield for each entry in canonical order until yield returns false. The table
+// must not be modified during the iteration.
 func (t *Table) Each(view *Version, yield func(k, v lua.LValue) bool) {
 	t.at(view).eachValue(func(k key, v lua.LValue) bool { return yield(t.luaKey(k), t.out(k, v)) })
 }

@@ -6,12 +6,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// key is a table key in the form that the tree sorts: first by n, then by s.
+// A key is a table key in sortable form, ordered by n and then by s. The values of n are:
 //
 //	1, 2                         false, true
 //	000f_ffff_ffff_ffff - fff0_0000_0000_0000  numbers -Inf to +Inf (all NaNs lie outside)
 //	fff1 and 48 bits             strings; the bits are the first six bytes
-//	fff2 and 48 bits             tables, functions...: the order of insertion (see refs)
+//	fff2 and 48 bits             tables, functions...: insertion order (see refs)
 type key struct {
 	n uint64
 	s string
@@ -28,7 +28,6 @@ const (
 	indexBound = 1 << 53 // largest index that can belong to a sequence
 )
 
-// less says whether a sorts before b.
 func (a key) less(b key) bool {
 	if a.n != b.n {
 		return a.n < b.n
@@ -36,7 +35,7 @@ func (a key) less(b key) bool {
 	return a.s < b.s
 }
 
-// same is a == b, without a look at the bytes of strings that n holds in full.
+// same reports whether a == b. It skips comparing strings that fit entirely in n.
 func (a key) same(b key) bool {
 	return a.n == b.n && len(a.s) == len(b.s) && (len(a.s) <= 6 || a.s == b.s)
 }
@@ -53,7 +52,7 @@ func stringKey(s string) key {
 	return key{n: keyStrMin | p, s: s}
 }
 
-// numberKey needs a number that isn't NaN.
+// numberKey returns the key for f, which must not be NaN.
 func numberKey(f float64) key {
 	b := math.Float64bits(f)
 	if f == 0 {
@@ -88,9 +87,9 @@ func (a key) number() float64 {
 	return math.Float64frombits(b)
 }
 
-// index is the key as a position in a sequence, 0 when it can't be one.
+// index returns the key as a sequence position, or 0 if it cannot be one.
 func (a key) index() int {
-	if a.n <= signBit || a.n > keyNumMax { // a positive number
+	if a.n <= signBit || a.n > keyNumMax { // not a positive number
 		return 0
 	}
 	return floatIndex(a.number())
@@ -107,7 +106,7 @@ func floatIndex(f float64) int {
 
 func indexKey(i int) key { return key{n: math.Float64bits(float64(i)) | signBit} }
 
-// value is the key as Lua has it; not for refs.
+// value returns the key as a Lua value. The key must not be a reference.
 func (a key) value() lua.LValue {
 	switch {
 	case a.n >= keyStrMin:
@@ -120,7 +119,7 @@ func (a key) value() lua.LValue {
 	return number(a.number())
 }
 
-// numbers that need no allocation of their own.
+// smallNumbers is the number of small integers that are preallocated.
 const smallNumbers = 1024
 
 var smallNumber = func() (out [smallNumbers]lua.LValue) {
@@ -130,12 +129,12 @@ var smallNumber = func() (out [smallNumbers]lua.LValue) {
 	return out
 }()
 
-// number is a canonical LNumber in a box of its own. The boxes that gopher-lua
-// makes share an allocation of 32: one number stored would keep all of it.
+// number returns f as a canonical, separately allocated LNumber. gopher-lua allocates
+// numbers in blocks of 32, so storing one of those would keep its whole block alive.
 func number(f float64) lua.LValue {
 	if f >= 0 && f < smallNumbers {
 		if i := int(f); float64(i) == f {
-			return smallNumber[i] // this is also where -0 becomes 0
+			return smallNumber[i] // also turns -0 into 0
 		}
 	}
 	if f != f {

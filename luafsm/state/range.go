@@ -2,20 +2,20 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// Range visits entries in the order of their keys: false, true, numbers
-// ascending, strings bytewise. Unlike Iter it gives the sequence no precedence,
-// and it skips keys that have no order, such as tables. The table may be changed
-// meanwhile: each step finds the entry next to the key visited last.
+// A Range visits entries in key order: false, true, numbers ascending, strings bytewise.
+// Unlike Iter, it does not put the sequence first, and it skips unordered keys such as
+// tables. The table may be modified during the iteration: each step finds the neighbour of
+// the last key visited.
 type Range struct {
 	t       *Table
 	view    *Version
 	cursor  cursor
-	started bool // else the cursor is at the first key to return, if that is there
+	started bool // if false, the cursor's own key is returned first, if present
 }
 
-// Range starts a traversal at the key from, or at the nearest one in the
-// direction of travel. Any value that isn't an ordered key, such as nil, starts
-// it at the first key, or with reverse at the last.
+// Range starts an iteration at the key from, or at the next key in the direction of
+// iteration. If from is not an ordered key (nil, for example), it starts at the first key,
+// or at the last if reverse is set.
 func (t *Table) Range(view *Version, from lua.LValue, reverse bool) Range {
 	at, _, err := t.keyOf(from)
 	open := err != nil || at == noKey || at.isRef()

@@ -6,11 +6,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// What the writer replaces stays in memory while a version that sees it is held. Those
-// versions are consecutive, so the bytes are booked to the newest of them, with the epoch of
-// the oldest. A version that is released passes its shares on to the one before it.
+// Data that the writer replaces stays in memory while any version that sees it is held.
+// Those versions are consecutive, so the bytes are attributed to the newest and tagged with
+// the epoch of the oldest. A released version passes its shares to its predecessor.
 
-// share is memory that the versions from an epoch up to the share's owner retain.
+// A share is memory retained by the versions from epoch from up to the share's owner.
 type share struct {
 	from  uint64
 	bytes int64
@@ -26,19 +26,19 @@ const (
 	nodeBytes    = 352
 )
 
-// Retained estimates the memory that only held versions need. Unlike Size it depends on the
-// history of this process. Only the writer may ask.
+// Retained estimates the memory that is kept alive only by held versions. Unlike Size, it
+// depends on this process's history. Only the writer may call it.
 func (s *Store) Retained() int64 {
 	s.reap()
 	return s.retained
 }
 
-// retain books what was made in an epoch and is now replaced by a copy.
+// retain accounts for data that was created in epoch and has been replaced by a copy.
 func (s *Store) retain(epoch uint64, bytes int) {
 	s.retainFor(int64(bytes), func(v *Version) bool { return v.epoch >= epoch })
 }
 
-// retainFor books bytes that the writer has dropped, if any version sees them.
+// retainFor accounts for bytes that the writer has dropped, if any version sees them.
 func (s *Store) retainFor(bytes int64, sees func(*Version) bool) {
 	n := len(s.versions)
 	if oldest := sort.Search(n, func(i int) bool { return sees(s.versions[i]) }); oldest < n {
@@ -57,7 +57,7 @@ func (v *Version) add(more share) {
 	v.shares = append(v.shares, more)
 }
 
-// bequeath passes on the shares of a released version, given the older ones that are held.
+// bequeath passes a released version's shares to the newest older version that sees them.
 func (s *Store) bequeath(v *Version, older []*Version) {
 	for _, sh := range v.shares {
 		if n := len(older); n > 0 && older[n-1].epoch >= sh.from {
@@ -69,10 +69,10 @@ func (s *Store) bequeath(v *Version, older []*Version) {
 	v.shares = nil
 }
 
-// retainOverwritten books the strings and tables that a call has removed from the state.
+// retainOverwritten accounts for the strings and tables that a call removed from the state.
 func (s *Store) retainOverwritten() {
-	// A node nearly always holds one version, and only briefly. To assume that it sees a short
-	// string spares most writes a lookup.
+	// A node nearly always holds one version, and only briefly. Assuming that this version
+	// sees a short string saves most writes a lookup.
 	const assumedBytesMax = 1 << 10
 	newest := s.versions[len(s.versions)-1]
 	for i := range s.log {
@@ -93,7 +93,7 @@ func (s *Store) retainOverwritten() {
 	}
 }
 
-// maySee reports whether v has the old value of e, or may have it at another position.
+// maySee reports whether v contains e's old value, or might at a shifted position.
 func (e *entry) maySee(v *Version) bool {
 	c, i := e.t.at(v), e.key.index()
 	return i > 0 && c.len() > 0 && e.t.rare().shifted > v.epoch || c.get(e.key, i) == e.old

@@ -5,40 +5,40 @@ import (
 	"sync/atomic"
 )
 
-// shape is the sorted keys of compact contents, other than those of the sequence.
-// Records with the same fields share one, so each pays only for its values.
+// A shape holds a compact content's sorted keys, excluding the sequence. Records with the
+// same fields share a shape, so each stores only its values.
 type shape struct {
 	keys    []key
-	id      uint32 // sum of the hashes of keys, unless it is private
-	misses  uint8  // shapes that had to be made on the way to this one
-	private bool   // its keys are data that other tables are unlikely to have: it is not cached
-	sparse  bool   // some of its keys may be indexes
-	wide    bool   // of a layout: it has trees instead of keys
+	id      uint32 // sum of the keys' hashes; unused if private
+	misses  uint8  // cache misses on the way to this shape
+	private bool   // not cached, because other tables are unlikely to have these keys
+	sparse  bool   // some keys may be indexes
+	wide    bool   // the enclosing layout has trees instead of keys
 }
 
 const (
-	shapeKeysMax  = nodeMax // they are searched linearly, and widen puts them in one node
+	shapeKeysMax  = nodeMax // keys are searched linearly, and widen puts them in one node
 	shapeKeyBytes = 64      // longer keys are data, not field names
-	// shapeMissesMax ends the making of shapes for a small map whose keys come
-	// and go: nothing would share them, and a tree is cheaper to change.
+	// shapeMissesMax stops creating shapes for a small map whose keys keep changing: no
+	// table would share them, and a tree is cheaper to update.
 	shapeMissesMax = shapeKeysMax + 16
 	shapeWays      = 4
-	// smallKeysMax bounds the keys of a private or sparse shape. Trees for so few would
-	// take more memory than their table counts against the quota.
+	// smallKeysMax limits the keys of a private or sparse shape. For so few keys, trees
+	// would use more memory than the table counts against the quota.
 	smallKeysMax = 8
-	// shapeIndexMax is the largest index that is taken for a field name.
+	// shapeIndexMax is the largest index that is treated as a field name.
 	shapeIndexMax = 64
 )
 
 // noKeys is the layout of empty tables and plain lists.
 var noKeys layout
 
-// shapes caches recent shapes by id, for all stores of the process. It only saves
-// memory: a shape that is evicted lives on in its tables, and no result or charge
-// depends on which of two equal shapes a table has.
+// shapes caches recent shapes by id for all stores in the process. It only saves memory: an
+// evicted shape stays valid for its tables, and no result or charge depends on which of two
+// equal shapes a table uses.
 var shapes [1024][shapeWays]atomic.Pointer[layout]
 
-// find is the position of k, -1 if it isn't there.
+// find returns the position of k, or -1 if it is absent.
 func (s *shape) find(k key) int {
 	for j := range s.keys {
 		if s.keys[j].same(k) {
@@ -48,8 +48,8 @@ func (s *shape) find(k key) int {
 	return -1
 }
 
-// toggled is the layout without k, which is at j, or with it if j is -1; and the
-// position of k. The layout is nil if the keys don't suit a shape.
+// toggled returns the layout with k removed from position j, or added if j is -1, and k's
+// position. The layout is nil if the resulting keys are unsuitable for a shape.
 func (s *shape) toggled(k key, j int) (*layout, int) {
 	next, added, rest := *s, 0, j+1
 	switch {
@@ -98,13 +98,13 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 	return l, j
 }
 
-// newLayout returns a compact layout like s with n keys that are yet to be set.
+// newLayout returns a compact layout like s with n keys for the caller to fill in.
 func newLayout(s shape, n int) *layout {
 	if n != 1 {
 		s.keys = make([]key, n)
 		return &layout{shape: s}
 	}
-	both := &struct { // fills one allocation class, where two objects would not
+	both := &struct { // fills one size class exactly, unlike two allocations
 		layout
 		key [1]key
 	}{}

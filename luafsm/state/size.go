@@ -8,25 +8,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The size of a state is a function of its content, so all replicas agree on it
-// whatever their architecture, build or history: TableBytes for each table,
-// EntryBytes for each entry, and the length of each string, as key or value. It is
-// chosen to be close to the memory that common data takes.
+// A state's size depends only on its content, so replicas agree on it regardless of
+// architecture, build or history. It is TableBytes per table, EntryBytes per entry, plus
+// the length of every string key and value, which approximates typical memory use.
 const (
 	TableBytes = 128
 	EntryBytes = 64
 )
 
-// Size is that of the state after the last Commit or Rollback.
+// Size returns the size of the state after the last Commit or Rollback.
 func (s *Store) Size() int64 { return s.sum.bytes }
 
-// Size is that of a table in the state with all that is in it, after the last
-// Commit. Only the writer may ask.
+// Size returns the size of a table in the state, including nested tables, after the last
+// Commit. Only the writer may call it.
 func (t *Table) Size() int64 { return TableBytes + t.h.sum.bytes }
 
-// Measure reads a dump in constant memory. For each entry of a section it calls yield
-// with what the entry adds to the section's Size, and with the size of its value
-// alone. It checks neither the order of the keys nor the digest.
+// Measure reads a dump in constant memory. For each entry of a section, it calls yield with
+// the entry's contribution to the section's Size and the size of its value alone. It
+// verifies neither the key order nor the digest.
 func Measure(dump io.Reader, yield func(section string, k lua.LValue, entry, value int64)) error {
 	if err := readDumpHead(dump); err != nil {
 		return err
@@ -46,13 +45,13 @@ func Measure(dump io.Reader, yield func(section string, k lua.LValue, entry, val
 	}
 }
 
-// measureTable returns the size of the next table, and reports its entries to yield
-// unless that is nil.
+// measureTable returns the size of the next table and passes its entries to yield, if not
+// nil.
 func (rs *restorer) measureTable(depth int, yield func(k lua.LValue, entry, value int64)) (int64, error) {
 	if depth > DepthMax {
 		return 0, fmt.Errorf("%w: %w", ErrDump, ErrDepth)
 	}
-	n, m, err := rs.tableHead(&Table{}) // takes the form, which has no size
+	n, m, err := rs.tableHead(&Table{}) // a dummy table receives the form, which has no size
 	size := int64(TableBytes)
 	for i := uint64(0); err == nil && (i < n || i-n < m); i++ {
 		k, entry, value := number(float64(i+1)), int64(EntryBytes), int64(0)
@@ -71,7 +70,7 @@ func (rs *restorer) measureTable(depth int, yield func(k lua.LValue, entry, valu
 	return size, err
 }
 
-// measureValue returns the next key or value, LNil for a table, and its size.
+// measureValue returns the next key or value (LNil for a table) and its size.
 func (rs *restorer) measureValue(depth int) (lua.LValue, int64, error) {
 	if err := rs.fill(); err != nil {
 		return nil, 0, err

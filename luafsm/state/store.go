@@ -7,62 +7,62 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// DepthMax is how deep tables may be nested in an object's state, the object's
-// table being the first.
+// DepthMax is the maximum nesting depth of an object's state, counting the object's table.
 const DepthMax = 100
 
 // ObjectsSection is the section that Root returns.
 const ObjectsSection = "objects"
 
-// Store is the tables of one machine and the versions of its state.
+// A Store holds the tables and versions of one state machine.
 type Store struct {
-	// Bytes counts the lengths of long strings put into tables, as keys and as
-	// values, and of those they replace in the state: a string that sits in many
-	// places is hashed, encoded and dumped as often as that.
+	// Bytes sums the lengths of long strings stored in tables as keys or values, and of the
+	// strings they replace in the state. A string counts each time it is stored, because
+	// each occurrence is hashed, encoded and dumped separately.
 	Bytes uint64
-	// Overwritten is the part of Bytes that was in the state before, and so takes no new memory.
+	// Overwritten is the part of Bytes that was already in the state and needs no new
+	// memory.
 	Overwritten uint64
-	// Slots counts entries created, Work entries moved within a sequence by Insert
-	// and Remove, looked at by Commit, and for keys without an order of their own.
-	// Moves counts entries that joined or left a sequence because a hole before them
-	// was filled or made, in the state twice; that takes no time, but machine
-	// version 1 has a price for it. The machine charges for them and sets them back.
+	// Slots counts created entries. Work counts entries shifted by Insert and Remove or
+	// examined by Commit, plus the cost of reference keys. Moves counts entries that joined
+	// or left a sequence because an earlier hole was filled or created, doubled in the
+	// state; this takes no time, but machine version 1 charges for it. The state machine
+	// charges for these counters and resets them.
 	Slots, Work, Moves uint64
 
-	// Fresh is asked by Commit for each table that is new to the state, with the
-	// count of its entries; its error ends the Commit. nil is never asked.
+	// Fresh, if not nil, is called by Commit with the number of entries of each table that
+	// is new to the state. An error aborts the commit.
 	Fresh func(entries int) error
 
-	// Admit is asked by Commit last, when the sizes include the writes of the
-	// call; its error ends the Commit. nil is never asked.
+	// Admit, if not nil, is called at the end of Commit, when the sizes include the call's
+	// writes. An error aborts the commit.
 	Admit func() error
 
 	// KeepRemovedKeys lets a table that enters the state remember the tables and
 	// functions that were once its keys, as machine versions 1 and 2 do.
 	KeepRemovedKeys bool
 
-	sections []root // sorted by name; replaced, never changed in place
+	sections []root // sorted by name; never modified in place
 	sum      total
 
-	// epoch is that of present writes, live that of the newest version held:
-	// what is newer than live no version can see. live < epoch.
+	// epoch is the epoch of current writes, and live that of the newest held version. No
+	// version sees anything newer than live. Invariant: live < epoch.
 	epoch, live uint64
-	changed     bool // since the last Publish
+	changed     bool // modified since the last Publish
 	versions    []*Version
-	retained    int64       // sum of their shares
-	released    atomic.Bool // some version was
-	shadow      []*Table    // tables with a content that only versions see
-	sweep       []*Table    // others of them, which Sweep has yet to look at
-	stale       bool        // a version was released since shadow was looked at
-	added       int         // to shadow since the last Begin or Publish
+	retained    int64       // sum of the versions' shares
+	released    atomic.Bool // a version was released since the last reap
+	shadow      []*Table    // tables with an old content that only versions see
+	sweep       []*Table    // tables taken from shadow that Sweep has yet to visit
+	stale       bool        // a version was released since shadow was last swept
+	added       int         // tables added to shadow since the last Begin or Publish
 
 	frames  []frame
 	log     []entry
 	touched []touched
 	check   check
 
-	observer Observer // nil: nobody watches
-	fork     *fork    // nil: the store is none
+	observer Observer // may be nil
+	fork     *fork    // nil unless the store is a fork
 	changes  changes
 }
 
@@ -85,7 +85,7 @@ const (
 	opRemove
 )
 
-// entry of the undo log: one write to a table that is in the state.
+// An entry in the undo log records one write to a table in the state.
 type entry struct {
 	op       op
 	t        *Table
@@ -97,11 +97,11 @@ type entry struct {
 // NewStore returns an empty store.
 func NewStore() *Store { return &Store{epoch: 1} }
 
-// Root is the table of objects: their names and their states.
+// Root returns the table that maps object names to their states.
 func (s *Store) Root() *Table { return s.Section(ObjectsSection) }
 
-// Section is a root of the state: versioned, digested and dumped like all
-// others. A section that is empty counts as none.
+// Section returns the named top-level table of the state, creating it if necessary. All
+// sections are versioned, digested and dumped. An empty section counts as absent.
 func (s *Store) Section(name string) *Table {
 	i, ok := findSection(s.sections, name)
 	if ok {
@@ -123,19 +123,19 @@ func findSection(l []root, name string) (int, bool) {
 	return len(l), false
 }
 
-// Digest is that of the state after the last Commit or Rollback.
+// Digest returns the digest of the state after the last Commit or Rollback.
 func (s *Store) Digest() Digest { return s.sum.hash.digest() }
 
-// Begin starts a call. Calls nest: all that was committed within an outer
-// transaction goes when that is rolled back, which makes a dry run.
+// Begin starts a transaction. Transactions nest: rolling back an outer one undoes
+// everything committed inside it, which is how dry runs work.
 func (s *Store) Begin() {
 	s.tidy()
 	s.frames = append(s.frames, frame{log: len(s.log), touched: len(s.touched), sum: s.sum})
 }
 
-// Commit ends a call and keeps what it wrote. It looks at what the call wrote
-// only and adds to Work what it did. An error is ErrTree or that of Fresh or Admit;
-// the caller then calls Rollback.
+// Commit ends a transaction and keeps its writes. It examines only what was written, and
+// adds its cost to Work. If it returns an error (ErrTree, or one from Fresh or Admit), the
+// caller must call Rollback.
 func (s *Store) Commit() error {
 	f := &s.frames[len(s.frames)-1]
 	if err := s.settle(f); err != nil {
@@ -164,7 +164,7 @@ func (s *Store) end() {
 	s.frames = s.frames[:len(s.frames)-1]
 }
 
-// dropAll empties a list for the next call. What one huge call made of it isn't kept.
+// dropAll empties a slice for reuse by the next call, or frees it if it has grown large.
 func dropAll[T any](l []T) []T {
 	const keepMax = 1 << 14 // about what a call writes in a third of the default budget
 	if cap(l) > keepMax {
@@ -174,7 +174,7 @@ func dropAll[T any](l []T) []T {
 	return l[:0]
 }
 
-// Rollback ends a call and undoes what it wrote.
+// Rollback ends a transaction and undoes its writes.
 func (s *Store) Rollback() {
 	f := &s.frames[len(s.frames)-1]
 	slots, work, moves := s.Slots, s.Work, s.Moves

@@ -11,23 +11,20 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The check at the end of a call.
+// This file implements the check that the state is still a tree when a call commits.
 //
-// Before the call the tables in the state form a tree. The log has every edge
-// (a table, a table in it) that the call removed or added, so the old tree
-// falls into pieces: a piece starts at a section, at a table that lost its
-// place, or at a table that got another one, and ends where the next piece
-// starts. Tables that are new to the state are pieces of their own. The edges
-// between pieces are then followed from the sections: a piece reached twice
-// sits in two places, one that is never reached is garbage, whatever it holds.
-// No table is looked at but those written, those that are new, and those above
-// them.
+// The undo log records every parent-child edge that the call removed or added. These cut
+// the old tree into pieces: a piece starts at a section, or at a table that lost or gained
+// a parent, and ends where other pieces start. Each table that is new to the state is a
+// piece of its own. The check follows the edges between pieces from the sections. A piece
+// that is reached twice has two parents; one that is never reached is garbage, whatever it
+// holds. Only written tables, new tables and their ancestors are examined.
 
-// ErrTree is what Commit returns, for errors.Is, when the call leaves the state no
-// tree of values.
+// ErrTree is wrapped by the error that Commit returns when the state is no longer a tree of
+// plain values.
 var ErrTree = errors.New("state is not a tree of values")
 
-// textError is one of the package's errors with a text of its own.
+// A textError wraps one of the package's sentinel errors, replacing its message.
 type textError struct {
 	is   error
 	text string
@@ -40,7 +37,7 @@ func treeError(format string, args ...any) error {
 	return &textError{ErrTree, fmt.Sprintf(format, args...)}
 }
 
-// check is the working space of one check, kept for the next.
+// check is scratch space for the tree check, reused between commits.
 type check struct {
 	nodes  []checkNode
 	deltas []delta
@@ -48,47 +45,46 @@ type check struct {
 	queue  []int32
 }
 
-// checkNode is a table that the check came across. Nodes are numbered in the order
-// of the log, which is the same on every replica.
+// A checkNode is a table that the check has visited. Nodes are numbered in undo log order,
+// which is the same on every replica.
 type checkNode struct {
 	t       *Table
-	fresh   bool  // not in the state before
-	lost    bool  // its old place is gone
+	fresh   bool  // new to the state
+	lost    bool  // removed from its old parent
 	cut     bool  // starts a piece
-	placed  bool  // reached
-	scanned bool  // for values that must not be
-	parent  int32 // node it was reached from
-	first   int32 // first of its piece's edges, -1 if none
+	placed  bool  // reachable from a section
+	scanned bool  // already searched for invalid values
+	parent  int32 // node that it was reached from
+	first   int32 // first edge of its piece, or -1
 	last    int32
 }
 
-// delta is one edge that the log added or removed.
+// A delta is an edge that the call added or removed.
 type delta struct {
 	from, to int32
 	by       int32
-	at       int32 // position in the log
+	at       int32 // position in the undo log
 }
 
-// edge of a piece to another, or to a value that must not be.
+// An edge leads from a piece to another piece, or to a fault (an invalid value).
 type edge struct {
 	from *Table
-	to   int32 // node; -1 for a fault
-	next int32 // of the same piece
+	to   int32 // node index, or -1 for a fault
+	next int32 // next edge of the same piece
 
-	key   key    // of the fault; noKey: the table itself
-	fault string // what is wrong
+	key   key    // key of the invalid value, or noKey if the table itself is invalid
+	fault string // error message
 }
 
-// fault adds what must not be in the state: in t, at k or, with noKey, t itself.
+// fault records that t's value at k, or t itself if k is noKey, is invalid in the state.
 func (c *check) fault(t *Table, k key, text string) {
 	c.edges = append(c.edges, edge{from: t, to: -1, key: k, fault: text})
 }
 
-// badValue is the fault of a value that is no data.
+// badValue returns the error message for a value that cannot be replicated.
 func badValue(v lua.LValue) string { return plural(v) + " can't be replicated" }
 
-// settle makes the headers and the digest right after the writes of f, or says
-// why they can't be.
+// settle checks the tree and updates the headers and the digest after f's writes.
 func (s *Store) settle(f *frame) error {
 	if s.collect(f) {
 		if err := s.checkTree(); err != nil {
@@ -103,7 +99,7 @@ func (s *Store) settle(f *frame) error {
 	return nil
 }
 
-// nodeOf gives t a node.
+// nodeOf returns the index of t's node, creating it if necessary.
 func (s *Store) nodeOf(t *Table) int32 {
 	c := &s.check
 	r := s.touch(t)
@@ -114,7 +110,7 @@ func (s *Store) nodeOf(t *Table) int32 {
 	return r.node
 }
 
-// checked is the node of t, nil if the check has not come across it.
+// checked returns t's node, or nil if the check has not visited t.
 func (s *Store) checked(t *Table) *checkNode {
 	c := &s.check
 	if r := s.touchedOf(t); r != nil && int(r.node) < len(c.nodes) && c.nodes[r.node].t == t {
@@ -123,8 +119,7 @@ func (s *Store) checked(t *Table) *checkNode {
 	return nil
 }
 
-// collect takes the edges from the log; false says that there are none, nor
-// values that must not be.
+// collect gathers edges from the undo log and reports whether it found any, or any faults.
 func (s *Store) collect(f *frame) bool {
 	c := &s.check
 	c.reset()
@@ -151,8 +146,8 @@ func (s *Store) collect(f *frame) bool {
 	return faults || len(c.deltas) > 0
 }
 
-// collectFaults adds an edge for each value in the log that must not be and is
-// still there.
+// collectFaults records a fault for each invalid value that was written and is still
+// present.
 func (s *Store) collectFaults(f *frame) {
 	c := &s.check
 	for i := f.log; i < len(s.log); i++ {
@@ -167,7 +162,7 @@ func (s *Store) collectFaults(f *frame) {
 		if e.op == opSet || c.nodes[n].scanned {
 			continue
 		}
-		c.nodes[n].scanned = true // what was inserted may have moved since
+		c.nodes[n].scanned = true // an inserted value may have been shifted since
 		s.Work += uint64(e.t.Count(nil))
 		e.t.at(nil).eachValue(func(k key, v lua.LValue) bool {
 			if _, ok := TableOf(v); !ok && !plain(v) {
@@ -187,7 +182,7 @@ func plain(v lua.LValue) bool {
 }
 
 func (c *check) reset() {
-	if len(c.nodes)+len(c.deltas)+len(c.edges)+len(c.queue) == 0 { // after most calls
+	if len(c.nodes)+len(c.deltas)+len(c.edges)+len(c.queue) == 0 { // the common case
 		return
 	}
 	c.nodes, c.deltas, c.edges, c.queue = dropAll(c.nodes), dropAll(c.deltas), dropAll(c.edges), dropAll(c.queue)
@@ -205,7 +200,7 @@ func (s *Store) checkTree() error {
 	return s.relink()
 }
 
-// sumDeltas turns the deltas into edges: what is added and not removed again.
+// sumDeltas cancels additions against removals and turns the net additions into edges.
 func (s *Store) sumDeltas() {
 	c := &s.check
 	slices.SortFunc(c.deltas, func(a, b delta) int {
@@ -233,11 +228,10 @@ func (s *Store) sumDeltas() {
 	}
 }
 
-// walkFresh adds the edges out of tables that are new to the state, and what
-// must not be in them.
+// walkFresh adds the outgoing edges and the faults of tables that are new to the state.
 func (s *Store) walkFresh() error {
 	c := &s.check
-	for i := 0; i < len(c.nodes); i++ { // nodes grow as the walk goes on
+	for i := 0; i < len(c.nodes); i++ { // the loop appends to c.nodes
 		n := &c.nodes[i]
 		if !n.fresh {
 			continue
@@ -274,7 +268,7 @@ func (s *Store) walkFresh() error {
 	return nil
 }
 
-// group finds where the pieces start and gives each its edges.
+// group marks the start of each piece and assigns the edges to their pieces.
 func (s *Store) group() {
 	c := &s.check
 	for i := range c.edges {
@@ -286,7 +280,7 @@ func (s *Store) group() {
 		n := &c.nodes[i]
 		n.cut = n.cut || n.lost || n.fresh || n.t.is(section)
 	}
-	for i, n := 0, len(c.nodes); i < n; i++ { // the old place of a table that got another
+	for i, n := 0, len(c.nodes); i < n; i++ { // a table that gained a parent may still have its old one
 		if m := &c.nodes[i]; m.cut && !m.fresh && !m.lost && m.t.h.parent != nil {
 			c.edges = append(c.edges, edge{from: m.t.h.parent, to: int32(i)})
 		}
@@ -303,7 +297,7 @@ func (s *Store) group() {
 	}
 }
 
-// top is the table at which the piece of t starts.
+// top returns the root of the piece that contains t.
 func (s *Store) top(t *Table) *Table {
 	for {
 		if n := s.checked(t); n != nil && n.cut || t.h.parent == nil {
@@ -314,7 +308,7 @@ func (s *Store) top(t *Table) *Table {
 	}
 }
 
-// place follows the edges from the sections.
+// place follows the edges from the sections, failing on a fault or a table reached twice.
 func (s *Store) place() error {
 	c := &s.check
 	for i := range c.nodes {
@@ -329,7 +323,7 @@ func (s *Store) place() error {
 			if e.to < 0 {
 				return treeError("%s: %s", s.pathOf(e.from, e.key), e.fault)
 			}
-			from := s.nodeOf(e.from) // may move the nodes
+			from := s.nodeOf(e.from) // may reallocate c.nodes
 			to := &c.nodes[e.to]
 			if to.placed {
 				return s.twoPlaces(e)
@@ -341,9 +335,8 @@ func (s *Store) place() error {
 	return nil
 }
 
-// relink makes the headers follow: old places are left, then new ones taken,
-// from the leaves up, so that heights and sums of new tables are complete when
-// they are counted.
+// relink updates the headers. It detaches tables from their old parents, then attaches them
+// bottom-up, so that a new table's height and sum are complete when it is counted.
 func (s *Store) relink() error {
 	c := &s.check
 	for i := range c.nodes {
@@ -386,7 +379,7 @@ func tooDeep(path string) error {
 	return treeError("%s: tables are nested deeper than %d", path, DepthMax)
 }
 
-// highest is the path of the first table in a section that is nested too deep.
+// highest returns the path of the first table in a section that is nested too deeply.
 func (s *Store) highest(sec *Table) (path string) {
 	sec.at(nil).eachValue(func(k key, v lua.LValue) bool {
 		if sub := s.tableIn(v); sub != nil && sub.h.parent == sec && sub.height() > DepthMax {
@@ -397,14 +390,13 @@ func (s *Store) highest(sec *Table) (path string) {
 	return path
 }
 
-// adopt computes the sum of a table that comes into the state. The tables in it
-// were adopted before it.
+// adopt computes the sum of a table that enters the state, after its children were adopted.
 func (s *Store) adopt(t *Table) {
 	s.touch(t)
 	t.inState = true
 	t.trim()
 	if e := t.rare(); e.refs != nil && !s.KeepRemovedKeys {
-		e.refs = nil // all of them were removed, and a dump doesn't have them
+		e.refs = nil // all reference keys have been removed, and dumps omit them
 	}
 	t.at(nil).eachValue(func(k key, v lua.LValue) bool {
 		if sub, ok := TableOf(v); ok {
@@ -419,7 +411,7 @@ func (s *Store) adopt(t *Table) {
 	})
 }
 
-// rekey tells the tables that sit under another key than before.
+// rekey updates the headers of tables whose key has changed.
 func (s *Store) rekey(f *frame) {
 	for i := f.log; i < len(s.log); i++ {
 		e := &s.log[i]
@@ -435,8 +427,8 @@ func (s *Store) rekey(f *frame) {
 	}
 }
 
-// rekeyRange does it for indexes that an insert or remove has moved. Some may
-// have left the sequence since.
+// rekeyRange rekeys the tables at indexes that an insert or remove shifted. Some may have
+// left the sequence since.
 func (s *Store) rekeyRange(t *Table, from, to int) {
 	c := t.at(nil)
 	for i := from; i <= to; i++ {
@@ -447,21 +439,21 @@ func (s *Store) rekeyRange(t *Table, from, to int) {
 }
 
 func (s *Store) rekeyOne(t *Table, k key) {
-	if t.h.place.key() != k { // else climb counts it, if it is new
+	if t.h.place.key() != k { // otherwise climb counts it, if it is new
 		s.touch(t)
 		t.h.place = placeOf(k)
 		s.recount(t)
 	}
 }
 
-// climb brings a changed sum up to the section and the store.
+// climb propagates a change in t's sum up to its section and the store.
 func (s *Store) climb(t *Table) {
 	for t != nil && (t.h.parent != nil || t.is(section)) && s.recount(t) {
 		t = t.h.parent
 	}
 }
 
-// twoPlaces is the error for an edge to a table that is placed already.
+// twoPlaces returns the error for an edge to a table that was already reached.
 func (s *Store) twoPlaces(e *edge) error {
 	to := &s.check.nodes[e.to]
 	how := "in two places"
@@ -482,7 +474,7 @@ func (s *Store) twoPlaces(e *edge) error {
 	return treeError("a table sits %s: %s and %s; use copy(t)", how, first, s.pathOf(e.from, e.from.find(to.t, nth)))
 }
 
-// above is the table that t is placed in, as far as the check knows.
+// above returns t's parent according to the check so far.
 func (s *Store) above(t *Table) *Table {
 	if n := s.checked(t); n != nil {
 		if n.parent >= 0 {
@@ -495,7 +487,7 @@ func (s *Store) above(t *Table) *Table {
 	return t.h.parent
 }
 
-// find looks for the key of occurrence number nth of sub in t; only errors need it.
+// find returns the key of the nth occurrence of sub in t. It is used only for errors.
 func (t *Table) find(sub *Table, nth int) (found key) {
 	t.at(nil).eachValue(func(k key, v lua.LValue) bool {
 		if t.store.tableIn(v) == sub {
@@ -509,11 +501,11 @@ func (t *Table) find(sub *Table, nth int) (found key) {
 	return found
 }
 
-// pathDepthMax bounds the path of an error.
+// pathDepthMax limits the number of keys in an error's path.
 const pathDepthMax = DepthMax + 2
 
-// pathOf is the path of what t has at k, or, with noKey, of t: section.key.key, that
-// of an object without its section.
+// pathOf returns the path of t[k], or of t if k is noKey, as section.key.key. The objects
+// section is omitted.
 func (s *Store) pathOf(t *Table, k key) string {
 	var keys []key
 	if k != noKey {
@@ -537,7 +529,7 @@ func (s *Store) pathOf(t *Table, k key) string {
 	return p
 }
 
-// objectPath is the path of the object, or another entry of a section, that t is in.
+// objectPath returns the path of the object, or other section entry, that contains t.
 func (s *Store) objectPath(t *Table) string {
 	for range 1 << 20 {
 		up := s.above(t)
@@ -558,11 +550,10 @@ func (s *Store) sectionPath(t *Table) string {
 	return "?"
 }
 
-// pathBytesMax is about how long the path of an error gets.
+// pathBytesMax is the approximate length limit of an error's path.
 const pathBytesMax = 256
 
-// joinPath appends a key to a path as one would write it, and says "..." for
-// those at which the path is long enough.
+// joinPath appends a key to a path in Lua syntax, truncating a long path with "...".
 func joinPath(p string, k key) string {
 	const more = "..."
 	switch {
@@ -595,7 +586,7 @@ func joinPath(p string, k key) string {
 	return p + "[false]"
 }
 
-// IsName says whether s can be a name in a script.
+// IsName reports whether s has the syntax of a Lua identifier and is at most 64 bytes long.
 func IsName(s string) bool {
 	const nameMax = 64
 	if len(s) > nameMax {

@@ -2,26 +2,26 @@ package state
 
 import "sync/atomic"
 
-// Version is the state as it was at one Publish. It is held until as many
-// Releases as Retains, the one of Publish included.
+// A Version is an immutable view of the state as of one Publish. It is reference-counted:
+// it is held until Publish and every Retain have been matched by a Release.
 type Version struct {
 	store    *Store
 	epoch    uint64
 	digest   Digest
 	sections []root
-	fork     *fork // nil: no view of a fork
+	fork     *fork // nil unless this is a fork's view
 	refs     atomic.Int64
-	shares   []share // see retained.go; the writer's
+	shares   []share // see retained.go; used only by the writer
 }
 
-// Publish returns the present state as a version, retained for the caller. It
-// takes the same short time whatever the size of the state. It isn't to be
-// called between Begin and Commit.
+// Publish returns the current state as a version, which the caller must release. Its cost
+// is independent of the state's size. It must not be called during a transaction.
 func (s *Store) Publish() *Version {
 	if len(s.frames) > 0 {
 		panic("state: Publish within a call")
 	}
-	// The last version in the list is an older state if the one published last was reaped.
+	// Check the epoch: if the latest version was reaped, the last in the list is out of
+	// date.
 	if n := len(s.versions); n > 0 && !s.changed && s.versions[n-1].epoch == s.epoch-2 && s.versions[n-1].tryRetain() {
 		return s.versions[n-1]
 	}
@@ -30,7 +30,7 @@ func (s *Store) Publish() *Version {
 	v.refs.Store(1)
 	s.versions = append(s.versions, v)
 	s.live = s.epoch
-	s.epoch += 2 // the one between is that of the version's forks
+	s.epoch += 2 // the skipped epoch is reserved for the version's forks
 	s.changed = false
 	return v
 }
@@ -48,14 +48,15 @@ func (v *Version) tryRetain() bool {
 	}
 }
 
-// Retain holds v once more; the caller holds it already.
+// Retain adds a reference to v. The caller must already hold one.
 func (v *Version) Retain() {
 	if !v.tryRetain() {
 		panic("state: Retain of a released version")
 	}
 }
 
-// Release lets go of v. After the last, no table may be read with it.
+// Release drops a reference to v. After the last Release, v must not be used to read
+// tables.
 func (v *Version) Release() {
 	n := v.refs.Add(-1)
 	if n < 0 {
@@ -66,13 +67,13 @@ func (v *Version) Release() {
 	}
 }
 
-// Digest of the state at v.
+// Digest returns the digest of the state at v.
 func (v *Version) Digest() Digest { return v.digest }
 
-// Root is the table of objects at v; nil if there was none.
+// Root returns the table of objects at v, or nil if there is none.
 func (v *Version) Root() *Table { return v.Section(ObjectsSection) }
 
-// Section is a root of the state at v; nil if it wasn't there.
+// Section returns the named section at v, or nil if there is none.
 func (v *Version) Section(name string) *Table {
 	if i, ok := findSection(v.sections, name); ok {
 		return v.sections[i].t
@@ -80,13 +81,13 @@ func (v *Version) Section(name string) *Table {
 	return nil
 }
 
-// Versions is how many are held.
+// Versions returns the number of versions that are held.
 func (s *Store) Versions() int {
 	s.reap()
 	return len(s.versions)
 }
 
-// reap forgets the versions that were released.
+// reap removes released versions from the store.
 func (s *Store) reap() {
 	if !s.released.Swap(false) {
 		return
@@ -108,9 +109,9 @@ func (s *Store) reap() {
 	s.stale = true
 }
 
-// sweepStep is how many tables a Begin or Publish looks at after a version was
-// released: few enough to take a few microseconds. To them come two for each table that
-// the last call has added, so that what is left stays in proportion to what is held.
+// sweepStep is the number of tables that Begin or Publish sweeps after a release, which
+// takes a few microseconds. They sweep two more for each table that the last call added to
+// shadow, so that the backlog stays proportional to the data that versions hold.
 const sweepStep = 32
 
 func (s *Store) tidy() {
@@ -120,9 +121,8 @@ func (s *Store) tidy() {
 	s.added = 0
 }
 
-// Sweep drops the contents that released versions have left in up to max
-// tables, and says whether more are left to look at. Begin does it too;
-// a caller that is idle may do more.
+// Sweep frees the contents that only released versions needed, in up to max tables, and
+// reports whether work remains. Begin sweeps a little; an idle caller may do more.
 func (s *Store) Sweep(max int) bool {
 	s.reap()
 	for ; max > 0; max-- {
@@ -145,8 +145,8 @@ func (s *Store) Sweep(max int) bool {
 	return len(s.sweep) > 0 || s.stale
 }
 
-// prune cuts from the chain of c the contents that no version sees: content p,
-// followed by q, is seen by the versions of epochs p.epoch to q.epoch-1.
+// prune unlinks the contents that no version sees from c's chain. A content p that was
+// replaced by q is visible to versions with epochs from p.epoch to q.epoch-1.
 func (s *Store) prune(c *content) {
 	i := len(s.versions) // versions[i:] see a newer content
 	for q := c; ; {
