@@ -14,30 +14,29 @@ import (
 )
 
 const (
-	// clientsMax bounds connections of clients, filesReserved what they and unproven ones
-	// leave of the process's files for the log, snapshots, peers and gossip: a log that
-	// can't open its next segment ends the node.
+	// clientsMax bounds client connections. filesReserved is the number of file descriptors
+	// kept free for the log, snapshots, peers and gossip, because failing to open the next
+	// log segment stops the node.
 	clientsMax    = 12_000
 	filesReserved = 96
-	// unprovenMax bounds connections that have not said or proven who they are, in each
-	// of the first two queues. A program may open hundreds in a moment, and speak after that. One
-	// that stops in the middle of its greeting takes 33 KB.
+	// unprovenMax bounds the unauthenticated connections in each of the first two queues. A
+	// program may open hundreds at once before it writes to any. A connection that stalls
+	// in its handshake uses 33 KB.
 	unprovenMax = 1024
-	// streamersMax bounds those of them that speak HTTP/2: each may have a hundred requests
-	// under way that are refused, and take nothing of the answers.
+	// streamersMax bounds the unauthenticated HTTP/2 connections. Each may have a hundred
+	// rejected requests in flight and never read the responses.
 	streamersMax = 64
 )
 
-// unprovenLimit is how many unproven connections there may be in each of the first two
-// queues, and clientsLimit how many clients.
+// unprovenLimit and clientsLimit scale unprovenMax and clientsMax to the node's resources.
 func unprovenLimit() int { return min(unprovenMax, max(FilesMax()-filesReserved, 8)/8) }
 
 func (n *Node) clientsLimit() int {
 	return max(4, min(clientsMax, n.connectionsMax(), FilesMax()-filesReserved-2*unprovenLimit()))
 }
 
-// usersLimit is the number of clients at which users and HTTP are refused. The rest is reserved for
-// administrators: else one user could keep out the one who wants to remove it.
+// usersLimit returns the number of clients at which users and HTTP are rejected. The rest
+// is reserved for administrators, so that a user can't lock them out.
 func (n *Node) usersLimit() int { return n.clientsLimit() - max(n.clientsLimit()/8, 1) }
 
 // countClient counts a connection unless the node is at usersLimit. n.clients.Add(-1) undoes that.
@@ -50,18 +49,19 @@ func (n *Node) countClient() bool {
 	return false
 }
 
-// admitClient counts a connection of the native protocol until leave is called. If the reserve
-// is full too, an administrator takes the place of the oldest in it: without a key, everybody is one.
+// admitClient counts a native protocol connection until leave is called. If the reserve is
+// full too, an administrator evicts its oldest connection, since without a key every client
+// is an administrator.
 func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	switch _, inProcess := c.socket.(pipeEnd); {
-	case inProcess: // takes no file, and HTTP needs one for its probes
+	case inProcess: // uses no file descriptor, and HTTP probes depend on it
 		return func() {}, nil
 	case n.countClient():
 		return func() { n.clients.Add(-1) }, nil
 	case c.user.Name != "" && !c.user.Rights.Allow(access.Need{Right: access.Admin}):
 		return nil, fmt.Errorf("node %s has %d clients, the most that its memory and open file limit allow", n.cfg.Name, n.usersLimit())
 	}
-	entry := &caller{Conn: c.socket} // stays in its queue when the socket is greeted
+	entry := &caller{Conn: c.socket} // a separate entry, which stays queued after the handshake
 	n.unproven.enter(entry, reserved, n.clientsLimit()-n.usersLimit())
 	n.clients.Add(1)
 	return func() {
@@ -70,8 +70,8 @@ func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	}, nil
 }
 
-// unprovenLimitNow may be higher than unprovenLimit while the cluster has no key. Then an unproven
-// connection takes 5 KB and may be a client's, so they also get what clients leave.
+// unprovenLimitNow may exceed unprovenLimit while the cluster has no key. A new connection
+// then uses only 5 KB and may be a client, so it can also use the free client slots.
 func (n *Node) unprovenLimitNow() int {
 	limit := unprovenLimit()
 	if n.keys() == nil {
@@ -80,22 +80,22 @@ func (n *Node) unprovenLimitNow() int {
 	return limit
 }
 
-// unproven are connections that have not said or proven yet who they are. They wait in
-// queues of limited length; one that comes to a full queue closes the oldest in it.
-// Members have a queue of their own: they get in however many others wait.
+// unproven tracks connections that have not completed their handshake. They wait in bounded
+// queues; adding to a full queue closes its oldest connection. Members have their own
+// queue, so that other connections can't crowd them out.
 type unproven struct {
 	mu     sync.Mutex
-	queues [4][]net.Conn // the oldest first
+	queues [4][]net.Conn // oldest first
 
-	lastStreamer time.Time // when the newest of the streamers came
+	lastStreamer time.Time // when the newest HTTP/2 connection was added
 }
 
-// The queues of unproven connections.
+// Indexes of unproven.queues.
 const (
 	fromAnywhere = iota
-	fromMember   // from the address of one
-	streamers    // they speak HTTP/2
-	reserved     // administrators beyond usersLimit, who are known
+	fromMember   // from a member's address
+	streamers    // HTTP/2 connections
+	reserved     // authenticated administrators beyond usersLimit
 )
 
 func (u *unproven) enter(conn net.Conn, which, most int) {
@@ -113,8 +113,8 @@ func (u *unproven) add(conn net.Conn, which, most int) {
 	*queue = append(*queue, conn)
 }
 
-// stream moves a connection to those that speak HTTP/2. If they are too many it refuses,
-// unless it must or all have had time to log in: then it closes the oldest.
+// stream moves a connection to the HTTP/2 queue, and reports whether it did. If the queue
+// is full, it evicts the oldest only if must is set or all have had time to log in.
 func (u *unproven) stream(conn net.Conn, must bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -127,7 +127,7 @@ func (u *unproven) stream(conn net.Conn, must bool) bool {
 	return true
 }
 
-// leave forgets a connection, also if it has left before.
+// leave removes a connection from its queue. It may be called more than once.
 func (u *unproven) leave(conn net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -142,7 +142,7 @@ func (u *unproven) remove(conn net.Conn) {
 	}
 }
 
-// accept takes connections on the service port.
+// accept accepts connections on the service port.
 func (n *Node) accept() {
 	if n.listener == nil {
 		return
@@ -153,7 +153,7 @@ func (n *Node) accept() {
 			if n.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			n.log.Warn("accept", "err", err) // out of file descriptors, for example: they come back
+			n.log.Warn("accept", "err", err) // usually transient, such as running out of file descriptors
 			time.Sleep(TickInterval)
 			continue
 		}
@@ -166,18 +166,18 @@ func (n *Node) accept() {
 	}
 }
 
-// serve finds out who connects and speaks with them. A connection within the process
-// has nothing to prove: it is one of the user within.
+// serve authenticates a connection and serves it. For an in-process connection, within is
+// its user, and there is no authentication.
 func (n *Node) serve(conn net.Conn, within *access.User) {
 	release := context.AfterFunc(n.ctx, func() { conn.Close() })
-	given := false // others go on with the connection, and close it
+	given := false // the connection was handed off, and its new owner closes it
 	defer func() {
 		if release(); !given {
 			n.unproven.leave(conn)
 			conn.Close()
 		}
 	}()
-	conn.SetDeadline(time.Now().Add(helloTimeout)) //nolint:errcheck // reading reports it
+	conn.SetDeadline(time.Now().Add(helloTimeout)) // the next read reports any error
 	role, err := wire.Role(0), error(nil)
 	c := &caller{Conn: conn, socket: conn, known: func() { n.unproven.leave(conn) }}
 	var leave func()
@@ -213,12 +213,12 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 		select {
 		case <-n.gossipStarted:
 		default:
-			return // the other side tries again
+			return // the other side retries
 		}
 		if n.gossip == nil {
 			return
 		}
-		conn.SetDeadline(time.Time{}) //nolint:errcheck // memberlist sets its own
+		conn.SetDeadline(time.Time{}) // memberlist sets its own deadline
 		n.unproven.leave(conn)
 		given = true // gossip closes it
 		n.gossip.HandleStream(c.Conn)
@@ -227,24 +227,24 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 	n.log.Debug("connection ended", "from", conn.RemoteAddr(), "role", string(rune(role)), "err", err)
 }
 
-// caller is the other side of a connection.
+// A caller is an accepted connection and the identity of its remote end.
 type caller struct {
 	net.Conn
-	socket net.Conn    // under the encryption
-	user   access.User // as of the login; empty: a member, an administrator, or anybody while there is no key
-	known  func()      // is called once the greeting is over
+	socket net.Conn    // the connection beneath TLS
+	user   access.User // as of login; empty for a member, an administrator, or anyone if there is no key
+	known  func()      // called when the handshake is complete
 }
 
-// greeted is called once the other side is known: it may take its time from now on.
+// greeted marks the handshake as complete and clears its deadline.
 func (c *caller) greeted() error {
 	c.known()
 	return c.SetDeadline(time.Time{})
 }
 
-// refuse tells the other side why the connection is closed. It is the last
-// thing written, on a connection whose writer may be gone: errors don't matter.
+// refuse sends the reason for closing the connection. This is a best-effort final write, so
+// errors are ignored.
 func refuse(conn net.Conn, why wire.Refusal) {
 	b, mark := wire.BeginFrame(nil)
-	conn.SetWriteDeadline(time.Now().Add(time.Second))         //nolint:errcheck
-	conn.Write(wire.EndFrame(wire.AppendRefuse(b, why), mark)) //nolint:errcheck
+	conn.SetWriteDeadline(time.Now().Add(time.Second))
+	conn.Write(wire.EndFrame(wire.AppendRefuse(b, why), mark))
 }

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// alarmKept is for how long the status shows an alarm after the last time.
+	// alarmKept is how long the status shows an alarm after its last occurrence.
 	alarmKept = time.Hour
-	// alarmLogged is how often the log has an alarm of one kind at most: whatever causes
-	// one may cause thousands.
+	// alarmLogged is the minimum interval between log lines for one kind of alarm, since a
+	// single cause may raise it thousands of times.
 	alarmLogged = time.Minute
 )
 
-// conditions are the alarms that the loop checks on every tick. A check describes what is
-// wrong, or returns "" to clear its alarm.
+// conditions lists the alarms that the loop checks on every tick. A check returns a
+// description of the problem, or "" to clear its alarm.
 var conditions = []struct {
 	alarm string
 	check func(*loop) string
@@ -47,7 +47,7 @@ func (l *loop) haltedMigrations() string {
 	return ""
 }
 
-// raised are the alarms of a node, one for each kind.
+// raised holds a node's alarms, one per kind.
 type raised struct {
 	mu   sync.Mutex
 	kind map[string]*raisedAlarm
@@ -56,13 +56,13 @@ type raised struct {
 type raisedAlarm struct {
 	wire.Alarm
 	last, logged time.Time
-	held         bool // by setAlarm: it does not expire
+	held         bool // set by setAlarm; the alarm does not expire
 }
 
 func (a *raisedAlarm) active(now time.Time) bool { return a.held || now.Sub(a.last) <= alarmKept }
 
-// alarm reports an event in the log and the status. Kind is one of wire's alarms or a
-// raft.AlarmKind. Any goroutine may call it.
+// alarm reports an event in the log and the status. The kind is one of package wire's
+// alarms or a raft.AlarmKind. Any goroutine may call it.
 func (n *Node) alarm(kind, text string) { n.raise(kind, text, false) }
 
 // setAlarm raises the alarm of a condition, which stays until clearAlarm. Calling it
@@ -72,7 +72,7 @@ func (n *Node) alarm(kind, text string) { n.raise(kind, text, false) }
 // metrics, on which contrib/monitoring/alerts.yml fires.
 func (n *Node) setAlarm(kind, text string) { n.raise(kind, text, true) }
 
-// clearAlarm ends an alarm, if it is raised. Any goroutine may call it.
+// clearAlarm clears an alarm, if it is raised. Any goroutine may call it.
 func (n *Node) clearAlarm(kind string) {
 	n.alarms.mu.Lock()
 	a := n.alarms.kind[kind]
@@ -94,7 +94,7 @@ func (n *Node) raise(kind, text string, held bool) {
 		}
 		n.alarms.kind[kind] = a
 	}
-	if !a.held { // a condition is one occurrence, however often it is checked
+	if !a.held { // a condition counts once, however often it is checked
 		a.Count++
 	}
 	a.Text, a.last, a.held = text, now, held
@@ -108,8 +108,7 @@ func (n *Node) raise(kind, text string, held bool) {
 	}
 }
 
-// addAlarms puts all alarms into a status: those that were raised, and the states that it
-// tells of and that must not last.
+// addAlarms adds the raised alarms to s, plus those that follow from its other fields.
 func (n *Node) addAlarms(s *wire.NodeStatus) {
 	n.alarms.mu.Lock()
 	for _, a := range n.alarms.kind {

@@ -13,37 +13,35 @@ import (
 )
 
 const (
-	// askTimeout is how long an address to join has to answer at the start. It
-	// delays a start only when no member of this node's cluster answers before.
+	// askTimeout is how long a join address has to respond at startup. It delays startup
+	// only if no member of this node's cluster responds first.
 	askTimeout = 3 * time.Second
-	// askPatience is how long members of this node's cluster, started at the same time
-	// perhaps, may take to outweigh one of another cluster.
+	// askPatience is how long to wait for members of this node's cluster, which may still
+	// be starting, after a node of another cluster has responded.
 	askPatience = 3 * time.Second
 	askPause    = 200 * time.Millisecond
 )
 
-// ErrRefused is returned when this node can't be one of the cluster that it was
-// told to join: its data is another cluster's, or its name is a member's.
+// ErrRefused is returned when the node can't join the configured cluster, for example
+// because its data belongs to another cluster or its name is taken.
 var ErrRefused = errors.New("can't join")
 
-// answer is what the node at an address said of itself, and of the members of
-// its cluster if that was asked.
+// An answer is a probed node's description of itself and, if requested, of its members.
 type answer struct {
 	addr    string
 	welcome wire.Welcome
 	members []wire.MemberStatus
-	refusal error // it wants another key, and says nothing else
+	refusal error // the node requires a different key, and reveals nothing else
 
 	roundTrip time.Duration // from hello to welcome
 }
 
-// errNoKey is the error of a node that has a key, to one that has none.
+// errNoKey means that the remote node has a cluster key and this node has none.
 var errNoKey = errors.New("has a key")
 
-// askAround asks the nodes at the addresses to join, before anything is written
-// or served, whether this node can be one of theirs. A silent node has no
-// say, and later nobody has: an address that another cluster took over must not
-// end a member that serves.
+// askAround probes the join addresses to check that this node can join their cluster. Nodes
+// that don't respond are ignored. The check runs only at startup, before anything is
+// written or served: another cluster taking over an address must not stop a running member.
 func (n *Node) askAround() error {
 	for began := time.Now(); ; {
 		answers, silent := n.askAll()
@@ -62,8 +60,8 @@ func (n *Node) askAround() error {
 	}
 }
 
-// askAll asks all addresses at once, until one of this node's cluster has answered.
-// silent is how many gave no answer.
+// askAll probes all join addresses concurrently, until a node of this cluster responds. It
+// returns the responses and the number of addresses that did not respond.
 func (n *Node) askAll() (answers []answer, silent int) {
 	ctx, cancel := context.WithTimeout(n.ctx, askTimeout)
 	defer cancel()
@@ -88,7 +86,7 @@ func (n *Node) askAll() (answers []answer, silent int) {
 		switch {
 		case a == nil:
 			silent++
-		case a.welcome.NodeID != n.id: // else the address is this node's own
+		case a.welcome.NodeID != n.id: // skip this node's own address
 			answers = append(answers, *a)
 			if n.Cluster() != "" && a.welcome.Cluster == n.Cluster() {
 				return answers, silent
@@ -98,8 +96,8 @@ func (n *Node) askAll() (answers []answer, silent int) {
 	return answers, silent
 }
 
-// foreign returns ErrRefused if nodes of another cluster, or with another key, answered
-// and none of this node's cluster.
+// foreign returns ErrRefused if a node of another cluster, or with another key, responded
+// and no node of this cluster did.
 func (n *Node) foreign(answers []answer) error {
 	var err error
 	for _, a := range answers {
@@ -118,8 +116,8 @@ func (n *Node) foreign(answers []answer) error {
 	return err
 }
 
-// nameTaken returns ErrRefused if another node of this name answers. A node that
-// has a cluster may be a member of it already: then its name is its own.
+// nameTaken returns ErrRefused if another node with this name responds. The check is
+// skipped if this node already has a cluster, where it may own the name.
 func (n *Node) nameTaken(answers []answer) error {
 	if n.Cluster() != "" {
 		return nil
@@ -148,8 +146,8 @@ func (n *Node) refusedName(by raft.ID, addr string) error {
 		ErrRefused, addr, n.cfg.Name, by, n.cfg.Names.Name, n.cfg.Name)
 }
 
-// ask connects to a node as a client would. Only a node that may be new to the
-// cluster needs the members.
+// ask probes a node by connecting as a client. It fetches the member list only if this node
+// has no cluster yet.
 func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 	conn, err := n.dialNode(ctx, addr)
 	if err != nil {
@@ -174,12 +172,11 @@ func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 	return a, nil
 }
 
-// refusalsMax is how often the leader may refuse the name, twice a second, before this
-// node takes its word: a member whose process ended counts as one that answers for an
-// election timeout.
+// refusalsMax is how many rejections of its name, at two per second, the node tolerates per
+// second of election timeout. A dead member still counts as live for an election timeout.
 const refusalsMax = 6
 
-// joinRefused hears from the leader that a member has this node's name, or that there is no room.
+// joinRefused handles the leader's report that the name is taken or the cluster is full.
 func (l *loop) joinRefused(why *wire.JoinRefused) error {
 	if why.By == 0 {
 		l.log.Error("this node can't join yet", "why", replica.ErrClusterFull)

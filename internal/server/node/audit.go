@@ -13,18 +13,18 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// auditTextMax bounds what a client can put into one field of an audit line.
+// auditTextMax bounds the length of a client-supplied field in an audit line.
 const auditTextMax = 256
 
-// audited is the Replier of an administrative request. It logs who did what to which
-// target, and how that ended.
+// audited is the Replier of an administrative request. It logs the user, action, target and
+// outcome.
 type audited struct {
 	replica.Replier
 	log   *slog.Logger
 	attrs []any
 }
 
-// audit returns the Replier for such a request.
+// audit returns a Replier that writes an audit line for req.
 func (c *clientConn) audit(req *wire.Request) replica.Replier {
 	return &audited{c, c.node.log, c.auditAttrs(req)}
 }
@@ -50,8 +50,8 @@ func clipAudit(text string) string {
 	return strings.ToValidUTF8(text[:auditTextMax], "") + "..."
 }
 
-// auditTarget names what a request acts on. It never includes source code, arguments or
-// key material. A malformed request yields as much as could be read.
+// auditTarget describes a request's target. It never includes source code, arguments or key
+// material. For a malformed request it returns as much as could be decoded.
 func (n *Node) auditTarget(req *wire.Request) string {
 	head, err := req.ReadHead()
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// What internal/server/backup needs of a node. The node itself knows no schedule and no store.
+// This file is the node's API for internal/server/backup, which owns schedules and stores.
 
 // OpenBackup takes a snapshot that includes every acknowledged call, and opens its file.
 func (n *Node) OpenBackup(ctx context.Context) (*persist.RawSnapshot, error) {
@@ -34,7 +34,7 @@ func (n *Node) OpenBackup(ctx context.Context) (*persist.RawSnapshot, error) {
 	}
 }
 
-// localBackup receives how the snapshot of OpenBackup ended. Only failures are replies.
+// localBackup is the Replier of OpenBackup. Reply is called only for failures.
 type localBackup chan error
 
 func (done localBackup) Reply(_ uint64, result []byte) {
@@ -46,8 +46,8 @@ func (done localBackup) Reply(_ uint64, result []byte) {
 	done <- err
 }
 
-// ChangedAt is a log index since which no command has been applied here. Elections and
-// membership changes advance the log and the digest, but leave it alone.
+// ChangedAt returns a log index after which no command has been applied on this node.
+// Elections and membership changes advance the log and the digest, but not this index.
 func (n *Node) ChangedAt() uint64 { return n.backups.changedAt.Load() }
 
 func (b *backups) noteChange(w *replica.Work) {
@@ -59,7 +59,7 @@ func (b *backups) noteChange(w *replica.Work) {
 	}
 }
 
-// ReportBackup sets what the status says about scheduled backups.
+// ReportBackup sets the status of scheduled backups.
 func (n *Node) ReportBackup(b wire.BackupStatus) { n.backups.newest.Store(&b) }
 
 // BackupFailed raises the alarm backup_failed, or clears it if err is nil.
@@ -71,7 +71,7 @@ func (n *Node) BackupFailed(err error) {
 	n.setAlarm(wire.AlarmBackupFailed, err.Error())
 }
 
-// backupStatus is nil if the node has no schedule.
+// backupStatus returns nil if the node has no backup schedule.
 func (n *Node) backupStatus() *wire.BackupStatus {
 	newest := n.backups.newest.Load()
 	if newest == nil || newest.Location == "" {

@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	// backupsMax bounds the dumps that are kept open for backups: each keeps the
-	// space of its file on the disk.
+	// backupsMax bounds the snapshots held open for backups, since each holds on to its
+	// disk space.
 	backupsMax = 4
-	// backupIdle is after how long a dump that nobody reads from is closed.
+	// backupIdle is how long an open snapshot may go unread before it is closed.
 	backupIdle = time.Minute
-	// backupAsksMax bounds the requests for backups that are worked on at once: each
-	// has a goroutine, and a file open or a part of one in memory.
+	// backupAsksMax bounds the backup requests in flight. Each has a goroutine, and either
+	// an open file or a chunk of one in memory.
 	backupAsksMax = 32
 )
 
-// backups are the dumps that are kept open.
+// backups tracks the snapshots that are open for backups.
 type backups struct {
-	asks      atomic.Int64                      // see backupAsksMax
+	asks      atomic.Int64                      // requests in flight; see backupAsksMax
 	newest    atomic.Pointer[wire.BackupStatus] // see ReportBackup
 	changedAt atomic.Uint64                     // see ChangedAt
 
-	mu   sync.Mutex // of the map and of reading
+	mu   sync.Mutex // guards open, and serializes reads
 	open map[uint64]openBackup
 }
 
-// backupAsk is a request for a backup that is worked on, until its one answer.
+// A backupAsk counts a backup request as in flight until its response.
 type backupAsk struct {
 	replica.Replier
 	of *backups
@@ -45,7 +45,7 @@ func (a backupAsk) Reply(id uint64, result []byte) {
 	a.Replier.Reply(id, result)
 }
 
-// openBackup is a dump that a client copies.
+// An openBackup is a snapshot that a client is copying.
 type openBackup struct {
 	raw  *persist.RawSnapshot
 	idle *time.Timer
@@ -56,7 +56,7 @@ func (n *Node) failBackup(to replica.Replier, id uint64, code command.Code, mess
 	n.flushReplies()
 }
 
-// backup answers OpBackup. It is called on the loop's goroutine.
+// backup handles OpBackup.
 func (l *loop) backup(to replica.Replier, req wire.Request) {
 	read, err := wire.DecodeBackupRead(req.Payload)
 	if err != nil {
@@ -83,20 +83,20 @@ func (l *loop) backup(to replica.Replier, req wire.Request) {
 	l.replica.Submit(b, b.req)
 }
 
-// beginBackup leads a backup to its dump: first a read, so that the dump has all
-// that was acknowledged before, then the dump. It is the Replier of both.
+// beginBackup obtains the snapshot for a backup. It first does a read, so that the snapshot
+// includes every acknowledged call, and is the Replier of both requests.
 type beginBackup struct {
 	node  *Node
 	to    replica.Replier
 	req   wire.Request
-	taken func() // runs on a goroutine of its own once there is such a dump
-	// least is the index that the dump must have. One that was under way when the
-	// backup was asked for may have less.
+	taken func() // runs on a separate goroutine once the snapshot exists
+	// least is the index that the snapshot must reach. A snapshot that was already in
+	// progress when the backup was requested may fall short.
 	least   raft.Index
 	dumping bool
 }
 
-// Reply takes the answers to the read and to the dump.
+// Reply handles the responses to the read and to the snapshot request.
 func (b *beginBackup) Reply(_ uint64, result []byte) {
 	if b.dumping {
 		b.node.rescue.backupsWaiting.Add(-1)
@@ -119,7 +119,7 @@ func (b *beginBackup) Reply(_ uint64, result []byte) {
 	b.node.inbox.do(b.dump)
 }
 
-// dump asks for a dump, on the loop's goroutine.
+// dump requests a snapshot.
 func (b *beginBackup) dump(l *loop) {
 	if !b.dumping {
 		b.dumping, b.least = true, l.replica.Applied().Index
@@ -129,7 +129,7 @@ func (b *beginBackup) dump(l *loop) {
 	l.replica.Submit(b, b.req)
 }
 
-// open opens the newest dump and tells the client of it.
+// open opens the newest snapshot and describes it to the client.
 func (b *beginBackup) open() {
 	n := b.node
 	raw, err := n.openNewestSnapshot()
@@ -150,7 +150,7 @@ func (b *beginBackup) open() {
 	n.flushReplies()
 }
 
-// add keeps a dump open.
+// add keeps a snapshot open under a new id, unless too many are open.
 func (b *backups) add(raw *persist.RawSnapshot) (id uint64, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,7 +169,7 @@ func (b *backups) add(raw *persist.RawSnapshot) (id uint64, ok bool) {
 	return id, true
 }
 
-// close lets go of a dump, if it is still open; mu is held.
+// close closes a snapshot, if it is still open. The caller holds mu.
 func (b *backups) close(id uint64) {
 	if o, ok := b.open[id]; ok {
 		delete(b.open, id)
@@ -178,7 +178,6 @@ func (b *backups) close(id uint64) {
 	}
 }
 
-// closeAll lets go of all.
 func (b *backups) closeAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -187,7 +186,7 @@ func (b *backups) closeAll() {
 	}
 }
 
-// readBackup sends a part of a dump. A read at its end closes it.
+// readBackup sends a chunk of a snapshot. A read at the end closes the snapshot.
 func (n *Node) readBackup(to replica.Replier, id uint64, read wire.BackupRead) {
 	b := &n.backups
 	b.mu.Lock()

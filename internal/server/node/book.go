@@ -8,19 +8,19 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// book knows where members are reached: gossip's newest word first, then what
-// a peer said when it connected, then the configuration's hint.
+// book is the address book of members. It prefers the latest address from gossip, then the
+// one that the peer sent when it connected, then the hint in the configuration.
 type book struct {
 	mu        sync.Mutex
 	gossip    map[raft.ID]gossip.Member
-	known     map[raft.ID]raft.Member // names and addresses from elsewhere
+	known     map[raft.ID]raft.Member // names and addresses from other sources
 	committed raft.Configuration
 }
 
 func newBook() *book { return &book{known: map[raft.ID]raft.Member{}} }
 
-// note takes a name and an address, if there are; a hint does not replace others. mu is
-// held.
+// note records a nonempty name and address. A hint does not overwrite known values. The
+// caller holds mu.
 func (b *book) note(id raft.ID, name, addr string, hint bool) {
 	m := b.known[id]
 	if name != "" && !(hint && m.Name != "") {
@@ -32,7 +32,7 @@ func (b *book) note(id raft.ID, name, addr string, hint bool) {
 	b.known[id] = m
 }
 
-// heard notes what a peer said of itself.
+// heard records the name and address that a peer sent.
 func (b *book) heard(id raft.ID, name, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -49,7 +49,7 @@ func (b *book) setGossip(members []gossip.Member) {
 	}
 }
 
-// setConfig takes the configuration in force and the newest one that is committed.
+// setConfig records the current configuration and the latest committed one.
 func (b *book) setConfig(inForce, committed raft.Configuration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,7 +59,7 @@ func (b *book) setConfig(inForce, committed raft.Configuration) {
 	}
 }
 
-// addr is where a member is reached, empty when nobody said.
+// addr returns a member's address, or "" if it is unknown.
 func (b *book) addr(id raft.ID) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +69,7 @@ func (b *book) addr(id raft.ID) string {
 	return b.known[id].Addr
 }
 
-// isOf tells whether an address is that of a member, whatever the port.
+// isOf reports whether addr belongs to a member's host, ignoring the port.
 func (b *book) isOf(addr net.Addr) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,29 +86,28 @@ func (b *book) isOf(addr net.Addr) bool {
 	return false
 }
 
-// hostOf is an address without its port.
 func hostOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr)
 	return host
 }
 
-// wasRemoved tells whether an id was a member once. Such a node may never have
-// received the entry that removed it, so it is told when it connects. Until the removal is
-// committed it may be needed for a majority.
+// wasRemoved reports whether id is a former member. Such a node may never have received the
+// entry that removed it, so it is notified when it connects. Only committed removals count:
+// until then the node may be needed for a majority.
 func (b *book) wasRemoved(id raft.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.committed.WasRemoved(id)
 }
 
-// member is what gossip knows of one; the zero Member if it does not know it.
+// member returns gossip's record of a member, or the zero Member if there is none.
 func (b *book) member(id raft.ID) gossip.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.gossip[id]
 }
 
-// nameOf is the name of a member for people.
+// nameOf returns a member's name for display, or its id if the name is unknown.
 func (n *Node) nameOf(id raft.ID) string {
 	if id == n.id {
 		return n.cfg.Name

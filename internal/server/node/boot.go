@@ -18,12 +18,12 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// bootstrapFile holds what was promised while the founding set is not complete.
+// bootstrapFile stores the promises made while the bootstrap is in progress.
 const bootstrapFile = "bootstrap"
 
-// lookDir finds out who this node is. A directory that was used before is locked
-// and has to be this node's; a new one is not made yet, as the start may still be
-// refused, and then must have changed nothing.
+// lookDir determines the node's identity. An existing data directory is locked and must
+// belong to this node. A new one is not created yet, so that a refused start changes
+// nothing.
 func (n *Node) lookDir() error {
 	n.id = raft.ID(random64())
 	if n.durability().Forgets() {
@@ -58,8 +58,7 @@ func (n *Node) openDir() (err error) {
 	return err
 }
 
-// loadDir makes the data directory if need be, gives it an identity if it has
-// none, and reads what it holds.
+// loadDir creates the data directory and its identity if necessary, and loads its contents.
 func (n *Node) loadDir() error {
 	if n.dir == nil {
 		if err := n.openDir(); err != nil {
@@ -73,7 +72,7 @@ func (n *Node) loadDir() error {
 			return err
 		}
 	}
-	// Another process may have been here since lookDir.
+	// Another process may have initialized the directory since lookDir.
 	if err := id.Check(persist.Identity{NodeID: n.id, Name: n.cfg.Name}); err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Data, err)
 	}
@@ -91,12 +90,12 @@ func (n *Node) loadDir() error {
 	return nil
 }
 
-// durability is Memory where there is no data directory: see Config.complete.
+// durability is Memory if there is no data directory; see Config.complete.
 func (n *Node) durability() replica.Durability {
 	return map[string]replica.Durability{"fsync": replica.Fsync, "async": replica.Async, "memory": replica.Memory}[n.cfg.Durability]
 }
 
-// belong stores which cluster this node is of.
+// belong durably records the node's cluster id.
 func (n *Node) belong(cluster string) error {
 	id := n.dir.Identity()
 	id.Cluster = cluster
@@ -107,7 +106,7 @@ func (n *Node) belong(cluster string) error {
 	return nil
 }
 
-// foundAlone makes a cluster of this node, unless it has one.
+// foundAlone bootstraps a single-node cluster, unless the node already has data.
 func (n *Node) foundAlone() error {
 	if n.recovered.HasData() {
 		return nil
@@ -120,7 +119,7 @@ func (n *Node) foundAlone() error {
 	return n.store.Found(n.recovered, raft.Configuration{Members: []raft.Member{{ID: n.id, Role: raft.Voter, Name: n.cfg.Name, Addr: n.advertise}}})
 }
 
-// startGossip begins to look for others.
+// startGossip starts discovering other nodes.
 func (n *Node) startGossip() error {
 	state, err := n.readBootstrap()
 	if err != nil {
@@ -137,7 +136,7 @@ func (n *Node) startGossip() error {
 		Name: n.cfg.Name, Port: n.packets, Join: n.cfg.Join, Meta: meta, Logger: n.log,
 		Packets: n.guard.packets, Open: n.cfg.Insecure, Dial: n.dialNode,
 		OnChange: func() {
-			select { // n.gossip is set below
+			select { // wait until n.gossip is assigned
 			case <-n.gossipStarted:
 			case <-n.ctx.Done():
 				return
@@ -150,11 +149,10 @@ func (n *Node) startGossip() error {
 	return err
 }
 
-// bootInterval is how often a node without a cluster looks around again.
+// bootInterval is how often a node without a cluster reconsiders what gossip knows.
 const bootInterval = 200 * time.Millisecond
 
-// boot waits until the node belongs to a cluster, then makes the replica and
-// starts what serves it.
+// boot waits until the node belongs to a cluster, then starts the replica.
 func (l *loop) boot() error {
 	if l.gossip != nil && l.Cluster() == "" {
 		if err := l.findCluster(); err != nil || l.ctx.Err() != nil {
@@ -164,8 +162,8 @@ func (l *loop) boot() error {
 	return l.startReplica()
 }
 
-// findCluster lets gossip bring the founders together, or finds a cluster to
-// join. Clients are told meanwhile why there is nothing to be had.
+// findCluster uses gossip to bootstrap a cluster or find one to join. Meanwhile client
+// requests fail with the reason for the wait.
 func (l *loop) findCluster() error {
 	state, err := l.readBootstrap()
 	if err != nil {
@@ -213,7 +211,7 @@ func (l *loop) findCluster() error {
 	}
 }
 
-// answerUnfounded answers what can be answered without a cluster.
+// answerUnfounded serves status requests, and rejects the rest, while there is no cluster.
 func (l *loop) answerUnfounded(in *inputs) {
 	for _, q := range in.requests {
 		if q.req.Op == wire.OpStatus {
@@ -228,7 +226,7 @@ func (l *loop) answerUnfounded(in *inputs) {
 	l.flushReplies()
 }
 
-// publishBootstrap makes a promise durable before anybody hears of it.
+// publishBootstrap makes a promise durable and then gossips it.
 func (n *Node) publishBootstrap(d gossip.Decision) error {
 	if d.Store {
 		if err := n.dir.WriteNote(bootstrapFile, d.State.Encode()); err != nil {
@@ -251,8 +249,8 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	return gossip.DecodeState(b)
 }
 
-// machineOptions sends what replicated code prints, and the errors of calls and timers, to the
-// log. With Config.Print, only what the leader prints is passed on, to that function.
+// machineOptions logs the output of replicated code and the errors of calls and timers. If
+// Config.Print is set, output goes there instead, and only while this node is the leader.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
 		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed, Failed: n.callFailed}
@@ -272,7 +270,7 @@ func (n *Node) print(object, text string) {
 	}
 }
 
-// startReplica restores the machine and starts the goroutines that serve it.
+// startReplica restores the state machine and starts the goroutines that serve it.
 func (l *loop) startReplica() error {
 	rec := l.recovered
 	l.recovered = nil
@@ -312,7 +310,7 @@ func (l *loop) startReplica() error {
 	return nil
 }
 
-// publishMeta tells gossip what people may want to know.
+// publishMeta publishes the node's role, term and disk state through gossip.
 func (l *loop) publishMeta() {
 	if l.gossip == nil {
 		return
@@ -326,7 +324,7 @@ func (l *loop) publishMeta() {
 	}
 }
 
-// askToJoin asks everybody that gossip shows; the leader among them acts.
+// askToJoin sends a join request to all live nodes of the cluster; the leader acts on it.
 func (l *loop) askToJoin() {
 	if l.gossip == nil || l.removed {
 		return
@@ -345,12 +343,12 @@ func (l *loop) askToJoin() {
 	}
 }
 
-// announceReady says once that the node serves.
+// announceReady marks the node as ready, once, when it can serve requests.
 func (l *loop) announceReady() {
 	if l.isReady || l.replica.Leader() == 0 || l.role() == "joining" {
 		return
 	}
-	if l.replica.AwaitsVote() && l.replica.Applied().Autopilot.On { // otherwise it would wait for an operator
+	if l.replica.AwaitsVote() && l.replica.Applied().Autopilot.On { // without autopilot, promotion needs an operator
 		return
 	}
 	st := l.replica.Status()

@@ -2,7 +2,7 @@ package node
 
 import "golang.org/x/sys/unix"
 
-// bootID identifies this boot of the host; it is empty if the kernel does not tell.
+// bootID returns the id of the host's current boot, or "" if it is unavailable.
 func bootID() string {
 	id, err := unix.Sysctl("kern.bootsessionuuid")
 	if err != nil {

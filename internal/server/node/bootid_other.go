@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// bootID identifies this boot of the host; it is empty on systems other than Linux.
+// bootID returns the id of the host's current boot, or "" on systems other than Linux.
 func bootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -6,6 +6,5 @@ import "time"
 
 var processStart = time.Now()
 
-// monotonic is a clock that never jumps. On some systems it does not count the
-// time that the machine was suspended.
+// monotonic reads a monotonic clock. On some systems it stops while the host is suspended.
 func monotonic() time.Duration { return time.Since(processStart) }

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic is a clock that never jumps and also counts the time that the machine
-// was suspended, which Go's does not: a lease must not outlive a sleep.
+// monotonic reads a monotonic clock that, unlike Go's, keeps running while the host is
+// suspended. A lease must not outlive a suspension.
 func monotonic() time.Duration {
 	clock := int32(7) // CLOCK_BOOTTIME
 	if runtime.GOOS == "darwin" {
-		clock = 6 // CLOCK_MONOTONIC, which is the same there
+		clock = 6 // CLOCK_MONOTONIC, the equivalent on macOS
 	}
 	var t unix.Timespec
 	if err := unix.ClockGettime(clock, &t); err != nil {
-		panic("node: no clock that counts sleep: " + err.Error()) // there is one since Linux 2.6.39 and macOS 10.12
+		panic("node: no clock that counts sleep: " + err.Error()) // available since Linux 2.6.39 and macOS 10.12
 	}
 	return time.Duration(t.Nano())
 }

@@ -11,25 +11,26 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A member runs once: the votes and acknowledgements of a copy of its data directory
-// would count for its own. So a node that starts, or that hears of a run for the first
-// time, asks at the address that is known of the member whether another run answers
-// there. At a restart the new one does itself.
+// A member must not run twice: the votes and acknowledgements of a process started from a
+// copy of its data directory would count as its own. So when a node starts, or first sees a
+// new run of a peer, it probes that member's known address for a different run. After a
+// plain restart, the new run itself responds there.
 const (
 	duplicateText = "node %s already runs at %s: a copy of its data directory can't be started"
 	removedText   = "node %s (%s) was removed from the cluster; to come back it needs an empty data directory"
 
-	// duplicatePatience is how long a start waits for the other run to end, duplicateSilence for
-	// how long that must say nothing, and duplicateAsk how long one question may take.
+	// duplicatePatience is how long startup waits for the other run to exit,
+	// duplicateSilence is how long that run must stay silent, and duplicateAsk bounds one
+	// probe.
 	duplicatePatience = 5 * time.Second
 	duplicateSilence  = 2 * time.Second
 	duplicateAsk      = 2500 * time.Millisecond // four round trips with a key
-	// removedGrace is how long a removed member may go on to answer: it may have been the
-	// leader that removed itself.
+	// removedGrace is how long a removed member may keep sending responses, since it may be
+	// a leader that removed itself.
 	removedGrace = time.Second
 )
 
-// duplicateOf returns where another run answers of the member that says hello.
+// duplicateOf returns the address at which another run of h's sender responds, or "".
 func (n *Node) duplicateOf(h wire.PeerHello) string {
 	known := n.book.addr(h.From)
 	if known == "" || (known == h.Addr || h.Bulk) && n.incoming.knows(h.From, h.Run) {
@@ -41,8 +42,8 @@ func (n *Node) duplicateOf(h wire.PeerHello) string {
 	return known
 }
 
-// answersAt tells whether a run of a member other than the given one answers at an
-// address, or that nothing came in time.
+// answersAt reports whether a different run of the member responds at addr, and whether the
+// probe timed out.
 func (n *Node) answersAt(addr string, id raft.ID, run uint64) (another, late bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, duplicateAsk)
 	defer cancel()
@@ -50,30 +51,30 @@ func (n *Node) answersAt(addr string, id raft.ID, run uint64) (another, late boo
 	return err == nil && a.welcome.NodeID == id && a.welcome.Run != run, err != nil && ctx.Err() != nil
 }
 
-// awaitNoDuplicate waits until no other run answers at the address that the cluster has of this
-// node.
+// awaitNoDuplicate waits until no other run of this node responds at its address in the
+// cluster's configuration.
 func (n *Node) awaitNoDuplicate() error {
 	config := n.recovered.Configuration()
 	me, _ := config.Member(n.id)
 	if me.Addr == "" {
 		return nil
 	}
-	var heard time.Time // last
+	var heard time.Time // when the other run last responded
 	for began := time.Now(); ; time.Sleep(askPause) {
 		switch answers, late := n.answersAt(me.Addr, n.id, n.run); {
 		case answers && time.Since(began) > duplicatePatience:
 			return fmt.Errorf("%w: "+duplicateText, ErrRefused, n.cfg.Name, me.Addr)
 		case answers:
 			heard = time.Now()
-		case late && time.Since(began) < duplicatePatience: // a busy machine, or none
+		case late && time.Since(began) < duplicatePatience: // the host is busy or gone
 		case time.Since(heard) > duplicateSilence:
 			return nil
 		}
 	}
 }
 
-// refused hears, on the loop's goroutine, that a peer does not want this node. It
-// believes most of the others, and not one.
+// refused records that a peer has rejected this node. The node acts only when a majority of
+// the other members give the same reason.
 func (l *loop) refused(by raft.ID, why wire.Refusal) {
 	l.refusers[by] = why.Reason
 	agree, others := 0, 0
@@ -90,7 +91,7 @@ func (l *loop) refused(by raft.ID, why wire.Refusal) {
 	}
 }
 
-// unwanted does what the others want of this node.
+// unwanted acts on a rejection by a majority of the other members.
 func (l *loop) unwanted(why wire.Refusal) {
 	switch why.Reason {
 	case wire.RefusedRemoved:
@@ -108,7 +109,7 @@ func (l *loop) unwanted(why wire.Refusal) {
 		}
 	case wire.RefusedDuplicate:
 		now := time.Now()
-		if now.Sub(l.duplicateHeard) > duplicatePatience { // peers that refuse say so each second
+		if now.Sub(l.duplicateHeard) > duplicatePatience { // peers repeat their rejection every second
 			l.duplicateSince = now
 		}
 		if l.duplicateHeard = now; now.Sub(l.duplicateSince) > duplicatePatience {
@@ -123,16 +124,16 @@ type laneID struct {
 	bulk   bool
 }
 
-// incoming are the connections of members, one for each lane.
+// incoming tracks the inbound connections of members, one per lane.
 type incoming struct {
 	mu         sync.Mutex
 	conns      map[laneID]net.Conn
-	runs       map[raft.ID]uint64 // the last of each that was let in
-	duplicates map[raft.ID]uint64 // the last of each that was refused as a copy
+	runs       map[raft.ID]uint64 // each member's last accepted run
+	duplicates map[raft.ID]uint64 // each member's last run that was rejected as a copy
 }
 
-// refusedBefore tells whether a run was refused as a copy, and is the last one that was
-// from now on.
+// refusedBefore records that a run was rejected as a copy, and reports whether it was also
+// the member's previous rejected run.
 func (in *incoming) refusedBefore(id raft.ID, run uint64) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -150,8 +151,8 @@ func (in *incoming) knows(id raft.ID, run uint64) bool {
 	return in.runs[id] == run
 }
 
-// enter ends the connection that the member had before. leave is called when this one
-// has ended.
+// enter registers conn and closes the lane's previous connection. The caller calls leave
+// when conn has closed.
 func (in *incoming) enter(id laneID, run uint64, conn net.Conn) (leave func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -171,8 +172,8 @@ func (in *incoming) enter(id laneID, run uint64, conn net.Conn) (leave func()) {
 	}
 }
 
-// tellRemoved tells members that they are none any more: they may never receive the
-// entry that says so.
+// tellRemoved notifies removed members, which may never receive the entry that removed
+// them.
 func (n *Node) tellRemoved() {
 	n.incoming.mu.Lock()
 	defer n.incoming.mu.Unlock()

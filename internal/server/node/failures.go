@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// redactedMax bounds the values of arguments that are searched for in a message; with more,
-	// only the message's position is logged.
+	// redactedMax bounds the argument values that are searched for in a message. With more,
+	// only the error's position is logged.
 	redactedMax = 200
-	// redactedPrefix bytes identify a longer string, of which a message may have only the start.
+	// A long string is matched by its first redactedPrefix bytes, since a message may
+	// contain only its start.
 	redactedPrefix = 32
 )
 
@@ -37,7 +38,7 @@ func (n *Node) callFailed(f luafsm.Failure) {
 		"at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)
 }
 
-// position is how a script's error message begins.
+// position matches the source position at the start of a script's error message.
 var position = regexp.MustCompile(`^[^\s:]+(:\d+)+: `)
 
 // redact replaces the strings and numbers of encoded arguments in an error message with "?", and
@@ -61,8 +62,8 @@ func redact(message string, args []byte) string {
 	return message
 }
 
-// nextScalar reads a string or number as Lua would write it. It enters tables, and returns ""
-// for them and for other values.
+// nextScalar reads the next string or number and formats it as Lua would. It descends into
+// tables, and returns "" for a table header or any other value.
 func nextScalar(d *codec.Decoder) (text string, err error) {
 	switch d.Peek() {
 	case codec.KindArray:
@@ -81,8 +82,8 @@ func nextScalar(d *codec.Decoder) (text string, err error) {
 	return "", err
 }
 
-// replaceWord replaces value with "?". A short value counts only as a whole word, or "a" would
-// make the message unreadable.
+// replaceWord replaces value with "?". A short value matches only as a whole word;
+// otherwise a value such as "a" would make the message unreadable.
 func replaceWord(message, value string) string {
 	const shortBytes = 3
 	if len(value) > shortBytes {

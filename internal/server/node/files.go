@@ -15,22 +15,25 @@ const (
 	// filesTicks is how often the node checks that its files exist: 0.1 s. Calls can be
 	// acknowledged for that long after a deletion.
 	filesTicks = 5
-	// repairTicks is how often it tries to replace missing files by a snapshot: 1 min.
+	// repairTicks is how often the node tries to replace missing files with a snapshot: 1
+	// min.
 	repairTicks = 3000
 )
 
-// fileWatch looks for a data directory that is deleted under the running node. The node
-// then refuses writes but does not stop: its memory may hold the last copy of the state.
+// fileWatch detects files being deleted from the data directory of a running node. The node
+// then rejects writes but does not stop, since its memory may hold the last copy of the
+// state.
 type fileWatch struct {
 	missing    error
-	repairedAt uint64 // ticks at the last attempt
+	repairedAt uint64 // tick of the last repair attempt
 }
 
-// rescue, while the directory is gone altogether, takes snapshots in memory so that a
-// backup can still save the state.
+// rescue holds in-memory snapshots while the whole data directory is gone, so that a backup
+// can still save the state.
 type rescue struct {
 	dir atomic.Pointer[persist.Dir]
-	// backupsWaiting for a snapshot. Without one, memory is not risked on a rescue.
+	// backupsWaiting counts the backups that wait for a snapshot. Without one, no memory is
+	// spent on a rescue snapshot.
 	backupsWaiting atomic.Int64
 }
 
@@ -62,10 +65,10 @@ func (l *loop) watchFiles() error {
 	return nil
 }
 
-// errRescued fails a snapshot that went to memory: the log must not be compacted for it.
+// errRescued marks an in-memory snapshot as failed, so that the log is not compacted.
 var errRescued = errors.New("the data directory is gone")
 
-// writeSnapshot stores a version and keeps the alarm snapshot_failed current.
+// writeSnapshot writes v as a snapshot, and raises or clears the snapshot_failed alarm.
 func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {
 	if rescue := n.rescue.dir.Load(); rescue != nil {
 		if n.rescue.backupsWaiting.Load() == 0 {
@@ -84,7 +87,7 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 	return meta, nil
 }
 
-// rescued reports whether a snapshot in memory has reached an index.
+// rescued reports whether there is an in-memory snapshot at index least or later.
 func (n *Node) rescued(least raft.Index) bool {
 	rescue := n.rescue.dir.Load()
 	if rescue == nil {

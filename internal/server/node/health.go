@@ -13,25 +13,25 @@ import (
 const (
 	// lagMax is how far a node may trail the log and still count as caught up.
 	lagMax = 5 * time.Second
-	// lagAlarmAfter is the lag that raises an alarm: longer than a burst of calls or an
-	// ordinary snapshot transfer explains.
+	// lagAlarmAfter is the lag that raises an alarm. It is longer than a burst of calls or
+	// a normal snapshot transfer would explain.
 	lagAlarmAfter = 30 * time.Second
 	// barrierTimeoutMs bounds one attempt at the read that confirms catching up.
 	barrierTimeoutMs = 2000
 )
 
-// progress tracks whether the state machine keeps up with the log. It belongs to the loop.
+// progress tracks whether the state machine keeps up with the log. The loop owns it.
 //
-// The node's own commit index can't tell: after a restart or a partition it is as stale as
-// the state. So a node counts as caught up only once it has served a linearizable read,
-// which waits for everything that the cluster had committed.
+// The node's own commit index is no evidence: after a restart or a partition it is as stale
+// as the state. So a node counts as caught up only once it has served a linearizable read,
+// the barrier, which waits for everything that the cluster had committed.
 type progress struct {
 	caughtUp bool
-	reading  bool // the read is in flight
+	reading  bool // the barrier read is in flight
 
 	target    raft.Index    // commit index at sampledAt
-	sampledAt time.Duration // by monotonic
-	lag       time.Duration // for how long target has been waiting to be applied
+	sampledAt time.Duration // on the monotonic clock
+	lag       time.Duration // how long target has been waiting to be applied
 
 	transferErr error // why the leader's last snapshot was not installed
 }
@@ -49,7 +49,7 @@ func (l *loop) watchProgress() {
 	l.confirmCaughtUp()
 }
 
-// confirmCaughtUp starts the read, if one is needed and could succeed.
+// confirmCaughtUp starts the barrier read, if one is needed and could succeed.
 func (l *loop) confirmCaughtUp() {
 	p := &l.progress
 	if p.caughtUp || p.reading || p.lag > lagMax || l.replica.Leader() == 0 {
@@ -59,7 +59,7 @@ func (l *loop) confirmCaughtUp() {
 	l.replica.Submit(barrier{l.Node}, wire.Request{Op: wire.OpQuery, TimeoutMs: barrierTimeoutMs, Payload: command.AppendSettings(nil)})
 }
 
-// barrier takes the response to that read, on any goroutine.
+// barrier is the Replier of the barrier read. Any goroutine may call Reply.
 type barrier struct{ n *Node }
 
 func (b barrier) Reply(_ uint64, result []byte) {
@@ -69,7 +69,7 @@ func (b barrier) Reply(_ uint64, result []byte) {
 	b.n.inbox.do(func(l *loop) { l.progress.reading, l.progress.caughtUp = false, served })
 }
 
-// lagging describes a node that stays behind the log.
+// lagging returns the text of the apply_lag alarm, or "" if the node is keeping up.
 func (l *loop) lagging() string {
 	p := &l.progress
 	if p.lag < lagAlarmAfter {
@@ -82,7 +82,7 @@ func (l *loop) lagging() string {
 	return text
 }
 
-// notReady explains why clients should use another node; it is empty if they need not.
+// notReady returns the reason why clients should use another node, or "" if there is none.
 // /readyz, `status --ready` and the metric syncsh_ready all report it.
 func (l *loop) notReady(s *wire.NodeStatus) string {
 	switch {
@@ -106,7 +106,7 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 	return ""
 }
 
-// addHealth completes a status with what is watched here.
+// addHealth adds the health fields to a status.
 func (l *loop) addHealth(s *wire.NodeStatus) {
 	s.CatchingUp = !l.progress.caughtUp
 	s.Deploying = l.cfg.Deploying && !l.deployed.Load()

@@ -17,24 +17,23 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// keysEvery is how often the key file is read again.
+// keysEvery is how often the key file is reloaded.
 const keysEvery = time.Second
 
-// guard knows who may be connected: the keys of the cluster, and the connections
-// whose other side has proven one of them or is a user.
+// guard holds the cluster keys, the users, and the connections authenticated with them.
 type guard struct {
-	keys    atomic.Pointer[secure.Keys]  // nil: the cluster has none
-	users   atomic.Pointer[access.Users] // as of the last entry that was applied
-	packets *secure.Packets              // nil: gossip is in the clear
-	changed signal                       // keys or users have
+	keys    atomic.Pointer[secure.Keys]  // nil if the cluster has no key
+	users   atomic.Pointer[access.Users] // as of the last applied entry
+	packets *secure.Packets              // nil if gossip is unencrypted
+	changed signal                       // signalled when keys or users change
 	known   knownUsers
-	unread  string // why the key file can't be read, of watchKeys alone
+	unread  string // last error reading the key file; owned by watchKeys
 
 	mu    sync.Mutex
-	conns map[net.Conn]access.User // the user as of when it came in
+	conns map[net.Conn]access.User // each connection's user as of its login
 }
 
-// loadKeys reads the key file at the start.
+// loadKeys reads the key file at startup.
 func (n *Node) loadKeys() error {
 	n.guard.changed, n.guard.conns = newSignal(), map[net.Conn]access.User{}
 	if n.cfg.KeyFile == "" {
@@ -49,7 +48,7 @@ func (n *Node) loadKeys() error {
 	return nil
 }
 
-// keys of the cluster; nil if it has none.
+// keys returns the cluster keys, or nil if there are none.
 func (n *Node) keys() secure.Keys {
 	if k := n.guard.keys.Load(); k != nil {
 		return *k
@@ -57,8 +56,7 @@ func (n *Node) keys() secure.Keys {
 	return nil
 }
 
-// watchKeys follows the key file, and ends connections whose other side may not be
-// connected any more.
+// watchKeys reloads the key file and closes connections whose credentials were revoked.
 func (n *Node) watchKeys() {
 	tick := time.NewTicker(keysEvery)
 	defer tick.Stop()
@@ -75,17 +73,17 @@ func (n *Node) watchKeys() {
 	}
 }
 
-// rereadKeys takes over a key file that has changed. One that can't be read changes
-// nothing: it may be on its way.
+// rereadKeys adopts the key file if it has changed. If the file can't be read, perhaps
+// because it is being replaced, the current keys stay in use.
 func (n *Node) rereadKeys() {
 	if n.cfg.KeyFile == "" {
 		return
 	}
 	keys, err := secure.ReadKeys(n.cfg.KeyFile)
 	if err != nil {
-		if why := err.Error(); why == n.guard.unread { // not a file that is being replaced
+		if why := err.Error(); why == n.guard.unread { // failed twice, so not a replacement in progress
 			n.setAlarm(wire.AlarmKeyFile, why)
-		} else { // once, not each second
+		} else { // log once, not every second
 			n.guard.unread = why
 			n.log.Warn("the key file can't be read: the node keeps its current keys", "err", err)
 		}
@@ -99,8 +97,8 @@ func (n *Node) rereadKeys() {
 	n.log.Info("new keys", "keys", keys.Marks())
 	n.guard.keys.Store(&keys)
 	n.guard.packets.SetKeys(keys)
-	// What this node has dialed proves the new keys first: nothing is lost with the
-	// connections that end.
+	// Renew the outbound connections with the new keys first, so that no message is lost
+	// when the old connections close.
 	n.inbox.do(func(l *loop) {
 		for _, p := range l.peers {
 			p.renew()
@@ -109,8 +107,7 @@ func (n *Node) rereadKeys() {
 	n.guard.changed.set()
 }
 
-// endForeign closes the connections of those who have proven no key that is left, and
-// of users that were removed or changed.
+// endForeign closes connections whose key was removed or whose user was removed or changed.
 func (n *Node) endForeign() {
 	keys, users := n.keys(), n.users()
 	n.guard.mu.Lock()
@@ -123,15 +120,14 @@ func (n *Node) endForeign() {
 	}
 }
 
-// valid tells whether the other side of a connection may still be connected: one that
-// was let in by its key, or as the user that it was then.
+// valid reports whether a connection's key is still valid and its user, if any, unchanged.
 func valid(c net.Conn, was access.User, keys secure.Keys, users access.Users) bool {
 	proven, fromOutside := c.(*secure.Conn)
 	return (!fromOutside || proven.Holds(keys)) && (was.Name == "" || sameUser(was, users[was.Name]))
 }
 
-// enter notes a connection whose other side is known. The caller calls leave when that
-// has ended, and after an error too.
+// enter registers an authenticated connection. The caller must call leave when the
+// connection has closed, even if enter returns an error.
 func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err error) {
 	g.mu.Lock()
 	g.conns[c] = user
@@ -141,7 +137,7 @@ func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err 
 		delete(g.conns, c)
 		g.mu.Unlock()
 	}
-	// endForeign sees those that change from now on, but not what has changed since the proof.
+	// endForeign catches later changes, but not those made since the handshake.
 	if !valid(c, user, n.keys(), n.users()) {
 		err = errors.New("its key or login has changed meanwhile")
 	}
@@ -152,7 +148,7 @@ func sameUser(a, b access.User) bool {
 	return slices.Equal(a.Public, b.Public) && slices.Equal(a.Rights.Strings(), b.Rights.Strings())
 }
 
-// dialNode connects to a node over TCP, and proves that this one is a member.
+// dialNode connects to a node over TCP and authenticates as a member.
 func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	keys := n.keys()
@@ -173,9 +169,10 @@ func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 	return nil, err
 }
 
-// prove finds out who has connected: the user, empty for a member or an
-// administrator, and the connection to go on with. The caller calls leave when that
-// has ended. With errWeb others go on with the connection.
+// prove authenticates a new connection. It returns the connection to use from now on and
+// the user, which is empty for a member or an administrator. The caller calls leave when
+// the connection has closed. errWeb means that the connection was handed to the HTTP
+// server.
 func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave func(), err error) {
 	leave = func() {}
 	known := func() { n.unproven.leave(conn) }
@@ -252,7 +249,7 @@ func (p *peeked) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// users that may log in, as this node has applied them.
+// users returns the users who may log in, as of the last applied entry.
 func (n *Node) users() access.Users {
 	if u := n.guard.users.Load(); u != nil {
 		return *u
@@ -260,7 +257,7 @@ func (n *Node) users() access.Users {
 	return nil
 }
 
-// setUsers hears of new users.
+// setUsers replaces the users and triggers a check of all connections.
 func (n *Node) setUsers(u access.Users) {
 	n.guard.users.Store(&u)
 	n.guard.changed.set()
@@ -269,21 +266,20 @@ func (n *Node) setUsers(u access.Users) {
 const (
 	// usersTimeout is how long a login may wait for the leader.
 	usersTimeout = 2 * time.Second
-	// usersPause is between two questions for users: strangers can log in as often as
-	// they like.
+	// usersPause is the minimum interval between catch-up reads, since anyone can attempt
+	// to log in at any rate.
 	usersPause = 100 * time.Millisecond
 )
 
-// knownUsers bounds how often the leader is asked for users.
+// knownUsers rate limits the reads that bring the users up to date.
 type knownUsers struct {
 	mu    sync.Mutex
 	asked time.Time
 	err   error
 }
 
-// findUser returns what is known of a user whose proof check accepts. One that this
-// node does not know, or has another secret of, may be newer than what it has applied:
-// it catches up first.
+// findUser returns the named user if check accepts its verifier. An unknown user or a wrong
+// secret may mean that this node is lagging, so it catches up before it rejects the login.
 func (n *Node) findUser(name string, check func(secure.Verifier) bool) (access.User, error) {
 	since := time.Now()
 	for {
@@ -292,7 +288,7 @@ func (n *Node) findUser(name string, check func(secure.Verifier) bool) (access.U
 		}
 		k := &n.guard.known
 		k.mu.Lock()
-		if k.asked.After(since) { // behind the beginning of this login: it was all there
+		if k.asked.After(since) { // a catch-up began after this login, so the users are current
 			err := k.err
 			k.mu.Unlock()
 			if err != nil {
@@ -308,8 +304,7 @@ func (n *Node) findUser(name string, check func(secure.Verifier) bool) (access.U
 	}
 }
 
-// catchUp waits until this node has applied all that was acknowledged when it was
-// called.
+// catchUp waits until this node has applied everything acknowledged before the call.
 func (n *Node) catchUp() error {
 	done := make(caughtUp, 1)
 	n.inbox.do(func(l *loop) {
@@ -327,7 +322,7 @@ func (n *Node) catchUp() error {
 	}
 }
 
-// caughtUp takes the answer.
+// caughtUp is the Replier of catchUp's read.
 type caughtUp chan error
 
 func (c caughtUp) Reply(_ uint64, result []byte) {

@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// Lines of one text are limited: others can cause as many as they like, and a full
-// disk would be their doing. What was left out is counted in the next line. With an
-// attribute "what" in front each value of it counts as a text of its own, so that nobody
-// hides a backup behind many lines of something else.
+// Log lines are rate limited per message, because remote parties could otherwise fill the
+// disk. The next line written reports how many were suppressed. If the first attribute is
+// "what", each of its values is limited separately, so that nobody can hide a backup in a
+// flood of other audit lines.
 const (
 	linesMax    = 20
 	linesWindow = 10 * time.Second
-	// timerWindow is how often the log has the error of one method that timers call.
+	// timerWindow is the minimum interval between logged errors of one method.
 	timerWindow = time.Minute
-	// textsMax bounds the texts that are remembered: objects can be made by the thousand.
+	// textsMax bounds the messages that are tracked, since there may be thousands of
+	// objects.
 	textsMax = 1000
 )
 
-// fewLines is a handler that limits them. Debug lines are all written: anyone who wants
-// them wants all.
+// fewLines is a slog.Handler that applies the rate limit to all but debug lines.
 type fewLines struct {
 	slog.Handler
 	seen *seenLines
 }
 
 type seenLines struct {
-	most   int           // lines of one text
-	window time.Duration // within this time
+	most   int // lines per message and window
+	window time.Duration
 	mu     sync.Mutex
-	by     map[string]*linesOf // by their text
+	by     map[string]*linesOf // keyed by message
 }
 
 type linesOf struct {
@@ -44,7 +44,7 @@ func limitLines(l *slog.Logger) *slog.Logger {
 	return slog.New(fewLines{l.Handler(), &seenLines{most: linesMax, window: linesWindow}})
 }
 
-// timerFailed logs the error of a timer's call: no caller is told.
+// timerFailed logs the error of a timer's call, which has no caller to report it to.
 func (n *Node) timerFailed(object, method, message string) {
 	if leftOut, write := n.timers.count(object+":"+method, time.Now()); write {
 		n.log.Warn("timer failed", "object", object, "method", method, "err", message, "times", leftOut+1)
@@ -79,7 +79,7 @@ func (f fewLines) Handle(ctx context.Context, r slog.Record) error {
 	return f.Handler.Handle(ctx, r)
 }
 
-// count tells whether a line is written, and how many were not since the last one.
+// count reports whether to write a line, and how many were suppressed since the last one.
 func (s *seenLines) count(text string, now time.Time) (leftOut int, write bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// nonblockingConn is a TCP connection under TLS. The loop writes to peers itself around its
-// fsync, and must not wait for one that does not read: what the kernel has no room for
-// is written by a goroutine then. TLS can't take a record back.
+// A nonblockingConn is the TCP connection beneath TLS. The loop writes to peers directly
+// around its fsync, and must not block on a peer that is not reading. TLS can't take back a
+// record, so a goroutine writes whatever the kernel has no room for.
 type nonblockingConn struct {
 	net.Conn
-	direct  func(b []byte) int // see directWrite; nil: there is no such way
-	now     atomic.Bool        // a write must not wait
+	direct  func(b []byte) int // see directWrite; nil if unsupported
+	now     atomic.Bool        // writes must not block
 	writing sync.Mutex
 }
 
@@ -38,7 +38,7 @@ func (c *nonblockingConn) Write(b []byte) (int, error) {
 	rest := bytes.Clone(b[n:])
 	go func() {
 		defer c.writing.Unlock()
-		c.SetWriteDeadline(time.Now().Add(writeTimeout)) //nolint:errcheck // the write reports it
+		c.SetWriteDeadline(time.Now().Add(writeTimeout)) // the write reports any error
 		if _, err := c.Conn.Write(rest); err != nil {
 			c.Close() // the next read or write fails
 		}
@@ -46,13 +46,13 @@ func (c *nonblockingConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sealed is a proven connection.
+// sealed is an authenticated, encrypted connection.
 type sealed struct {
 	*secure.Conn
 	under *nonblockingConn
 }
 
-// writeNow writes all of b without waiting, or nothing.
+// writeNow writes all of b without blocking, or nothing.
 func (s sealed) writeNow(b []byte) int {
 	if len(b) == 0 || !s.under.writing.TryLock() {
 		return 0
@@ -60,6 +60,6 @@ func (s sealed) writeNow(b []byte) int {
 	s.under.writing.Unlock()
 	s.under.now.Store(true)
 	defer s.under.now.Store(false)
-	n, _ := s.Write(b) //nolint:errcheck // an error is the writer's to find
+	n, _ := s.Write(b) // the writer goroutine will see any error
 	return n
 }

@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// directWrite has no way here to write without waiting.
+// directWrite returns nil: nonblocking writes are not supported on this system.
 func directWrite(net.Conn) func(b []byte) int { return nil }
 
-// FilesMax is how many files the process may have open.
+// FilesMax returns the process's limit on open files.
 func FilesMax() int { return 1 << 30 }

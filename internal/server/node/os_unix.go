@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directWrite returns a function that writes what the kernel takes at once and
-// tells how many bytes that were; nil if the connection can't.
+// directWrite returns a function that writes as much as it can without blocking and returns
+// the number of bytes written. It returns nil if conn does not support this.
 func directWrite(conn net.Conn) func(b []byte) int {
 	if s, ok := conn.(sealed); ok && s.under.direct != nil {
 		return s.writeNow
@@ -27,8 +27,8 @@ func directWrite(conn net.Conn) func(b []byte) int {
 		if len(b) == 0 {
 			return 0
 		}
-		// An error is the writer's to find: it writes the same bytes.
-		raw.Write(func(fd uintptr) bool { //nolint:errcheck
+		// Errors are left to the writer goroutine, which retries the same bytes.
+		raw.Write(func(fd uintptr) bool {
 			n, _ = unix.Write(int(fd), b)
 			return true
 		})
@@ -36,7 +36,7 @@ func directWrite(conn net.Conn) func(b []byte) int {
 	}
 }
 
-// FilesMax is how many files the process may have open.
+// FilesMax returns the process's limit on open files.
 func FilesMax() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > 1<<30 {

@@ -8,46 +8,46 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A disk may be well and yet much slower than the others: every call then waits
-// for it if its node leads, and for none of the slow ones if another does. So the
-// leader compares its own pace with those that the others publish, and hands over
-// (scenario 82). A disk that stalls needs nothing: its node's loop waits for it,
-// sends no heartbeats, and another is elected.
+// A healthy disk may still be much slower than those of the other members. Every call waits
+// for the leader's disk, but not for a slow follower's. So the leader compares its save
+// latency, or pace, with those that the others publish, and transfers leadership if it is
+// too slow. A stalled disk needs no handling: the loop blocks, heartbeats stop, and another
+// node is elected.
 const (
-	// paceFloor is what no leader is replaced for: the disk of a machine that others
-	// share has such moments.
+	// paceFloor is the latency below which a leader is never replaced. Disks on shared
+	// hosts are occasionally this slow.
 	paceFloor = 16 * time.Millisecond
-	// paceFactor is how many times slower than the slowest that a majority needs the
-	// local disk is, before leadership is offered. An offer costs an election, and the
-	// next leader must not be the one that hands over again.
+	// paceFactor is how many times slower the leader's disk must be than the slowest disk
+	// that a majority would need without it. A transfer costs an election, so the margin
+	// ensures that the next leader does not transfer again.
 	paceFactor = 8
-	// paceEvery is how often the leader looks, and paceLooks how many looks in a row
-	// must say so. Not in ticks: a loop that waits for its disk misses most of them.
+	// paceEvery is how often the leader checks, and paceLooks is how many consecutive
+	// checks must fail. Ticks are not used, because a loop that waits for its disk misses
+	// most.
 	paceEvery = time.Second
 	paceLooks = 3
-	// paceOfferEvery is how often leadership is offered.
+	// paceOfferEvery is the minimum interval between transfer attempts.
 	paceOfferEvery = 10 * time.Second
-	// paceSamples since the last look are kept; their median counts.
+	// paceSamples is how many saves are kept between checks. Their median is used.
 	paceSamples = 64
 )
 
-// pace is how long saves take. The loop's.
+// pace tracks the latency of log saves. The loop owns it.
 type pace struct {
-	took    [paceSamples]time.Duration // the newest, in a ring
-	n       int                        // since the last look
-	typical time.Duration              // as published: 0 below a millisecond, else a power of two
-	slow    int                        // looks in a row that found it too slow to lead
-	looked  time.Duration              // when, by monotonic
-	offered time.Duration              // when last; 0: never
+	took    [paceSamples]time.Duration // ring buffer of the latest samples
+	n       int                        // samples since the last check
+	typical time.Duration              // published value: 0 below 1 ms, else a power of two in ms
+	slow    int                        // consecutive checks that found the disk too slow
+	looked  time.Duration              // time of the last check, on the monotonic clock
+	offered time.Duration              // time of the last transfer attempt, or 0
 }
 
-// add takes the time of one save.
 func (p *pace) add(d time.Duration) {
 	p.took[p.n%paceSamples] = d
 	p.n++
 }
 
-// look sums up the saves since the last look. Without any it stays as it was.
+// look updates and returns the typical latency, which is unchanged if there were no saves.
 func (p *pace) look() time.Duration {
 	if p.n == 0 {
 		return p.typical
@@ -59,8 +59,8 @@ func (p *pace) look() time.Duration {
 	return p.typical
 }
 
-// roundPace cuts a time down to a power of two in milliseconds, so that what a
-// member publishes changes seldom.
+// roundPace rounds d down to a power of two in milliseconds, so that the published value
+// rarely changes.
 func roundPace(d time.Duration) time.Duration {
 	ms := uint64(d / time.Millisecond)
 	if ms == 0 {
@@ -69,22 +69,22 @@ func roundPace(d time.Duration) time.Duration {
 	return time.Duration(uint64(1)<<(bits.Len64(ms)-1)) * time.Millisecond
 }
 
-// tooSlow tells whether a leader with a disk of pace own should hand over to
-// members with disks of these paces, all voters but itself.
+// tooSlow reports whether a leader with save latency own should transfer leadership, given
+// the latencies of all other voters.
 func tooSlow(own time.Duration, others []time.Duration) bool {
 	if own < paceFloor || len(others) == 0 {
 		return false
 	}
 	others = slices.Sorted(slices.Values(others))
-	// Without the leader a majority takes this many of the others.
+	// A majority without the leader needs this many of the others.
 	need := (len(others)+1)/2 + 1
 	if need > len(others) {
-		return false // each call needs this node's disk, whoever leads
+		return false // every majority includes this node, whoever leads
 	}
 	return own >= paceFactor*max(others[need-1], time.Millisecond)
 }
 
-// watchPace looks, every paceEvery, how fast the disk is.
+// watchPace checks the disk's latency every paceEvery.
 func (l *loop) watchPace() {
 	now := monotonic()
 	if now-l.pace.looked < paceEvery {
@@ -104,14 +104,14 @@ func (l *loop) watchPace() {
 		other := l.book.member(id)
 		p := other.Meta.SaveTime
 		if !other.Alive || other.Meta.Full {
-			p = time.Hour // it would help nobody
+			p = time.Hour // not a candidate
 		} else if best == 0 || p < bestPace {
 			best, bestPace = id, p
 		}
 		others = append(others, p)
 	}
 	slow := best != 0 && tooSlow(l.pace.typical, others)
-	l.replica.SetSlow(slow) // or its priority would bring leadership straight back
+	l.replica.SetSlow(slow) // otherwise its priority would win leadership straight back
 	if !slow || !l.replica.IsLeader() {
 		l.pace.slow = 0
 		return

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// peerBytesMax bounds what waits for a peer that does not read; beyond it
-	// messages are dropped, which raft repairs.
+	// peerBytesMax bounds the data queued for a peer that is not reading. Beyond it
+	// messages are dropped, and raft resends them.
 	peerBytesMax = 64 << 20
-	// peerBytesMin may wait even if other peers have used up the budget.
+	// peerBytesMin bytes may be queued even if other peers have used up the budget.
 	peerBytesMin = 256 << 10
 	redialMin    = 20 * time.Millisecond
 	redialMax    = time.Second
 )
 
-// peer is the way to another member, in one direction: its responses come on
+// A peer is the outbound link to another member. That member's responses arrive on the
 // connections that it dials.
 //
 // There are two lanes, each a TCP connection. Entries, snapshots and forwarded calls take
 // the bulk lane, in order. Heartbeats, votes and acknowledgements take the control lane,
-// where no kernel buffer holds seconds of data ahead of them. A peer of protocol 4
-// accepts one connection only, and gets everything on the control lane.
+// where no kernel buffer holds seconds of data ahead of them. A peer that speaks protocol 4
+// accepts only one connection, and gets everything on the control lane.
 type peer struct {
 	node          *Node
 	id            raft.ID
@@ -37,9 +37,9 @@ type peer struct {
 	split         atomic.Bool // the peer accepts the bulk lane
 	trips         roundTrips
 	cancel        context.CancelFunc
-	chunk         chan struct{} // closed when the last part of a snapshot was sent; nil: there was none; the loop's
+	chunk         chan struct{} // closed when the latest snapshot chunk is sent; nil at first; owned by the loop
 
-	refused atomic.Pointer[wire.Refusal] // what the peer said last when it refused us
+	refused atomic.Pointer[wire.Refusal] // the peer's latest rejection of this node
 }
 
 func (n *Node) newPeer(id raft.ID) *peer {
@@ -51,8 +51,7 @@ func (n *Node) newPeer(id raft.ID) *peer {
 	return p
 }
 
-// send adds a message; flush lets it leave. It tells whether there was a
-// connection with room, to a peer that understands the message.
+// send queues a message for the next flush. See lane.send for the result.
 func (p *peer) send(m wire.PeerMessage) bool {
 	if m.IsBulk() && p.split.Load() {
 		return p.bulk.send(m)
@@ -60,7 +59,7 @@ func (p *peer) send(m wire.PeerMessage) bool {
 	return p.control.send(m)
 }
 
-// laneHasRoom reports whether a lane on which so many bytes wait takes another message.
+// laneHasRoom reports whether a lane with this many queued bytes accepts another message.
 func (n *Node) laneHasRoom(waiting int) bool {
 	all := &n.peering
 	if waiting < peerBytesMin || int64(waiting) < min(all.Limit()/2, peerBytesMax) && all.Load() < all.Limit() {
@@ -70,7 +69,7 @@ func (n *Node) laneHasRoom(waiting int) bool {
 	return false
 }
 
-// countPeers runs on every tick, and adds up what is on its way from and to other members.
+// countPeers totals the bytes in transit to and from other members. It runs on every tick.
 func (l *loop) countPeers() {
 	bytes := l.entering.Load()
 	for _, p := range l.peers {
@@ -83,25 +82,25 @@ func (l *loop) countPeers() {
 	l.peering.Store(bytes)
 }
 
-// flush lets queued messages leave; see outbox.flush.
+// flush sends the queued messages; see outbox.flush.
 func (p *peer) flush(directly bool) {
 	p.bulk.out.flush(directly)
 	p.control.out.flush(directly)
 }
 
-// renew has both connections replaced: see lane.renew.
+// renew replaces both connections; see lane.renew.
 func (p *peer) renew() {
 	p.control.renew()
 	p.bulk.renew()
 }
 
-// Reply sends the answer to a request that this peer forwarded.
+// Reply sends the response to a request that this peer forwarded.
 func (p *peer) Reply(id uint64, result []byte) {
 	p.send(wire.PeerMessage{ForwardReply: &wire.ForwardReply{ID: id, Result: result}})
 	p.flush(false)
 }
 
-// run keeps a connection to the peer until ctx ends.
+// run keeps the peer connected until ctx is done.
 func (p *peer) run(ctx context.Context) {
 	wait := redialMin
 	for ctx.Err() == nil {
@@ -119,7 +118,7 @@ func (p *peer) run(ctx context.Context) {
 	}
 }
 
-// connect brings the lanes up and sends until one of them breaks, which ends both.
+// connect brings the lanes up and sends until one of them breaks, which closes both.
 func (p *peer) connect(ctx context.Context) error {
 	n := p.node
 	conn, err := p.control.dial(ctx)
@@ -132,7 +131,7 @@ func (p *peer) connect(ctx context.Context) error {
 	p.control.open(conn.version)
 	var running sync.WaitGroup
 	if p.split.Load() {
-		p.bulk.open(conn.version) // it queues while it dials
+		p.bulk.open(conn.version) // queues messages during the dial
 		running.Go(func() { fail(p.bulk.run(ctx, nil, conn.version)) })
 		running.Go(func() { p.ping(ctx) })
 	} else {
@@ -142,20 +141,20 @@ func (p *peer) connect(ctx context.Context) error {
 	running.Wait()
 	p.control.close()
 	p.bulk.close()
-	// What was on its way may not have arrived.
+	// Messages in flight may have been lost.
 	n.inbox.do(func(l *loop) { l.lost(p.id) })
 	return context.Cause(ctx)
 }
 
-// refusedBy hears that a peer does not want this node.
+// refusedBy handles a peer's rejection of this node.
 func (p *peer) refusedBy(addr string, why wire.Refusal) {
-	if last := p.refused.Swap(&why); last == nil || *last != why { // once, not at every try
+	if last := p.refused.Swap(&why); last == nil || *last != why { // log once, not on every retry
 		p.node.log.Warn("peer refuses us", "peer", p.node.nameOf(p.id), "addr", addr, "why", why.Text)
 	}
 	p.node.inbox.do(func(l *loop) { l.refused(p.id, why) })
 }
 
-// servePeer takes a peer's messages until the connection ends.
+// servePeer receives a peer's messages until the connection closes.
 func (n *Node) servePeer(conn *caller) error {
 	r := wire.NewReader(conn, wire.HelloFrameBytesMax)
 	frame, err := r.Next()
@@ -194,7 +193,7 @@ func (n *Node) servePeer(conn *caller) error {
 	return err
 }
 
-// sayAlive tells the other side each second that the connection works.
+// sayAlive sends a keepalive every aliveEvery.
 func sayAlive(conn net.Conn, ended <-chan struct{}) {
 	tick := time.NewTicker(aliveEvery)
 	defer tick.Stop()
@@ -215,9 +214,9 @@ func appendAlive(b []byte) []byte {
 	return wire.EndFrame(wire.AppendAlive(b), mark)
 }
 
-// checkHello refuses nodes that are not peers: nodes of another cluster or version, those
-// that look for somebody else at this address, those that were removed, and the second
-// run of a member. The text of the refusal is empty if it finds nothing.
+// checkHello rejects nodes with another cluster or an incompatible version, nodes that
+// expect another id at this address, removed members, and the second run of a member. If
+// the peer is accepted, why.Text is empty.
 func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	refuse := func(reason uint64, format string, args ...any) (int, wire.Refusal) {
 		return 0, wire.Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
@@ -240,7 +239,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 		return refuse(wire.RefusedRemoved, removedText, h.Name, h.From)
 	}
 	if at := n.duplicateOf(h); at != "" {
-		if n.incoming.refusedBefore(h.From, h.Run) { // and may not be a late word of a run that has ended
+		if n.incoming.refusedBefore(h.From, h.Run) { // the first may be a delayed hello from a run that has exited
 			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s runs at %s, and a copy of it at %s is refused", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)
@@ -291,11 +290,11 @@ func (n *Node) readPeer(r *wire.Reader, conn net.Conn, hello wire.PeerHello) err
 		}
 		clear(burst)
 		burst, bytes = burst[:0], 0
-		for hello.Bulk && n.backlogged.Load() && n.ctx.Err() == nil { // TCP holds the leader back
+		for hello.Bulk && n.backlogged.Load() && n.ctx.Err() == nil { // TCP flow control slows the leader
 			time.Sleep(TickInterval)
 		}
 	}
 }
 
-// cut tells whether traffic with a peer is cut.
+// cut reports whether Config.Link blocks traffic with a peer.
 func (n *Node) cut(id raft.ID) bool { return n.cfg.Link != nil && !n.cfg.Link(id) }

@@ -20,8 +20,8 @@ const (
 	relaysMax = 64
 )
 
-// relayStatus fetches another member's status for a client that reaches only this node,
-// as through a port-forward. It is called on the loop's goroutine.
+// relayStatus fetches another member's status for a client that can reach only this node,
+// for example through a port-forward.
 func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint64, member raft.ID) {
 	fail := func(code command.Code, why any) {
 		to.Reply(id, command.AppendError(nil, 0, code, fmt.Sprintf("status of member %s: %v", member, why), "", nil))
@@ -37,7 +37,7 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint
 	}
 	timeout := relayTimeout
 	if p := l.peers[member]; p != nil {
-		timeout += 5 * p.roundTrip() // TCP, TLS, proof, hello, request
+		timeout += 5 * p.roundTrip() // TCP, TLS, authentication, hello, request
 	}
 	l.relays.Add(1)
 	l.group.Go(func() {
@@ -53,7 +53,7 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint
 	})
 }
 
-// statusAt requests the status of the node at an address.
+// statusAt requests the status of the node at addr.
 func (n *Node) statusAt(ctx context.Context, addr string, ask uint64) (*wire.NodeStatus, error) {
 	conn, err := n.dialNode(ctx, addr)
 	if err != nil {

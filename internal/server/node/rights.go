@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// needOf is what a request asks of its user. What is not listed no user may do.
+// needOf returns the permission that a request requires. Unlisted operations are denied.
 func needOf(req *wire.Request) (access.Need, error) {
 	head, err := req.ReadHead()
 	if err != nil {
@@ -16,18 +16,18 @@ func needOf(req *wire.Request) (access.Need, error) {
 	switch req.Op {
 	case wire.OpPropose, wire.OpDeploy:
 		return access.OfCommand(head.Command, req.Payload[head.Bytes:])
-	case wire.OpCheck: // also of a call: a user who may try one out at will learns what a call would tell once
+	case wire.OpCheck: // even for a call: unlimited dry runs reveal what a real call would reveal only once
 		return access.Need{Right: access.Deploy}, nil
 	case wire.OpQuery:
 		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
 	case wire.OpWatch:
 		w, err := wire.DecodeWatch(req.Payload)
-		if w.Topic != "" { // only events of objects that the user may read are told
+		if w.Topic != "" { // only events of objects that the user may read are delivered
 			return access.Need{Right: access.Read, Any: true, Whole: true}, err
 		}
 		return access.Need{Right: access.Read, Object: w.Object}, err
 	case wire.OpStatus:
-		if ask, _ := wire.DecodeStatusAsk(req.Payload); ask&^wire.AskMember != 0 { // calls of others, with their errors
+		if ask, _ := wire.DecodeStatusAsk(req.Payload); ask&^wire.AskMember != 0 { // reveals other users' calls and their errors
 			return access.Need{Right: access.Read}, nil
 		}
 		return access.Need{Right: access.None}, nil
@@ -37,8 +37,8 @@ func needOf(req *wire.Request) (access.Need, error) {
 	return access.Need{Right: access.Nobody}, nil
 }
 
-// admit puts the user into a request, and answers it if the user may not send it. from
-// takes the answer else.
+// admit attaches the login to a request and checks its permissions. It responds to a denied
+// request itself, and otherwise returns the Replier for the response.
 func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed bool) {
 	n := c.node
 	head, _ := req.ReadHead() // needOf reports the error
@@ -59,9 +59,9 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	return c, true
 }
 
-// denied is why a request that another node has passed on is refused: that node may lag
-// behind, and not know that the user was removed or has another secret. Commands are asked
-// about once more when they are applied.
+// denied rechecks the permissions of a forwarded request, because the forwarding node may
+// be lagging and not know that the user was removed or changed. Commands are not checked
+// here, but when they are applied.
 func (l *loop) denied(req *wire.Request) (command.Code, string) {
 	if req.Login == "" || req.Op != wire.OpMember && req.Op != wire.OpTransfer || !l.replica.IsLeader() {
 		return command.CodeOK, ""
@@ -71,15 +71,14 @@ func (l *loop) denied(req *wire.Request) (command.Code, string) {
 	switch {
 	case err == nil && known && u.Rights.Allow(need):
 		return command.CodeOK, ""
-	case l.replica.Applying(): // the user may be newer than what this node knows
+	case l.replica.Applying(): // the user may be in an entry that is not applied yet
 		return command.CodeOverloaded, "the leader has not applied the latest permissions yet"
 	}
 	return command.CodeDenied, u.Rights.Denied(command.UserOf(req.Login), need)
 }
 
-// isAct tells whether a request that needs more than calls is one for the log: it
-// changes something, or begins to take everything away. The others come often, and
-// lines are limited.
+// isAct reports whether a privileged request belongs in the audit log, because it changes
+// something or starts a backup. The others are frequent, and would use up the rate limit.
 func isAct(req *wire.Request) bool {
 	if req.Op == wire.OpBackup {
 		read, err := wire.DecodeBackupRead(req.Payload)
@@ -88,7 +87,7 @@ func isAct(req *wire.Request) bool {
 	return req.Op != wire.OpQuery && req.Op != wire.OpCheck
 }
 
-// what names a request in the log.
+// what returns the name of a request for the log.
 func what(req *wire.Request) string {
 	if req.Op != wire.OpPropose {
 		return req.Op.String()
@@ -97,8 +96,8 @@ func what(req *wire.Request) string {
 	return head.Command.String()
 }
 
-// rights of the user as of now. A user whose login was replaced since has none:
-// the connection is about to end, and the rights are those of the next login.
+// rights returns the user's current permissions. A user whose login was replaced has none:
+// the connection is about to close, and the stored permissions belong to the new login.
 func (c *clientConn) rights() access.Rights {
 	u, known := c.node.users().Of(c.login)
 	if !known {
@@ -107,8 +106,8 @@ func (c *clientConn) rights() access.Rights {
 	return u.Rights
 }
 
-// statusFor removes from a status what it says about objects and scripts that a user may not
-// read. An empty login is a member's.
+// statusFor removes information about objects and scripts that the user may not read from a
+// status. An empty login stands for a member.
 func (n *Node) statusFor(login string, s wire.NodeStatus) *wire.NodeStatus {
 	u, known := n.users().Of(login)
 	if login != "" && !(known && u.Rights.Reads("")) {

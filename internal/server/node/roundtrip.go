@@ -11,21 +11,21 @@ import (
 
 const (
 	pingEvery = 500 * time.Millisecond
-	// greetEvery is how often a peer that knows no pings is measured, by connecting to it.
+	// greetEvery is how often a peer without ping support is measured by connecting to it.
 	greetEvery = 5 * time.Second
-	// roundTripSamples is how many of the latest samples count. Their minimum is the
-	// network's share: a busy host must not lengthen the timeouts.
+	// roundTripSamples is how many recent samples are kept. Their minimum estimates the
+	// network's latency, so that a busy host does not lengthen the timeouts.
 	roundTripSamples = 4
-	// roundTripMax bounds what a peer can do to this node's timeouts.
+	// roundTripMax bounds a peer's effect on this node's timeouts.
 	roundTripMax = 2 * time.Second
 	// roundTripTicks is how often the replica is given the measurements: 200 ms.
 	roundTripTicks = 10
 )
 
-// roundTrips are the latest measurements of one peer.
+// roundTrips holds the latest measurements for one peer.
 type roundTrips struct {
 	mu      sync.Mutex
-	samples [roundTripSamples]time.Duration // a ring
+	samples [roundTripSamples]time.Duration // ring buffer
 	n       int
 }
 
@@ -36,7 +36,7 @@ func (r *roundTrips) add(d time.Duration) {
 	r.n++
 }
 
-// roundTrip is the network's round-trip time to the peer, 0 before the first measurement.
+// roundTrip returns the round-trip time to the peer, or 0 before the first measurement.
 func (p *peer) roundTrip() time.Duration {
 	r := &p.trips
 	r.mu.Lock()
@@ -44,8 +44,8 @@ func (p *peer) roundTrip() time.Duration {
 	return slices.Min(r.samples[:min(max(r.n, 1), roundTripSamples)])
 }
 
-// ping measures until ctx ends. The peer's reader echoes a ping without its loop, so
-// neither a disk nor a large entry is in the way.
+// ping measures round trips until ctx is done. The peer echoes pings without involving its
+// loop, so neither its disk nor a large entry delays them.
 func (p *peer) ping(ctx context.Context) {
 	repeat(ctx, pingEvery, func() {
 		p.control.send(wire.PeerMessage{Ping: &wire.Ping{Sent: uint64(time.Since(p.node.started))}})
@@ -59,7 +59,7 @@ func (p *peer) echoed(ping *wire.Ping) {
 	}
 }
 
-// greet is ping for a peer of protocol 4.
+// greet replaces ping for a peer that speaks protocol 4.
 func (p *peer) greet(ctx context.Context) {
 	repeat(ctx, greetEvery, func() {
 		ctx, cancel := context.WithTimeout(ctx, greetEvery)
@@ -70,7 +70,7 @@ func (p *peer) greet(ctx context.Context) {
 	})
 }
 
-// repeat calls do at once, and then at an interval until ctx ends.
+// repeat calls do immediately, and then at every interval until ctx is done.
 func repeat(ctx context.Context, interval time.Duration, do func()) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -83,7 +83,7 @@ func repeat(ctx context.Context, interval time.Duration, do func()) {
 	}
 }
 
-// watchRoundTrips fits the replica's timeouts to the farthest voter.
+// watchRoundTrips adapts the replica's timeouts to the most distant voter.
 func (l *loop) watchRoundTrips() {
 	if l.ticks%roundTripTicks != 0 {
 		return
