@@ -8,11 +8,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Autopilot is the replicated state of the leader's membership policy. The machine only
-// stores it. It is the zero value under machine version 1.
+// Autopilot is the replicated state of the leader's membership policy, which the state
+// machine only stores. It is the zero value under machine version 1.
 type Autopilot struct {
 	On          bool
-	Voters      int // the target; 0 while it is the present number
+	Voters      int // target number of voters; 0 means the current number
 	DeadAfterMs int64
 	Demoted     Demotions
 }
@@ -23,7 +23,7 @@ type Demotions string
 
 const demotionBytes = 16
 
-// All returns an iterator over the ids and the times of their demotion, in milliseconds.
+// All returns an iterator over the ids and their demotion times in milliseconds.
 func (d Demotions) All() func(yield func(raft.ID, int64) bool) {
 	return func(yield func(raft.ID, int64) bool) {
 		for b := []byte(d); len(b) >= demotionBytes; b = b[demotionBytes:] {
@@ -69,11 +69,12 @@ func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 	return command.AppendOK(b, m.current.index, nil)
 }
 
-// SetMembers tells a restored machine the configuration of its snapshot; Apply follows later
-// ones. It is not part of the state: it only supplies the default of the setting voters.
+// SetMembers gives a restored machine its snapshot's configuration; Apply tracks later
+// changes. It is not part of the state and only supplies the default for the voters
+// setting.
 func (m *Machine) SetMembers(c raft.Configuration) { m.voters = len(c.Voters()) }
 
-// settingInfos describes the settings in force at a version.
+// settingInfos describes the settings in effect at v.
 func (v *Version) settingInfos() []command.SettingInfo {
 	infos := v.limits.infos()
 	for i := range infos {

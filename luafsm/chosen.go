@@ -6,19 +6,19 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A client may choose the id of its session, so that its first call need not wait for the
-// Open to commit. It repeats the Open with every attempt of that call. Were the session
-// created again after it had ended, the call would run twice. So a chosen session records
-// the index that opened it, the machine keeps the highest such index of those that have
-// ended, and the Open names an index from before the choice. If every chosen session that
-// has ended was open by then, this one is not among them.
+// A client may choose its session id, so that its first call need not wait for the Open to
+// commit. It resends the Open with every attempt of that call, so if an ended session were
+// recreated, the call would run twice. To prevent this, a chosen session records the index
+// that opened it, the state keeps the highest such index among ended sessions, and the Open
+// carries an index from before the id was chosen. If every ended chosen session was already
+// open at that index, this session cannot be one of them.
 const (
 	openedField = "opened"
 	endedField  = "session_ended"
 )
 
-// reopen appends the result of an Open with a chosen id and reports true, unless the
-// session is to be created.
+// reopen appends the result of an Open with a chosen id and reports true, or reports false
+// if the session must be created.
 func (m *Machine) reopen(b []byte, id, before uint64) ([]byte, bool) {
 	switch {
 	case id > serialMax:
@@ -36,7 +36,7 @@ func (m *Machine) endedChosen() lua.LNumber {
 	return index
 }
 
-// noteEnded records that a session ends, if its id was chosen.
+// noteEnded records the end of a session, if its id was chosen by the client.
 func (m *Machine) noteEnded(session *state.Table) {
 	if opened, _ := session.GetString(nil, openedField).(lua.LNumber); opened > m.endedChosen() {
 		sure(m.store.Section(sectionMachine).SetString(endedField, opened))

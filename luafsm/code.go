@@ -10,21 +10,20 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// code is the scripts in force. Its address is their identity for Queriers.
+// code is the set of deployed scripts. Queriers detect a change by comparing pointers.
 type code struct {
 	scripts  []command.Script
-	compiled []*compiled // of scripts, in their order
+	compiled []*compiled // parallel to scripts
 }
 
-// compiled is a script as the compiler left it. Nothing in it ever changes, so
-// that all programs of a process share it: compiling takes hundreds of times as
-// long as running the chunk.
+// compiled is a compiled script. It is immutable, so all programs in a process can share
+// it: compiling takes hundreds of times as long as running the chunk.
 type compiled struct {
 	src   *Source // without its tokens and statements
 	proto *lua.FunctionProto
 }
 
-// compile makes code of a script that was parsed.
+// compile compiles a parsed script.
 func (s *Source) compile(lim *limits) (*compiled, *Finding) {
 	proto, err := luacode.Compile(s.Chunk, s.tokens, s.Name, dialectOf(lim))
 	if err != nil {
@@ -37,14 +36,13 @@ func (s *Source) compile(lim *limits) (*compiled, *Finding) {
 	return &compiled{&Source{Name: s.Name, docs: s.docs}, proto}, nil
 }
 
-// Compile returns what keeps a script that was parsed from becoming code.
+// Compile compiles a parsed script and returns the error, if any.
 func (s *Source) Compile() *Finding {
 	_, f := s.compile(loadLimits(MachineVersion))
 	return f
 }
 
-// compileAll makes code of the scripts of a deploy. What the work costs is charged
-// before; the error is that of charge.
+// compileAll compiles a deploy's scripts, charging in advance. err comes from charge.
 func compileAll(scripts []command.Script, lim *limits, charge func(steps int) error) (list []*compiled, faults []Finding, err error) {
 	for _, s := range scripts {
 		if err := charge(len(s.Source) / scanBytesPerStep); err != nil {
@@ -69,7 +67,7 @@ func compileAll(scripts []command.Script, lim *limits, charge func(steps int) er
 	return list, faults, nil
 }
 
-// refusal is the error of scripts with faults, a line for each.
+// refusal combines the findings into one error, with a line for each.
 func refusal(faults []Finding) *failure {
 	lines := make([]string, len(faults))
 	for i := range faults {
@@ -78,8 +76,7 @@ func refusal(faults []Finding) *failure {
 	return &failure{command.CodeBadArgument, strings.Join(lines, "\n")}
 }
 
-// recompile makes code of scripts that a deploy has accepted, under whatever
-// settings, and that came in a dump.
+// recompile compiles scripts that were already accepted, possibly under other settings.
 func recompile(scripts []command.Script, version int, memo *Memo) (*code, error) {
 	list, faults, _ := memo.compile(scripts, loadLimits(version), func(int) error { return nil })
 	if len(faults) > 0 {
@@ -88,8 +85,8 @@ func recompile(scripts []command.Script, version int, memo *Memo) (*code, error)
 	return &code{scripts, list}, nil
 }
 
-// with is c after a deploy of scripts, list being their code: those of the same
-// name are replaced, the others stay.
+// with returns c after a deploy of scripts, whose compiled forms are in list. Scripts with
+// the same name are replaced; the others are kept.
 func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
 	out := &code{slices.Clone(c.scripts), slices.Clone(c.compiled)}
 	for k, s := range scripts {
@@ -110,7 +107,7 @@ func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
 	return out, nil
 }
 
-// source is that of the script of a name, if there is one.
+// source returns the source of the named script, if it is deployed.
 func (c *code) source(name string) (source string, ok bool) {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
 	if i < 0 {
@@ -119,7 +116,7 @@ func (c *code) source(name string) (source string, ok bool) {
 	return c.scripts[i].Source, true
 }
 
-// without is c but the script of that name.
+// without returns a copy of c without the named script.
 func (c *code) without(name string) *code {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
 	return &code{slices.Delete(slices.Clone(c.scripts), i, i+1), slices.Delete(slices.Clone(c.compiled), i, i+1)}

@@ -9,9 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Compare returns the places at which the states of objects, all if none is named,
-// differ between two versions, which may be of different machines. Of more than a
-// thousand places it counts the rest.
+// Compare returns the paths at which the named objects (all, if none are named) differ
+// between two versions, which may come from different machines. Differences beyond the
+// first thousand are only counted.
 func Compare(before, after *Version, objects []string) (changes []command.Changed, leftOut uint64, err error) {
 	for _, name := range objects {
 		if before.roots.named(name) == nil && after.roots.named(name) == nil {
@@ -32,7 +32,7 @@ func Compare(before, after *Version, objects []string) (changes []command.Change
 	return e.Changes, e.LeftOut, nil
 }
 
-// objectIn is the state of an object, nil if there is none.
+// objectIn returns the named object's state, or LNil if there is no such object.
 func objectIn(v *Version, name string) lua.LValue {
 	if o := v.roots.named(name); o != nil {
 		return o.table.UserData()
@@ -40,7 +40,7 @@ func objectIn(v *Version, name string) lua.LValue {
 	return lua.LNil
 }
 
-// differ goes through two states at once.
+// A differ walks two states in parallel and records their differences.
 type differ struct {
 	seen explained
 	path []lua.LValue

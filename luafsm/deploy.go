@@ -13,9 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// ownRoots are the roots as the machine may change them: the first change after
-// a Publish copies them, so that an entry that creates a thousand objects copies
-// them once.
+// ownRoots returns the roots for writing. Only the first change after a Publish copies
+// them, so an entry that creates a thousand objects copies them once.
 func (m *Machine) ownRoots() *roots {
 	m.described = m.current.index
 	if m.shared {
@@ -25,15 +24,14 @@ func (m *Machine) ownRoots() *roots {
 	return m.roots
 }
 
-// writeMeta writes what the state knows of an object.
+// writeMeta stores an object's metadata in the state.
 func (m *Machine) writeMeta(o *object) error {
 	t := m.store.NewTable(0, 3)
 	return cmp.Or(t.SetString("class", lua.LString(o.class)), t.SetString("version", lua.LNumber(o.version)), t.SetString("born", lua.LNumber(o.born)),
 		m.store.Section(sectionMeta).SetString(o.name, t.UserData()))
 }
 
-// deploy makes scripts active: those of the same name are replaced, the others
-// stay.
+// deploy adds scripts to the deployed set, replacing those with the same name.
 func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
 	if err := m.checkScripts(scripts); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
@@ -45,8 +43,8 @@ func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
 	return m.appendLines(b, report)
 }
 
-// flattened refuses a script that replaces another and seems to have lost its line breaks,
-// so that a comment hides its code.
+// flattened rejects a replacement script that seems to have lost its line breaks, so that a
+// comment swallows its code.
 func (m *Machine) flattened(s command.Script) error {
 	old, _ := m.code.source(s.Name)
 	code, comment, commented := strings.Cut(strings.TrimPrefix(s.Source, "\ufeff"), "--")
@@ -62,7 +60,7 @@ func (m *Machine) flattened(s command.Script) error {
 // activate executes a deploy and returns its report. After an error the caller rolls back.
 func (m *Machine) activate(scripts []command.Script, by string) (report []string, err error) {
 	for _, s := range scripts {
-		if err := m.flattened(s); err != nil && m.current.dry { // it never reaches the log, so no version depends on it
+		if err := m.flattened(s); err != nil && m.current.dry { // a dry run is not logged, so this needs no machine version
 			return nil, err
 		}
 	}
@@ -91,7 +89,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	if n := m.unpark(p, u.roots); n > 0 {
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
-	if m.current.dry { // the client gets the report of the dry run
+	if m.current.dry { // the client is shown the dry run's report
 		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p))
 	}
 	if !m.limits.has(quirkNoLineage) {
@@ -120,7 +118,7 @@ func (p *program) removedBy(next *program) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
 		old, d := p.class(o), next.class(o)
-		if d == nil || old.name != name && old.name == d.name { // its state's line, or its prototype's, says so
+		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
 			continue
 		}
 		var removed []string
@@ -152,7 +150,7 @@ func (m *Machine) refuseFailure(b []byte, err error) []byte {
 	return m.refuse(b, command.CodeScript, "%v", err)
 }
 
-// checkScripts checks what a deploy is made of, before any of it is read.
+// checkScripts validates the number and names of a deploy's scripts, before parsing them.
 func (m *Machine) checkScripts(scripts []command.Script) error {
 	if len(scripts) == 0 {
 		return fmt.Errorf("deploy without scripts")
@@ -191,21 +189,21 @@ func badScriptName(name string) string {
 	return ""
 }
 
-// upgrade brings the objects to what a new program says.
+// An upgrade creates and migrates objects to match a new program.
 type upgrade struct {
 	m        *Machine
 	p        *program
-	roots    *roots // a copy, which becomes the machine's
+	roots    *roots // a copy, which replaces the machine's on success
 	lines    []string
 	repeated map[repeatedLine]repeats
 
-	scripts  []command.Script // of the deploy
-	later    []func() error   // begin the stepwise migrations, after all others
-	stepwise int              // objects that are left to ticks
-	finished []*object        // whose halted migration the deploy itself has finished
+	scripts  []command.Script // the scripts being deployed
+	later    []func() error   // start the stepwise migrations, after all others
+	stepwise int              // number of objects left for ticks to migrate
+	finished []*object        // objects whose halted migration this deploy completed
 }
 
-// deploys reports whether a script is one of the deploy.
+// deploys reports whether the named script is part of this deploy.
 func (u *upgrade) deploys(script string) bool {
 	return slices.ContainsFunc(u.scripts, func(s command.Script) bool { return s.Name == script })
 }
@@ -264,8 +262,8 @@ func (u *upgrade) run(next *code) error {
 	return nil
 }
 
-// hidden refuses a method of the name of a field that there is: inside, the
-// field would be found, outside the method.
+// hidden rejects a method that has the same name as one of o's fields: scripts would find
+// the field, and clients the method.
 func (p *program) hidden(o *object) error {
 	d := p.class(o)
 	if d == nil {
@@ -284,7 +282,7 @@ func (u *upgrade) line(format string, args ...any) {
 	u.lines = append(u.lines, fmt.Sprintf(format, args...))
 }
 
-// migrate raises the version of an object that there was before.
+// migrate brings an existing object up to its definition's version.
 func (u *upgrade) migrate(o *object) error {
 	d := u.p.class(o)
 	if u.m.Migrating(o.name) {
@@ -322,7 +320,7 @@ func (u *upgrade) migrate(o *object) error {
 	return u.p.method(&raised, d.migrate, lua.LNumber(from))
 }
 
-// sameInit says whether two definitions make the same first state.
+// sameInit reports whether two init methods have the same code.
 func sameInit(a, b *method) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -330,15 +328,15 @@ func sameInit(a, b *method) bool {
 	return sameCode(a.fn.Proto, b.fn.Proto)
 }
 
-// sameCode compares functions without their lines.
+// sameCode reports whether two functions are equal, ignoring source positions.
 func sameCode(a, b *lua.FunctionProto) bool {
 	return slices.Equal(a.Code, b.Code) && slices.EqualFunc(a.FunctionPrototypes, b.FunctionPrototypes, sameCode) &&
 		slices.EqualFunc(a.Constants, b.Constants, func(v, w lua.LValue) bool {
-			return v == w || isMissing(v) && isMissing(w) || v.Type() == lua.LTUserData && w.Type() == lua.LTUserData // lines, columns
+			return v == w || isMissing(v) && isMissing(w) || v.Type() == lua.LTUserData && w.Type() == lua.LTUserData // userdata constants hold positions
 		})
 }
 
-// method runs init or migrate, if there is one.
+// method runs an init or migrate method. It does nothing if mt is nil.
 func (p *program) method(o *object, mt *method, args ...lua.LValue) error {
 	if mt == nil {
 		return nil
@@ -386,7 +384,7 @@ func readScripts(store *state.Store) (out []command.Script, err error) {
 	return out, err
 }
 
-// create makes an object with the methods of another.
+// create creates an instance of the object proto.
 func (m *Machine) create(b []byte, name, proto string) []byte {
 	if why := BadName(name); why != "" {
 		return m.refuse(b, command.CodeBadArgument, "%s", why)
@@ -423,8 +421,7 @@ func (m *Machine) create(b []byte, name, proto string) []byte {
 	return m.appendLines(b, nil)
 }
 
-// drop removes an object and its state, and its script when it defines nothing
-// else.
+// drop removes an object, its state and the script that defines it, if any.
 func (m *Machine) drop(b []byte, name string) []byte {
 	o := m.roots.named(name)
 	if o == nil {
@@ -474,14 +471,14 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	if m.ownRoots().remove(name); large {
 		m.roots.compact()
 	}
-	if o.migrating { // so the commit was hidden from watches
+	if o.migrating { // watches were not notified of the commit
 		m.announce(name)
 	}
 	m.install(p)
 	return m.appendLines(b, nil)
 }
 
-// setting changes one of the limits.
+// setting executes a Setting command.
 func (m *Machine) setting(b []byte, name string, value float64) []byte {
 	if (name == settingQuota || name == command.DerivedQuota) && !m.limits.has(quirkFewerSettings) {
 		return m.setQuota(b, name, value)

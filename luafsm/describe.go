@@ -11,9 +11,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// describe describes those of the named objects that the user may see; instances share the
-// methods of their prototype. A user who may not read everything gets only the scripts of
-// those objects, with their modules.
+// describe describes the named objects that the user may see; instances share their
+// prototype's methods. A user without permission to read everything receives only the
+// scripts of those objects, and their modules.
 func (q *Querier) describe(v *Version, names []string, scripts []command.Script) command.Description {
 	var objects []command.Object
 	methods, needed := map[*definition][]command.Method{}, map[string]bool{}

@@ -10,7 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// message is the code and text of an error that nothing caught.
+// message returns the code and message of an uncaught error.
 func (x *exec) message(r *raised) (command.Code, string) {
 	if r.fatal != nil {
 		text := x.advise(r.fatal.text)
@@ -22,7 +22,7 @@ func (x *exec) message(r *raised) (command.Code, string) {
 	return command.CodeScript, x.errorText(r.value)
 }
 
-// placeIn is the position at the beginning of a trace: "script:line: in function".
+// placeIn returns the "script:line: " prefix of a trace's first line.
 func placeIn(trace string) string {
 	at, _, ok := strings.Cut(trace, ": in ")
 	if !ok {
@@ -31,8 +31,7 @@ func placeIn(trace string) string {
 	return at + ": "
 }
 
-// shown is a name or key of a script as errors show it: they are made without a
-// charge.
+// shown truncates a name or key for an error message, since building one is not charged.
 func shown(s string) string {
 	if len(s) <= nameBytesMax {
 		return s
@@ -40,7 +39,7 @@ func shown(s string) string {
 	return s[:nameBytesMax] + "..."
 }
 
-// errorText is the message of an error value.
+// errorText returns the message of a Lua error value.
 func (x *exec) errorText(v lua.LValue) string {
 	var s string
 	switch v := v.(type) {
@@ -62,8 +61,8 @@ func (x *exec) errorText(v lua.LValue) string {
 	return s[:min(len(s), messageTextMax)]
 }
 
-// appendError appends the result of a call that raised r. The value given to
-// error() goes with it unless it is just the message, or no data.
+// appendError appends the result of a call that raised r. It includes the value passed to
+// error(), unless that is a string or cannot be encoded.
 func (x *exec) appendError(b []byte, index uint64, r *raised) []byte {
 	code, text := x.message(r)
 	var value []byte
@@ -80,15 +79,15 @@ func (x *exec) appendError(b []byte, index uint64, r *raised) []byte {
 // Failure is a client's call or query that ended with a script or budget error.
 type Failure struct {
 	Object, Method string
-	Prototype      string // the object whose method it is
+	Prototype      string // the object that defines the method
 	User           string
 	Args           []byte // a msgpack array, valid during the callback only
-	Clock          int64  // of a call, in Unix milliseconds; 0 for a query
+	Clock          int64  // log clock in Unix milliseconds; 0 for a query
 	Result         command.Result
 }
 
-// report completes a Failure from the fields of the request and its result, and passes it to
-// failed unless the error is of another kind.
+// report fills in f from a request's fields and result and passes it to failed, if the
+// result is a script or budget error.
 func (p *program) report(failed func(Failure), f Failure, fields, result []byte) {
 	if failed == nil {
 		return

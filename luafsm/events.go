@@ -10,21 +10,20 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The last events are part of the state, so that a subscriber can go on where it
-// was after a restart, at another node, or at one that has been restored from a
-// snapshot. In their section an event sits under its number; what else is known
-// of the ring is in the machine's section.
+// Recent events are part of the state, so that a subscriber can resume after a restart, on
+// another node, or on one restored from a snapshot. The events section maps sequence
+// numbers to events; the ring's metadata is in the machine section.
 
-// Event was emitted by a call that has been applied.
+// An Event is a message emitted by an applied call.
 type Event struct {
-	Seq    uint64 // 1, 2, ... in the order in which they were emitted; never used twice
+	Seq    uint64 // sequence number, from 1; never reused
 	Index  raft.Index
-	Object string // whose method emitted it
+	Object string // the object whose method emitted it
 	Topic  string
 	Values []byte // msgpack array
 }
 
-// emit(topic, ...) makes an event, delivered once the call is committed.
+// emit implements emit(topic, ...). The event is delivered once the call commits.
 func emit(L *lua.LState) int {
 	x := execOf(L)
 	x.changing("emit")
@@ -45,11 +44,11 @@ func emit(L *lua.LState) int {
 	return 0
 }
 
-// eventRing is what the machine's section says of the events. count is last-first+1.
+// eventRing is the metadata of the retained events, of which there are last-first+1.
 type eventRing struct {
-	first, last uint64     // numbers of the oldest event that is kept and of the newest
-	bytes       int        // of those that are kept
-	lost        raft.Index // of the newest that is no longer kept; 0 if none
+	first, last uint64     // sequence numbers of the oldest retained event and the newest
+	bytes       int        // encoded size of the retained events
+	lost        raft.Index // index of the newest evicted event; 0 if none
 }
 
 func readRing(machine *state.Table, v *state.Version) eventRing {
@@ -60,7 +59,7 @@ func readRing(machine *state.Table, v *state.Version) eventRing {
 	return eventRing{first: number("event_first") + 1, last: number("event"), bytes: int(number("event_bytes")), lost: raft.Index(number("event_lost"))}
 }
 
-// size is the counted size of the events that are kept.
+// size returns the retained events' contribution to the state's size.
 func (r eventRing) size() int { return r.bytes + int(r.last+1-r.first)*state.EntryBytes }
 
 func (r eventRing) write(machine *state.Table) error {
@@ -68,7 +67,7 @@ func (r eventRing) write(machine *state.Table) error {
 		machine.SetString("event_bytes", lua.LNumber(r.bytes)), machine.SetString("event_lost", lua.LNumber(r.lost)))
 }
 
-// keepEvents puts the events of a call into the ring. It is part of the call.
+// keepEvents adds a call's events to the ring, within the call's transaction.
 func (m *Machine) keepEvents(x *exec) {
 	if len(x.events) == 0 {
 		return
@@ -85,7 +84,7 @@ func (m *Machine) keepEvents(x *exec) {
 			e.Seq = r.last
 			m.watches.emitted(e)
 		}
-		// A lowered bound takes effect little by little, but the events never grow beyond it.
+		// A lowered limit takes effect gradually, but the ring never grows while over it.
 		for dropped, before := 0, r.size()-len(b)-state.EntryBytes; dropped < eventsDropMax || scaled && r.size() > before; dropped++ {
 			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax && (!scaled || r.size() <= m.limits.eventsBytes()) {
 				break
@@ -129,10 +128,10 @@ func decodeEvent(text string) (e Event, err error) {
 	return e, err
 }
 
-// LastEvent is the number of the newest event, 0 before the first.
+// LastEvent returns the sequence number of the newest event, or 0 if there is none.
 func (v *Version) LastEvent() uint64 { return v.ring().last }
 
-// EventsLost is the index of the newest event that is no longer kept, 0 if none.
+// EventsLost returns the log index of the newest evicted event, or 0 if there is none.
 func (v *Version) EventsLost() raft.Index { return v.ring().lost }
 
 func (v *Version) ring() eventRing {
@@ -142,9 +141,8 @@ func (v *Version) ring() eventRing {
 	return eventRing{first: 1}
 }
 
-// EventsAfter returns the events with numbers above seq, oldest first, at most
-// most of them. complete is false when some of those it should begin with are
-// no longer kept.
+// EventsAfter returns up to most events with sequence numbers above seq, oldest first.
+// complete is false if some of the requested events have been evicted.
 func (v *Version) EventsAfter(seq uint64, most int) (events []Event, complete bool) {
 	r := v.ring()
 	complete = seq+1 >= r.first
@@ -154,9 +152,8 @@ func (v *Version) EventsAfter(seq uint64, most int) (events []Event, complete bo
 	return events, complete
 }
 
-// EventsFrom returns the events of index from and above, as EventsAfter does. A
-// subscriber that has seen all of an index goes on with the next one; one that
-// has seen an event goes on with EventsAfter and the event's number.
+// EventsFrom is like EventsAfter, but starts at log index from. A subscriber that has seen
+// all events of an index resumes with the next index; otherwise it calls EventsAfter.
 func (v *Version) EventsFrom(from raft.Index, most int) (events []Event, complete bool) {
 	r := v.ring()
 	kept := int(r.last + 1 - r.first)
@@ -166,10 +163,10 @@ func (v *Version) EventsFrom(from raft.Index, most int) (events []Event, complet
 	return events, !skipped && (r.lost == 0 || from > r.lost)
 }
 
-// event is one of those that are kept.
+// event returns a retained event.
 func (v *Version) event(seq uint64) Event {
 	text, _ := v.state.Section(sectionEvents).Get(v.state, lua.LNumber(seq)).(lua.LString)
-	e, _ := decodeEvent(string(text)) // what a malformed dump has made unreadable is empty
+	e, _ := decodeEvent(string(text)) // empty if the dump was malformed
 	e.Seq = seq
 	return e
 }

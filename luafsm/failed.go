@@ -12,27 +12,27 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A timer whose call fails moves to one of two sections, under its id. A parked one lacks its
-// method or waits for something (see waits.go): it still counts as a timer, is never evicted,
-// and is retried automatically. A failed one waits for an operator.
+// A timer whose call fails moves to one of two sections, keyed by its id. A parked timer
+// lacks its method or is blocked (see waits.go): it still counts as a timer, is never
+// evicted, and is retried automatically. A failed timer waits for an operator.
 //
-// A third section lists the timers of each object, pending or not, so that dropping an
-// object takes as long as it has timers.
+// A third section indexes all timers by object, so that dropping an object takes time
+// proportional to its own timers.
 const (
 	sectionParked      = "timers_parked"
 	sectionFailed      = "timers_failed"
-	sectionTimerOwners = "timer_owners" // see ownerKey -> true
+	sectionTimerOwners = "timer_owners" // ownerKey -> true
 )
 
 const (
-	failedTimersMax = 1000 // that are kept, and that are listed
-	failedTextMax   = 512  // bytes of the error that is kept, and of arguments that are listed
+	failedTimersMax = 1000 // failed timers kept, and listed
+	failedTextMax   = 512  // bytes of a stored error message, and of listed arguments
 )
 
 func ownerKey(object string, id int64) string { return fmt.Sprintf("%s %0*d", object, timeDigits, id) }
 
-// noteOwner adds a timer to its object's list, or with nil removes it. The script is not
-// charged, so that timers cost what they did without the list.
+// noteOwner adds a timer to its object's list, or removes it if is is LNil. The script is
+// not charged, so that timers cost the same as in versions without the list.
 func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.LValue) {
 	if lim.has(quirkTimersLost) {
 		return
@@ -42,7 +42,7 @@ func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.
 	store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten = slots, work, moves, bytes, overwritten
 }
 
-// eachTimer visits the timers in one of their sections, which visit may change.
+// eachTimer calls visit for each timer in a section. visit may modify the section.
 func eachTimer(section *state.Table, view *state.Version, visit func(id int64, t *state.Table) bool) {
 	if section == nil {
 		return
@@ -64,7 +64,7 @@ func eachTimer(section *state.Table, view *state.Version, visit func(id int64, t
 	}
 }
 
-// removeTimer deletes a timer wherever it is, and returns it and the section that had it.
+// removeTimer deletes a timer from any section, and returns it and that section's name.
 func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, section string) {
 	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
 		s := store.Section(section)
@@ -88,7 +88,7 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 	return nil, ""
 }
 
-// ownerOf is the object that set a timer, nil if it has been dropped.
+// ownerOf returns the object that set a timer, or nil if it has been dropped.
 func (r *roots) ownerOf(t *state.Table) *object {
 	o := r.named(textOf(t, nil, "object"))
 	if o == nil || t.GetString(nil, "born") != lua.LNumber(o.born) {
@@ -97,8 +97,8 @@ func (r *roots) ownerOf(t *state.Table) *object {
 	return o
 }
 
-// listOwners lists the timers that a version without the lists has set, and removes those
-// of dropped objects.
+// listOwners indexes the timers set under a machine version without the owner lists, and
+// removes those of dropped objects.
 func (m *Machine) listOwners() {
 	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, t *state.Table) bool {
 		if o := m.roots.ownerOf(t); o != nil {
@@ -115,13 +115,13 @@ func (m *Machine) dropTimers(object string) {
 	eachListed(m.store.Section(sectionTimerOwners), object, func(id int64) { removeTimer(m.store, m.limits, id) })
 }
 
-// keepFailed keeps a timer whose call has failed, and what it waits for, if anything.
+// keepFailed stores a timer whose call failed, along with what blocked it, if anything.
 func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits string, park bool) {
 	section := m.store.Section(sectionFailed)
 	if park {
 		section = m.store.Section(sectionParked)
 	}
-	// What a version without the bound has kept is not evicted at once.
+	// Timers kept under a machine version without this limit are not evicted all at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
 	if !park && section.Count(nil) >= failedTimersMax {
@@ -166,7 +166,7 @@ func (m *Machine) rearm(id int64) {
 	}
 	due := numberOf(t, nil, "due")
 	if !m.limits.has(quirkRetryUnchecked) {
-		due = min(due, m.clock) // an earlier release reset the clock without moving failed timers
+		due = min(due, m.clock) // an earlier release reset the clock without adjusting failed timers
 	}
 	key, timers := timeKey(due, id), m.store.Section(sectionTimers)
 	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil), t.SetString("waits", lua.LNil),
@@ -174,8 +174,8 @@ func (m *Machine) rearm(id int64) {
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 }
 
-// unpark rearms the parked timers whose methods a program has, and returns how many had lacked
-// them. Those that wait for something else park again if they must.
+// unpark rearms the parked timers whose methods exist in p, and returns how many had been
+// waiting for their method. Timers that are still blocked will park again.
 func (m *Machine) unpark(p *program, r *roots) (n int) {
 	eachTimer(m.store.Section(sectionParked), nil, func(id int64, t *state.Table) bool {
 		if o := r.ownerOf(t); o != nil && p.x.hasReplicated(o, textOf(t, nil, "method")) {
@@ -189,7 +189,7 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 	return n
 }
 
-// orphans are warnings about the pending timers whose methods a new program removes.
+// orphans returns warnings about pending timers whose methods the new program p removes.
 func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	if !m.prog.losesMethods(p) {
 		return nil
@@ -228,7 +228,8 @@ func (p *program) losesMethods(next *program) bool {
 	return false
 }
 
-// resolveTimers retries or discards one failed timer, or all if only is 0, and returns how many.
+// resolveTimers retries or discards one failed timer, or all if only is 0, and appends the
+// count.
 func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
 	n := 0
 	resolve := func(id int64, _ *state.Table) bool {
@@ -261,12 +262,12 @@ func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64
 	return codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 1), int64(n))
 }
 
-// FailedTimers is the number of timers that have failed and are kept.
+// FailedTimers returns the number of failed and parked timers.
 func (m *Machine) FailedTimers() int {
 	return m.store.Section(sectionFailed).Count(nil) + m.store.Section(sectionParked).Count(nil)
 }
 
-// timerList answers a ListTimers query.
+// timerList returns the result of a ListTimers query.
 func (v *Version) timerList() command.TimerList {
 	l := command.TimerList{Pending: v.count(sectionTimers) / 2, Failed: v.count(sectionFailed) + v.count(sectionParked),
 		Evicted: uint64(numberOf(v.state.Section(sectionMachine), v.state, "timers_evicted"))}
@@ -287,7 +288,7 @@ func (v *Version) timerList() command.TimerList {
 	return l
 }
 
-// count is the number of entries in a section.
+// count returns the number of entries in a section.
 func (v *Version) count(section string) uint64 {
 	if t := v.state.Section(section); t != nil {
 		return uint64(t.Count(v.state))
@@ -295,18 +296,19 @@ func (v *Version) count(section string) uint64 {
 	return 0
 }
 
-// clipError is as much of an error's message as the state keeps.
+// clipError truncates an error message for storage in the state.
 func clipError(message string) string {
 	return strings.ToValidUTF8(message[:min(len(message), failedTextMax)], "")
 }
 
-// textOf is a string field of the machine's own data, empty if there is none.
+// textOf returns a string field of an internal table, or "" if there is none.
 func textOf(t *state.Table, view *state.Version, field string) string {
 	s, _ := t.GetString(view, field).(lua.LString)
 	return string(s)
 }
 
-// numberOf is a whole-number field of the machine's own data, 0 if there is none.
+// numberOf returns a non-negative integer field of an internal table, or 0 if there is
+// none.
 func numberOf(t *state.Table, view *state.Version, field string) int64 {
 	if n, ok := t.GetString(view, field).(lua.LNumber); ok && whole(float64(n)) {
 		return int64(n)

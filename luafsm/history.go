@@ -9,17 +9,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// sectionDeploys has the last deploy of each script: name -> {index, clock, by, previous}.
+// sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous}.
 const sectionDeploys = "deploys"
 
-// previousBytesMax bounds the replaced sources together; the oldest are dropped first. Like
-// the scripts they don't count against the quota, or a full state would block the deploy
+// previousBytesMax limits the total size of replaced sources; the oldest are dropped first.
+// Like scripts, they do not count against the quota, or a full state would block the deploy
 // that fixes it.
 const previousBytesMax = scriptsBytesMax
 
-// replace is a deploy on the condition that scripts have the expected hashes.
+// replace deploys scripts only if the deployed ones have the expected hashes.
 func (m *Machine) replace(b []byte, scripts, expected []command.Script) []byte {
-	seen := map[string]bool{} // hashing is not charged, so each source is hashed once at most
+	seen := map[string]bool{} // hashing is not charged, so hash each source at most once
 	for _, e := range expected {
 		source, _ := m.code.source(e.Name)
 		if seen[e.Name] {
@@ -33,7 +33,7 @@ func (m *Machine) replace(b []byte, scripts, expected []command.Script) []byte {
 }
 
 // recordDeploy records the scripts whose behaviour a deploy changes; p is the new program.
-// Deploying the same files again keeps what they replaced.
+// Redeploying unchanged files preserves their previous sources.
 func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) {
 	deploys := m.store.Section(sectionDeploys)
 	changed := slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool { return slices.Contains(m.code.scripts, s) })
@@ -58,7 +58,7 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 	}
 }
 
-// deployments lists the section, which may be nil, by script name.
+// deployments returns the entries of section, which may be nil, sorted by script name.
 func deployments(section *state.Table, view *state.Version, withPrevious bool) (list []command.Deployment) {
 	if section == nil {
 		return nil

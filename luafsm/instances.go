@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// affected are the sorted names of the objects that a deploy must examine. Instances are
-// not among them unless their prototype gets another version or other methods.
+// affected returns the sorted names of the objects that a deploy must examine. Instances
+// are skipped unless their prototype's version or method names change.
 func (u *upgrade) affected() (names []string) {
 	same := map[string]bool{}
 	for name := range u.p.defs {
@@ -24,18 +24,17 @@ func (u *upgrade) affected() (names []string) {
 	return names
 }
 
-// listedMax is for how many instances a deploy reports the same change by name.
+// listedMax is how many instances with the same change a deploy reports by name.
 const listedMax = 10
 
-// repeatedLine is a line of a deploy's report that is alike for instances of a prototype.
+// A repeatedLine is a report line that is common to several instances of a prototype.
 type repeatedLine struct{ prototype, text string }
 
-// repeats counts such lines, and has the position of the one that stands for those
-// beyond listedMax.
+// repeats counts a repeatedLine and locates the summary of those beyond listedMax.
 type repeats struct{ count, summary int }
 
-// lineAbout reports a change of an object. The report's size follows the number of
-// prototypes, not that of instances.
+// lineAbout reports a change to an object. The report grows with the number of prototypes,
+// not instances.
 func (u *upgrade) lineAbout(o *object, text string) {
 	if o.class == o.name || u.m.limits.has(quirkEveryInstance) && !u.m.current.dry {
 		u.line("%s: %s", o.name, text)

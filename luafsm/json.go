@@ -12,9 +12,9 @@ import (
 // jsonFunctions is the json library.
 var jsonFunctions = map[string]lua.LGFunction{"decode": jsonDecode, "encode": jsonEncode}
 
-// jsonEncode is json.encode(v): canonical, so equal values give equal texts. A
-// table whose keys are 1..n is an array, as is one that arrived as an empty list;
-// any other is an object with its keys as strings.
+// jsonEncode implements json.encode(v). The output is canonical: equal values produce equal
+// strings. A table with the keys 1..n, or one that arrived as an empty list, becomes an
+// array; any other becomes an object with string keys.
 func jsonEncode(L *lua.LState) int {
 	x := execOf(L)
 	e := jsonWriter{x: x}
@@ -27,7 +27,7 @@ type jsonWriter struct {
 	b []byte
 }
 
-// room charges n bytes that are about to be appended.
+// room charges for n bytes that are about to be appended.
 func (e *jsonWriter) room(n int) {
 	e.x.must(e.x.Steps(iterSteps))
 	e.x.must(e.x.Bytes(n))
@@ -70,7 +70,7 @@ func (e *jsonWriter) number(b []byte, f float64) ([]byte, error) {
 	return lualib.AppendExactJSONNumber(b, f)
 }
 
-// numberKey is the text of a key that is a number.
+// numberKey formats a numeric key as a string.
 func (e *jsonWriter) numberKey(f float64) string {
 	if b, err := e.number(nil, f); err == nil && !e.x.limits.has(quirkJSONRounds) {
 		return string(b)
@@ -79,8 +79,7 @@ func (e *jsonWriter) numberKey(f float64) string {
 }
 
 func (e *jsonWriter) text(s string) {
-	// The bound of what escapes may add is charged for long strings in part only:
-	// what is built is checked after.
+	// Charge for the unescaped length now, and for any escapes once they are known.
 	e.room(len(s) + 2)
 	e.x.must(e.x.Steps(len(s) / luastd.TextBytes))
 	before := len(e.b)
@@ -103,7 +102,7 @@ func (e *jsonWriter) table(t *state.Table, depth int) {
 	}
 	e.room(2)
 	e.b = append(e.b, open)
-	number := "" // the text of the last key that is a number
+	number := "" // the previous numeric key, as a string
 	for it, first := t.Iter(view), true; ; first = false {
 		k, v, ok := it.Next()
 		if !ok {
@@ -140,7 +139,7 @@ func (e *jsonWriter) key(k lua.LValue) {
 	e.b = append(e.b, ':')
 }
 
-// jsonDecode is json.decode(text). null is nil: absent in a table.
+// jsonDecode implements json.decode(text). null becomes nil, so it is absent in a table.
 func jsonDecode(L *lua.LState) int {
 	x := execOf(L)
 	d := jsonReader{x: x, out: lua.LNil}
@@ -153,7 +152,7 @@ func jsonDecode(L *lua.LState) int {
 	return luastd.Push(L, d.out)
 }
 
-// jsonReader builds tables of what lualib.ParseJSON finds.
+// A jsonReader builds tables from the JSON parser's callbacks.
 type jsonReader struct {
 	x    *exec
 	out  lua.LValue
@@ -162,7 +161,7 @@ type jsonReader struct {
 
 type jsonTable struct {
 	t   *state.Table
-	n   int // values of an array so far
+	n   int // number of array elements so far
 	key string
 	arr bool
 }
@@ -177,7 +176,7 @@ func (d *jsonReader) add(v lua.LValue) error {
 	return d.put(v)
 }
 
-// put stores v in the place of the value that was added last.
+// put stores v at the position of the most recently added value.
 func (d *jsonReader) put(v lua.LValue) error {
 	if len(d.open) == 0 {
 		d.out = v

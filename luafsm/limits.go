@@ -11,57 +11,56 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Limits of one call. They are replicated settings: every machine has the same
-// ones at the same index, because a script can notice them.
+// limits holds the settings. They are replicated because scripts can observe them: every
+// replica must have the same values at the same index.
 type limits struct {
-	version int // of the machine, in force; see quirks.go
+	version int // machine version in effect; see quirks.go
 
-	instructions int // VM instructions and charged steps of a call
-	deploySteps  int // the same for a deploy: load, init and migrate together
-	querySteps   int // the same for a query that can be interrupted: see Querier.Yield
-	events       int // events that are kept
-	stringBytes  int // longest string
-	callBytes    int // bytes of strings and tables that one call makes
-	messageBytes int // arguments and results of one call, together
-	nesting      int // of arguments, results and JSON
-	scriptBytes  int // one script
-	sessionTTL   int // seconds of the log clock without a call after which a session ends
-	sessions     int // sessions that are open
+	instructions int // budget of a call, in VM instructions and charged steps
+	deploySteps  int // budget of a deploy: load, init and migrate together
+	querySteps   int // budget of an interruptible query; see Querier.Yield
+	events       int // number of events retained
+	stringBytes  int // length of one string
+	callBytes    int // bytes of strings and tables allocated by one call
+	messageBytes int // combined size of a call's arguments and results
+	nesting      int // depth of arguments, results and JSON
+	scriptBytes  int // size of one script
+	sessionTTL   int // idle time after which a session expires, in log clock seconds
+	sessions     int // number of open sessions
 
 	autopilot, voters, deadAfter int // see Autopilot
 
 	stateBytes, derivedQuota, defaultQuota int64 // see quota.go
 }
 
-// setting describes one entry of limits.
+// A setting describes one field of limits.
 type setting struct {
 	name     string
 	def      int
 	min, max int
 	field    func(*limits) *int
-	since    quirk // versions that have this quirk lack the setting; 0: none does
+	since    quirk // versions with this quirk lack the setting; 0 if all have it
 }
 
-// settings are the names that Setting commands know, sorted. syncsh settings
-// shows them; another name, or a value that is no whole number in the range, is
-// a bad_argument. state_bytes is in quota.go. With little memory, defaultOf lowers the
-// defaults of call_bytes and message_bytes.
+// settings lists the settings, sorted by name. An unknown name, or a value that is not an
+// integer in range, is a bad_argument. state_bytes is in quota.go. With little memory,
+// defaultOf lowers the defaults of call_bytes and message_bytes.
 //
-//	name                 default      least   most           what
+//	name                 default      min     max            meaning
 //	autopilot            1            0       1              whether the leader repairs the membership
-//	call_bytes           67108864     65536   1073741824     strings and tables that one call makes
+//	call_bytes           67108864     65536   1073741824     strings and tables allocated by one call
 //	dead_after           300          1       2592000        seconds after which a voter that is down loses its vote to a learner
 //	deploy_instructions  10000000     10000   1000000000     a whole deploy: chunks (1000000 each at most), init (like a call each), migrate
 //	events               100000       0       1000000        events kept for subscribers that resume (64 MiB at most)
-//	instructions         1000000      1000    1000000000     one call, of a client or of a timer
-//	message_bytes        67108864     4096    67108864       arguments and results of one call, together; a frame takes no more
-//	nesting              100          4       100            tables within tables in arguments, results and JSON
+//	instructions         1000000      1000    1000000000     one call, from a client or a timer
+//	message_bytes        67108864     4096    67108864       arguments and results of one call, together; must fit in a frame
+//	nesting              100          4       100            depth of tables in arguments, results and JSON
 //	query_instructions   1000000000   1000    2000000000     one query on a node, or instructions if that is more
 //	script_bytes         262144       4096    1048576        one script
-//	session_ttl          3600         1       2592000        seconds without a call after which a session ends
-//	sessions             10000        1       1000000        sessions that are open
+//	session_ttl          3600         1       2592000        idle seconds after which a session expires
+//	sessions             10000        1       1000000        open sessions
 //	string_bytes         16777216     1024    268435456      one string
-//	voters               0            0       128            how many voters the autopilot aims for; 0: the present number
+//	voters               0            0       128            the autopilot's target; 0 means the current number
 var settings = []setting{
 	{"autopilot", 1, 0, 1, func(l *limits) *int { return &l.autopilot }, quirkFewerSettings},
 	{"call_bytes", 64 << 20, 1 << 16, 1 << 30, func(l *limits) *int { return &l.callBytes }, 0},
@@ -81,42 +80,42 @@ var settings = []setting{
 
 const settingEventsMax = 1_000_000
 
-// Limits that are constants of the machine version.
+// These limits and charges are fixed by the machine version.
 const (
 	callDepthMax    = 1000      // nested calls of Lua and library functions
 	registersMax    = 32 << 10  // values on the stack of one call
-	chunkSteps      = 1_000_000 // of a script's chunk; no setting, as it runs again on a restore
-	slotBytes       = 64        // charged for an entry created in a table
-	tableBytes      = 128       // charged for a table
+	chunkSteps      = 1_000_000 // budget of a script's chunk; not a setting, as a restore reruns the chunk
+	slotBytes       = 64        // charge for a new table entry
+	tableBytes      = 128       // charge for a new table
 	argsMax         = 200       // arguments or results of a call
 	eventsCallMax   = 1000      // events that one call may emit
-	eventBytesMax   = 64 << 10  // values of an event: what is kept is bounded by bytes too
-	eventsBytesMax  = 64 << 20  // events that are kept, all together
-	eventsDropMax   = 32        // old events that a new one removes at most
-	eventSteps      = 200       // charged for an event: what keeping it costs, in instructions
-	timerBytesMax   = 1 << 20   // arguments of a timer
-	freshSteps      = 12        // charged for a table that comes into the state
-	freshPerStep    = 4         // entries of such a table for a step more
-	writeSteps      = 16        // charged for a write to the state
-	movedPerStep    = 4         // values of a sequence that insert and remove move for a step
-	moveSteps       = 4         // charged for an entry that moves between a sequence and its map
-	tableSteps      = 4         // charged for a table that is made
-	iterSteps       = 2         // charged for a step of an iterator, and a value of JSON or of a copy
-	lookupSteps     = 1         // charged for t[k], #t, and t[k] = v outside of the state: their instruction calls a function
-	metaSteps       = 2         // charged for a table that __index or __newindex refers to
-	concatSteps     = 4         // charged for a value that table.concat puts in
-	levelSteps      = 20        // charged for a level of the stack that is looked at
-	timerSteps      = 200       // charged for setting, cancelling and firing a timer
-	timersMax       = 1_000_000 // replicated timers that may wait
-	metaDepthMax    = 16        // __index and __newindex that refer to one another
+	eventBytesMax   = 64 << 10  // encoded values of one event
+	eventsBytesMax  = 64 << 20  // total size of retained events
+	eventsDropMax   = 32        // old events that one new event may evict
+	eventSteps      = 200       // charge for storing an event
+	timerBytesMax   = 1 << 20   // encoded arguments of a timer
+	freshSteps      = 12        // charge for a table that enters the state
+	freshPerStep    = 4         // entries of such a table per additional step
+	writeSteps      = 16        // charge for a write to the state
+	movedPerStep    = 4         // values shifted by insert or remove per step
+	moveSteps       = 4         // charge for an entry that joins or leaves a sequence
+	tableSteps      = 4         // charge for creating a table
+	iterSteps       = 2         // charge per iteration, and per value copied or converted to or from JSON
+	lookupSteps     = 1         // surcharge for t[k], #t, and t[k] = v outside the state
+	metaSteps       = 2         // charge for following __index or __newindex to a table
+	concatSteps     = 4         // charge per value joined by table.concat
+	levelSteps      = 20        // charge per stack level inspected
+	timerSteps      = 200       // charge for setting, cancelling or firing a timer
+	timersMax       = 1_000_000 // pending replicated timers
+	metaDepthMax    = 16        // length of an __index or __newindex chain
 	nameBytesMax    = 64        // name of an object, method or script
-	docBytesMax     = 8192      // documentation of a definition: a description has it with each object
-	versionMax      = 1 << 31   // of an object
-	scriptsMax      = 1000      // scripts that are deployed
-	scriptsBytesMax = 4 << 20   // their sources, all together: a restore compiles all of them
-	printBytesMax   = 4096      // of one print
-	messageTextMax  = 4096      // bytes of an error's message
-	timerSecondsMax = 1e9       // of after
+	docBytesMax     = 8192      // doc comment of a definition, which is repeated for each instance described
+	versionMax      = 1 << 31   // highest version of an object
+	scriptsMax      = 1000      // deployed scripts
+	scriptsBytesMax = 4 << 20   // total size of their sources, all of which a restore compiles
+	printBytesMax   = 4096      // output of one print call
+	messageTextMax  = 4096      // bytes of an error message
+	timerSecondsMax = 1e9       // longest delay for after
 )
 
 func defaultLimits() limits {
@@ -127,13 +126,13 @@ func defaultLimits() limits {
 	return l
 }
 
-// settingMax is the most that a setting can be.
+// settingMax returns the maximum value of the named setting.
 func settingMax(name string) int {
 	i := slices.IndexFunc(settings, func(s setting) bool { return s.name == name })
 	return settings[i].max
 }
 
-// readLimits reads the version in force and the settings that differ from their defaults.
+// readLimits reads the machine version and the settings from the state.
 func readLimits(store *state.Store) limits {
 	l, t := defaultLimits(), store.Section(sectionSettings)
 	version, _ := store.Section(sectionMachine).GetString(nil, "version").(lua.LNumber)
@@ -148,7 +147,7 @@ func readLimits(store *state.Store) limits {
 	return l
 }
 
-// checkSetting refuses names and values that are no settings.
+// checkSetting rejects unknown names and out-of-range values.
 func (l *limits) checkSetting(name string, v float64) error {
 	for _, s := range settings {
 		if s.name != name || l.has(s.since) {
@@ -162,7 +161,7 @@ func (l *limits) checkSetting(name string, v float64) error {
 	return fmt.Errorf("no setting %q", name)
 }
 
-// infos describes the settings in force.
+// infos describes the settings in effect.
 func (l *limits) infos() []command.SettingInfo {
 	out := make([]command.SettingInfo, 0, len(settings))
 	for _, s := range settings {

@@ -8,26 +8,24 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// memoMax bounds what a Memo keeps; then it starts anew.
+// memoMax is the number of entries at which a Memo is cleared.
 const memoMax = 256
 
-// Memo keeps the code of scripts for machines of one process that are given the
-// same ones, such as those of many simulated clusters: to compile a script takes
-// longer than most of what is tried with it. A machine with a Memo
-// does and charges what it does without. The zero value is ready; it may be
-// shared by goroutines.
+// A Memo caches compiled scripts for machines in one process that deploy the same scripts,
+// as in simulations, where compiling would dominate the run time. It affects neither
+// results nor charges. The zero value is ready to use and safe for concurrent use.
 type Memo struct {
 	mu    sync.Mutex
 	codes map[string]remembered
 }
 
-// remembered is what became of scripts, and what was charged for that.
+// remembered is a cached compilation and the charges that it incurred.
 type remembered struct {
 	list    []*compiled
 	charges []int
 }
 
-// memoKey tells scripts apart, and the limits under which they were read.
+// memoKey identifies the scripts and the limits that affect their compilation.
 func memoKey(lim *limits, scripts []command.Script) string {
 	var b strings.Builder
 	b.WriteString(strconv.Itoa(lim.version) + " " + strconv.Itoa(lim.scriptBytes))
@@ -37,7 +35,7 @@ func memoKey(lim *limits, scripts []command.Script) string {
 	return b.String()
 }
 
-// compile is compileAll, of which it remembers what had no faults; o may be nil.
+// compile is like compileAll, but caches successful results. o may be nil.
 func (o *Memo) compile(scripts []command.Script, lim *limits, charge func(steps int) error) ([]*compiled, []Finding, error) {
 	if o == nil {
 		return compileAll(scripts, lim, charge)

@@ -9,25 +9,25 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// modules is what require works with. The global require stays nil, and only a call of
-// it is a require: scripts written for machine version 1 test it to find out whether they
-// may load something, and must still load after the upgrade.
+// modules holds the state of require. The global require is nil, yet calling it works:
+// scripts written for machine version 1 test it to find out whether they can load modules,
+// and must still load after the upgrade.
 type modules struct {
 	builtin  map[string]*state.Table
-	required map[string][]string // by each script, directly
+	required map[string][]string // each script's direct dependencies
 
-	// While the program is loaded:
+	// Set only while the program is loading:
 	scripts []*compiled
-	results map[string]lua.LValue // of the chunks that have run, by script; nil while one runs
+	results map[string]lua.LValue // chunk results by script name; nil while the chunk is running
 }
 
 var builtinModules = luastd.Modules(func(L *lua.LState) luastd.ModuleHost { return host{execOf(L)} })
 
-// IsModule reports whether require has a built-in module of that name.
+// IsModule reports whether name is a built-in module.
 func IsModule(name string) bool { return builtinModules[name] != nil }
 
-// openModules makes the built-in modules. It can't wait for the first require: programs
-// of one version must not differ by the calls that they have run.
+// openModules creates the built-in modules. It cannot be deferred to the first require,
+// because a program's behaviour must not depend on the calls that it has already run.
 func (p *program) openModules() {
 	p.modules.builtin = map[string]*state.Table{}
 	for _, name := range slices.Sorted(maps.Keys(builtinModules)) {
@@ -47,10 +47,10 @@ func isRequire(what string) bool {
 	return what == " (global 'require')" || what == " (local 'require')" || what == " (upvalue 'require')"
 }
 
-// requireSteps is charged for a require, which looks at the code that calls it.
+// requireSteps is the charge for require, which inspects its caller's code.
 const requireSteps = 50
 
-// require returns a built-in module, or what the script NAME.lua returns.
+// require returns a built-in module, or the result of the script NAME.lua.
 func (p *program) require(argument lua.LValue) lua.LValue {
 	L := p.x.L
 	p.x.must(p.x.Steps(requireSteps))
@@ -83,7 +83,7 @@ func (p *program) require(argument lua.LValue) lua.LValue {
 	return result
 }
 
-// addRequired adds a script to a set, with the modules that it requires directly or through others.
+// addRequired adds a script and its transitive dependencies to set.
 func (m *modules) addRequired(set map[string]bool, script string) {
 	if !set[script] {
 		set[script] = true
@@ -93,11 +93,11 @@ func (m *modules) addRequired(set map[string]bool, script string) {
 	}
 }
 
-// RequireInMethod is the error of a method that requires a script.
+// RequireInMethod is the error message for a method that requires a script.
 const RequireInMethod = "require: call it at the top of the script; methods can require only built-in modules"
 
-// runChunk runs a script's chunk unless it has run, and returns its result; nil if it is
-// still running.
+// runChunk runs a script's chunk once and returns its result, or nil if it is still
+// running.
 func (p *program) runChunk(s *compiled) lua.LValue {
 	name, results, outer := s.src.Name, p.modules.results, p.loading
 	if result, started := results[name]; started {
@@ -105,7 +105,7 @@ func (p *program) runChunk(s *compiled) lua.LValue {
 	}
 	results[name], p.loading = nil, s.src
 	defer func() {
-		if p.loading = outer; results[name] == nil { // pcall may catch its error: load reports it again
+		if p.loading = outer; results[name] == nil { // pcall may catch the error, so let load run it again
 			delete(results, name)
 		}
 	}()

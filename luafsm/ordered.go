@@ -6,8 +6,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// orderedFunctions are table.range, table.size and table.equal, which client
-// code has too.
+// orderedFunctions are table.range, table.size and table.equal, shared with client code.
 var orderedFunctions = luastd.Tables(hostOf, func(L *lua.LState, v lua.LValue) (luastd.Table, bool) {
 	t, ok := state.TableOf(v)
 	if !ok {
@@ -16,7 +15,7 @@ var orderedFunctions = luastd.Tables(hostOf, func(L *lua.LState, v lua.LValue) (
 	return viewed{t, execOf(L).view}, true
 })
 
-// viewed is a table as the running code sees it.
+// viewed is a table read through the running code's version.
 type viewed struct {
 	t    *state.Table
 	view *state.Version

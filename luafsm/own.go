@@ -8,30 +8,30 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// inMethod refuses a function while a script is loaded: its chunk runs again on
-// every machine that restores, at another time.
+// inMethod raises an error if the named function is called while a script is loading,
+// because the chunk runs again, at a different time, on every restore.
 func (x *exec) inMethod(name string) {
 	if x.mode == modeLoad {
 		throwf(x.L, "%s: not available while the script is loaded", name)
 	}
 }
 
-// ownNow is now(): the log clock in seconds.
+// ownNow implements now(), which returns the log clock in seconds.
 func ownNow(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("now")
 	return luastd.Push(L, lua.LNumber(float64(x.clock)/1000))
 }
 
-// ownIndex is index(): the log index of this call.
+// ownIndex implements index(), which returns the call's log index.
 func ownIndex(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("index")
 	return luastd.Push(L, lua.LNumber(x.index))
 }
 
-// ownCaller is caller(): the session that called, as a text because numbers of
-// Lua hold 53 bits, and the user; nil for what there is not.
+// ownCaller implements caller(), which returns the session id and the user name, or nil for
+// each that is absent. The id is a string because Lua numbers hold only 53 bits.
 func ownCaller(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("caller")
@@ -45,7 +45,7 @@ func ownCaller(L *lua.LState) int {
 	return luastd.Push(L, session) + luastd.Push(L, user)
 }
 
-// generator is the random source of this call, for the function of that name.
+// generator returns the call's random number generator. name is used in errors.
 func (x *exec) generator(name string) *lualib.Rand {
 	x.inMethod(name)
 	if !x.seeded {
@@ -54,7 +54,7 @@ func (x *exec) generator(name string) *lualib.Rand {
 	return &x.rand
 }
 
-// ownRandom is random([m [, n]]) and math.random.
+// ownRandom implements random([m [, n]]) and math.random.
 func ownRandom(L *lua.LState) int {
 	r := execOf(L).generator("random")
 	switch L.GetTop() {

@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// pageBytesMax bounds the work of one Page query, which no budget interrupts.
+// pageBytesMax bounds the work of one Page query, which has no instruction budget.
 const pageBytesMax = 1 << 20
 
 // page appends the result of a Page query.
@@ -76,7 +76,7 @@ func (v *Version) appendPage(b []byte, t *state.Table, q command.PageQuery) ([]b
 	return slices.Insert(b, start, command.AppendPageHead(nil, t.Len(v.state), t.Count(v.state), t.EncodesAsArray(v.state), more, n)...), nil
 }
 
-// entries returns an iterator over t in the order of q, from its key on.
+// entries returns an iterator over t in q's order, starting at q's key.
 func (v *Version) entries(t *state.Table, q command.PageQuery) (next func() (key, value lua.LValue, ok bool), err error) {
 	at := lua.LValue(lua.LNil)
 	if q.Key != nil {
@@ -99,8 +99,8 @@ func (v *Version) entries(t *state.Table, q command.PageQuery) (next func() (key
 	return r.Next, nil
 }
 
-// TableKeys returns an iterator over the encoded keys of the table at a path, in the order
-// of its pages. A key is valid until the next one.
+// TableKeys returns an iterator over the encoded keys of the table at a path, in page
+// order. Each key is valid only until the next is yielded.
 func (v *Version) TableKeys(object string, path command.Path) func(yield func([]byte) bool) {
 	return func(yield func([]byte) bool) {
 		d := codec.NewDecoder(path.Append(codec.AppendString(nil, object)))

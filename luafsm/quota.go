@@ -11,39 +11,39 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The quota bounds what scripts store: objects and timers. Events, sessions and
-// scripts have bounds of their own (holders.go) and don't count, as deleting data
-// would not free them.
+// The quota limits the data that scripts store: objects and timers. Events, sessions and
+// scripts have their own limits (holders.go) and do not count, since deleting data would
+// not free them.
 //
-// The quota is the setting state_bytes, or while that is 0 a default that the leader
-// derives from the voters' memory and proposes as command.DerivedQuota.
+// The quota is the state_bytes setting or, if that is 0, a default that the leader derives
+// from the voters' memory and proposes as command.DerivedQuota.
 
 const (
 	settingQuota = "state_bytes"
-	// keyDefaultQuota, among the settings, is the derived quota, raised if the data
-	// that existed then needed more.
+	// keyDefaultQuota is the settings key of the default quota: the derived quota, raised
+	// if the data already stored needed more.
 	keyDefaultQuota = "state_bytes_default"
 	quotaMax        = 1 << 50
-	// rearmBytes lets a timer of a full state set itself again although a number
-	// among its arguments has become longer.
+	// rearmBytes lets a timer reschedule itself when the quota is full, even if a numeric
+	// argument's encoding has grown.
 	rearmBytes = 8
 )
 
-// countedSections are those that count against the quota.
+// countedSections are the sections that count against the quota.
 var countedSections = []string{sectionObjects, sectionMeta, sectionTimers, sectionParked, sectionTimerOwners, sectionTimerWaits}
 
-// Usage is how much of its quota a state takes, in the bytes of state.Store.Size.
-// It is equal on all replicas.
+// Usage describes how much of the quota the state uses, in bytes as counted by
+// state.Store.Size. It is the same on all replicas.
 type Usage struct {
-	Bytes   int64 // of objects and timers
-	Quota   int64 // in force; 0: none
-	Derived int64 // the leader's last proposal for the default; 0: none yet
+	Bytes   int64 // size of objects and timers
+	Quota   int64 // the quota in effect; 0 if none
+	Derived int64 // the leader's last proposal for the default; 0 if none yet
 	// Oversized reports that the default was raised above Derived for data that has
 	// since been deleted, so that proposing it again would lower it.
 	Oversized bool
 }
 
-// Usage of the present state.
+// Usage returns the current quota usage.
 func (m *Machine) Usage() Usage {
 	l, used := m.limits, m.used()
 	return Usage{Bytes: used, Quota: l.quota(), Derived: l.derivedQuota, Oversized: l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota}
@@ -51,10 +51,10 @@ func (m *Machine) Usage() Usage {
 
 func (m *Machine) used() int64 { return m.sizeOf(countedSections...) }
 
-// quota is the one in force, 0 if there is none.
+// quota returns the quota in effect, or 0 if there is none.
 func (l *limits) quota() int64 { return cmp.Or(l.stateBytes, l.defaultQuota) }
 
-// readQuotas is the part of readLimits for numbers that may not fit an int.
+// readQuotas reads the quota settings, which may not fit in an int.
 func (l *limits) readQuotas(settings *state.Table) {
 	read := func(name string) int64 {
 		if n, _ := settings.GetString(nil, name).(lua.LNumber); whole(float64(n)) && !l.has(quirkFewerSettings) {
@@ -70,7 +70,7 @@ func (l *limits) quotaInfo() command.SettingInfo {
 	return command.SettingInfo{Name: settingQuota, Value: float64(l.quota()), Default: float64(l.defaultQuota), Most: quotaMax}
 }
 
-// withHeadroom is a quota of which used takes 75 %, which is below the alarm.
+// withHeadroom returns the quota of which used is 75%, below the alarm threshold.
 func withHeadroom(used int64) int64 { return used + used/3 }
 
 // setQuota runs a Setting command for state_bytes or command.DerivedQuota.
@@ -81,8 +81,8 @@ func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	settings := m.store.Section(sectionSettings)
 	m.begin()
 	if name == command.DerivedQuota {
-		// An upgrade, a restore or a smaller voter must not stop an application at once.
-		// The headroom never raises a default that was in force.
+		// Leave headroom, so that an upgrade, a restore or a smaller voter does not stop an
+		// application immediately. The headroom never raises an existing default.
 		needed := min(withHeadroom(m.used()), cmp.Or(m.limits.defaultQuota, quotaMax))
 		sure(settings.SetString(keyDefaultQuota, lua.LNumber(max(int64(value), needed))))
 	}
@@ -92,17 +92,17 @@ func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	return m.appendLines(b, nil)
 }
 
-// ceiling is the usage that a call starting now may leave: the quota, or the present
-// usage if that is beyond it. 0: any.
+// ceiling returns the highest usage that the next call may leave behind: the quota, or the
+// current usage if that is higher. It returns 0 if there is no quota.
 func (m *Machine) ceiling() int64 {
 	quota := m.limits.quota()
-	if quota == 0 || m.store.Size() <= quota { // spares most calls the sum
+	if quota == 0 || m.store.Size() <= quota { // saves most calls from summing the sections
 		return quota
 	}
 	return max(quota, m.used())
 }
 
-// admit is the store's Admit.
+// admit enforces the quota; it is the store's Admit hook.
 func (m *Machine) admit() error {
 	ceiling := m.current.ceiling
 	if ceiling == 0 || m.store.Size() <= ceiling || m.used() <= ceiling {
@@ -113,13 +113,13 @@ func (m *Machine) admit() error {
 		m.used(), m.limits.quota(), settingQuota)}
 }
 
-// ObjectSize is what the state of one object counts against the quota.
+// An ObjectSize is the size of one object's state, as counted against the quota.
 type ObjectSize struct {
 	Name  string
 	Bytes int64
 }
 
-// largest keeps the largest objects of those that are added, largest first.
+// largest keeps the largest objects added to it, in descending order of size.
 type largest struct {
 	most int
 	list []ObjectSize
@@ -135,8 +135,8 @@ func (l *largest) add(name lua.LValue, bytes int64) {
 	}
 }
 
-// Largest returns up to most objects, the largest first, equal ones by name. It takes
-// time in proportion to the number of objects, not to their size.
+// Largest returns up to most objects in descending order of size, then by name. Its cost is
+// proportional to the number of objects, not to their size.
 func (m *Machine) Largest(most int) []ObjectSize {
 	l := largest{most: most}
 	m.store.Root().Each(nil, func(name, v lua.LValue) bool {
@@ -148,8 +148,7 @@ func (m *Machine) Largest(most int) []ObjectSize {
 	return l.list
 }
 
-// Measure reads a dump and returns Usage.Bytes and Largest of its machine, without
-// holding the state in memory.
+// Measure computes Usage.Bytes and Largest from a dump, without loading it into memory.
 func Measure(dump io.Reader, most int) (bytes int64, objects []ObjectSize, err error) {
 	l := largest{most: most}
 	err = state.Measure(dump, func(section string, k lua.LValue, entry, value int64) {

@@ -8,14 +8,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// sectionGaps has the indexes that restores have skipped: the last one before a gap -> the
-// first one after it.
+// sectionGaps records the index ranges skipped by restores: last before -> first after.
 const sectionGaps = "gaps"
 
-// Rebase prepares the state, outside of the log, to begin a new cluster. The old cluster may
-// have gone on after this state, and clients may hold what it issued then. So the index, the
-// numbers of events and the ids of timers skip ahead by more than it can have issued, and all
-// sessions end.
+// Rebase prepares the state to bootstrap a new cluster, bypassing the log. The old cluster
+// may have continued past this state, and clients may hold values that it issued. So the
+// log index, event sequence numbers and timer ids advance by skip, which must exceed what
+// it can have issued, and all sessions end.
 func (m *Machine) Rebase(skip uint64) error {
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
@@ -51,8 +50,8 @@ func empty(section *state.Table) {
 	}
 }
 
-// Skipped reports whether a restore has skipped an index, which then is of a history that was
-// lost. The log of this cluster has before and after, and nothing between them.
+// Skipped reports whether a restore skipped index, which then belongs to a lost history. If
+// so, before and after are the indexes on either side of the gap.
 func (v *Version) Skipped(index raft.Index) (before, after raft.Index, skipped bool) {
 	gaps := v.state.Section(sectionGaps)
 	if gaps == nil {

@@ -8,39 +8,38 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Outcome is what came of a command.
+// An Outcome is the result, cost and resulting digest of a command.
 type Outcome struct {
-	Result []byte // encoded; valid during the call that gets it
+	Result []byte // encoded; valid only during the callback
 	Steps  uint64
 	State  Digest
 }
 
-// Rehearsed gets each call and tick of a timer that is applied, and what came of it;
-// tried is what came of it with other code on the same state, nil if there is none.
+// A Rehearsed function is called for each applied call and tick. was is the actual outcome,
+// and tried the outcome with the rehearsed scripts on the same state, or nil.
 type Rehearsed func(index uint64, cmd []byte, tried *Outcome, was Outcome)
 
-// rehearsal is what a machine does beside applying.
+// rehearsal holds the state of Observe and Rehearse.
 type rehearsal struct {
 	each    Rehearsed
 	scripts []command.Script
 
-	base *code // that prog was made for
-	next *code // base and the scripts
+	base *code // the deployed code that prog was built for
+	next *code // base plus scripts
 	prog *program
 
 	index   uint64
-	cmd     []byte // nil: the command is none that is told
+	cmd     []byte // nil if the command is not reported
 	tried   Outcome
 	charged Charges // before the command
 }
 
-// Observe has each told what comes of all calls from now on.
+// Observe reports the outcome of every later call and tick to each.
 func (m *Machine) Observe(each Rehearsed) { m.rehearsal = &rehearsal{each: each} }
 
-// Rehearse is Observe, and each call is first tried with other scripts deployed, and
-// undone: the states never part, so each difference is one of the code. Calls are not
-// tried while the scripts don't fit the state: see Fits. The error is that of the
-// compiler.
+// Rehearse is like Observe, but first runs each call with the given scripts and rolls it
+// back. Both runs start from the same state, so any difference is due to the code. Calls
+// are not tried while Fits is false. The error, if any, is a compile error.
 func (m *Machine) Rehearse(scripts []command.Script, each Rehearsed) error {
 	_, err := recompile(scripts, MachineVersion, nil)
 	if err == nil {
@@ -50,12 +49,12 @@ func (m *Machine) Rehearse(scripts []command.Script, each Rehearsed) error {
 	return err
 }
 
-// Fits says whether the scripts of Rehearse can run on the state as it is: they make no
-// object, and change the version of none, which would run its migrate.
+// Fits reports whether the scripts passed to Rehearse can run on the current state: they
+// must neither create an object nor change an object's version, which would run migrate.
 func (m *Machine) Fits() bool { return m.rehearsal != nil && m.rehearsal.prog != nil }
 
-// Modules returns the deployed modules that scripts require, directly or through others, except
-// for those among the scripts.
+// Modules returns the deployed modules that scripts require, directly or indirectly, except
+// those that are in scripts themselves.
 func (m *Machine) Modules(scripts []command.Script) (modules []command.Script) {
 	required := map[string]bool{}
 	for _, s := range scripts {
@@ -72,11 +71,11 @@ func (m *Machine) Modules(scripts []command.Script) (modules []command.Script) {
 	return modules
 }
 
-// FinishMigrations runs stepwise migrations to their end outside of the log, on a machine that
-// rehearses scripts. It returns the error of stop, which is called before each step, or that of
-// a halted migration of one of the scripts.
+// FinishMigrations runs stepwise migrations to completion for a rehearsal, bypassing the
+// log. It calls stop before each step and returns its error, if any. It also returns an
+// error if the migration of one of the scripts halts.
 func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) error {
-	const stepMs = 20 // a leader's tick: steps may wait for the clock
+	const stepMs = 20 // a leader's tick interval; steps may wait for the clock
 	defer func(clock int64) { m.clock = clock }(m.clock)
 	for running := m.store.Section(sectionMigrating); running.Count(nil) > 0; m.repair() {
 		if err := stop(); err != nil {
@@ -99,7 +98,7 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 	return err
 }
 
-// load makes the program of the scripts beside those in force, if it fits.
+// load builds a program from the deployed and rehearsed scripts, if they fit the state.
 func (r *rehearsal) load(m *Machine) {
 	r.base, r.prog = m.code, nil
 	own, err := recompile(r.scripts, m.limits.version, m.opts.Memo)
@@ -124,11 +123,11 @@ func (r *rehearsal) load(m *Machine) {
 			return
 		}
 	}
-	p.x.fold() // loading is nobody's charge
+	p.x.fold() // loading is not charged to any call
 	r.next, r.prog = next, p
 }
 
-// rehearse runs a command that is about to be applied with the other code.
+// rehearse runs a command with the rehearsed scripts, before it is applied.
 func (m *Machine) rehearse(index uint64, cmd []byte) {
 	r := m.rehearsal
 	if r == nil {
@@ -149,7 +148,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 	r.charged = m.charged
 }
 
-// try runs the command and undoes it, as DryRun does.
+// try runs the command and rolls it back, as DryRun does.
 func (r *rehearsal) try(m *Machine) {
 	prog, in, rts, shared, charged := m.prog, m.code, m.roots, m.shared, m.charged
 	m.prog, m.code, m.shared = r.prog, r.next, true
@@ -171,7 +170,7 @@ func (r *rehearsal) try(m *Machine) {
 	}
 }
 
-// happened tells what came of the command that was applied.
+// happened reports the outcome of the command that was just applied.
 func (m *Machine) happened(result []byte) {
 	r := m.rehearsal
 	if r == nil || r.cmd == nil {

@@ -8,12 +8,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// ResetClock sets the log clock to toMs, outside of the log, for a state that begins a new
-// cluster; call Rebase first, which ends the sessions. Every timer keeps its remaining time.
+// ResetClock sets the log clock to toMs, bypassing the log, in a state that will bootstrap
+// a new cluster. Call Rebase first, to end the sessions. Timers keep their remaining time.
 //
-// The machine cannot know which numbers in an object's state are times. times lists them by
-// script name, as paths such as "held.*.expires" in which * is any key. They move with the
-// clock, and so do arguments of the object's timers that are equal to one of them.
+// The machine cannot know which numbers in an object's state are timestamps, so times lists
+// them by script name, as paths such as "held.*.expires" where * matches any key. They are
+// shifted with the clock, as are timer arguments of that object that equal one of them.
 func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	byMs := toMs - m.clock
 	moved := map[string]map[float64]float64{} // by object: old time -> new time
@@ -54,14 +54,14 @@ func moveTimes(t *state.Table, path []string, seconds float64, moved map[float64
 	})
 }
 
-// moveClock adds to a field of the machine's own data that holds a log clock, if it is there.
+// moveClock shifts a log clock field of an internal table, if the field is present.
 func moveClock(t *state.Table, field string, byMs int64) {
 	if t.GetString(nil, field) != lua.LNil {
 		sure(t.SetString(field, lua.LNumber(max(numberOf(t, nil, field)+byMs, 0))))
 	}
 }
 
-// moveTimers changes when every timer is due, including failed and parked ones.
+// moveTimers shifts the due time of every timer, including failed and parked ones.
 func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 	type timer struct {
 		due, id int64
@@ -92,7 +92,7 @@ func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 	}
 }
 
-// replaceNumbers returns an encoded array with those of its elements replaced that are keys of with.
+// replaceNumbers replaces the numbers in an encoded array according to the map with.
 func replaceNumbers(array []byte, with map[float64]float64) []byte {
 	r := codec.NewReader(array)
 	n := r.Len()

@@ -8,11 +8,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// roots finds objects by name and by table. Every version has its own, so a clone must
-// be cheap however many instances there are: clones share base and copy only recent.
+// roots indexes objects by name and by table. Each version has its own, so cloning must be
+// cheap even with many instances: clones share base and copy only recent.
 type roots struct {
-	base   objectIndex // never changed
-	recent objectIndex // overrides base; nil stands for a removed object
+	base   objectIndex // immutable
+	recent objectIndex // overrides base; nil marks a removed object
 }
 
 type objectIndex struct {
@@ -26,7 +26,7 @@ func newObjectIndex() objectIndex {
 
 func newRoots() *roots { return &roots{recent: newObjectIndex()} }
 
-// readRoots reads which objects there are.
+// readRoots builds the object index from the state.
 func readRoots(store *state.Store) *roots {
 	r := newRoots()
 	meta := store.Section(sectionMeta)
@@ -55,7 +55,7 @@ func readRoots(store *state.Store) *roots {
 	return r
 }
 
-// named is the object of that name, or nil.
+// named returns the object with the given name, or nil.
 func (r *roots) named(name string) *object {
 	if o, ok := r.recent.byName[name]; ok {
 		return o
@@ -63,7 +63,7 @@ func (r *roots) named(name string) *object {
 	return r.base.byName[name]
 }
 
-// withTable is the object whose state is t, or nil.
+// withTable returns the object whose state is t, or nil.
 func (r *roots) withTable(t *state.Table) *object {
 	if o, ok := r.recent.byTable[t]; ok {
 		return o
@@ -71,10 +71,10 @@ func (r *roots) withTable(t *state.Table) *object {
 	return r.base.byTable[t]
 }
 
-// all is the objects by name.
+// all returns the objects by name.
 func (r *roots) all() map[string]*object { return merged(r.base.byName, r.recent.byName) }
 
-// names of the objects, sorted.
+// names returns the sorted names of all objects.
 func (r *roots) names() []string { return slices.Sorted(maps.Keys(r.all())) }
 
 // each calls visit for every object, in no particular order.
@@ -91,7 +91,7 @@ func (r *roots) each(visit func(*object)) {
 	}
 }
 
-// put adds an object, or replaces the one of that name.
+// put adds an object, replacing any with the same name.
 func (r *roots) put(o *object) {
 	r.remove(o.name)
 	r.recent.byName[o.name], r.recent.byTable[o.table] = o, o
@@ -103,8 +103,8 @@ func (r *roots) remove(name string) {
 	}
 }
 
-// clone merges recent into a new base once it has about 3√n entries, which balances
-// the two costs at O(√n) per clone.
+// clone copies r. It merges recent into a new base once recent has about 3√n entries, which
+// balances copying and merging at O(√n) per clone.
 func (r *roots) clone() *roots {
 	if n := len(r.recent.byTable); n*n > 8*len(r.base.byName) {
 		clone := *r
@@ -114,7 +114,7 @@ func (r *roots) clone() *roots {
 	return &roots{r.base, objectIndex{maps.Clone(r.recent.byName), maps.Clone(r.recent.byTable)}}
 }
 
-// compact takes O(n), and lets go of the state of removed objects.
+// compact merges recent into base in O(n), releasing the state of removed objects.
 func (r *roots) compact() {
 	r.base = objectIndex{merged(r.base.byName, r.recent.byName), merged(r.base.byTable, r.recent.byTable)}
 	r.recent = newObjectIndex()

@@ -10,13 +10,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// library is one of the tables of functions that scripts see.
+// A library is a global table of functions and constants, such as math.
 type library struct {
 	functions map[string]lua.LGFunction
 	numbers   map[string]float64
 }
 
-// libraries by name. Nothing else is there: the sandbox is built from empty.
+// libraries is the allowlist of libraries, by name. The sandbox starts out empty.
 var libraries = map[string]library{
 	"json":   {functions: jsonFunctions},
 	"math":   {withRandom(luastd.Math(hostOf)), map[string]float64{"huge": math.Inf(1), "pi": math.Pi}},
@@ -29,14 +29,14 @@ func withRandom(l luastd.Library) luastd.Library {
 	return l
 }
 
-// ownFunctions are the global functions that Lua hasn't.
+// ownFunctions are the global functions that syncsh adds to Lua.
 var ownFunctions = map[string]lua.LGFunction{
 	"after": after, "caller": ownCaller, "cancel": cancel, "copy": ownCopy, "emit": emit,
 	"index": ownIndex, "now": ownNow, "random": ownRandom,
 }
 
-// globalNames are the globals that methods and chunks may use. It is filled by
-// init, as the functions refer back to it.
+// globalNames is the set of globals that scripts may use. It is filled by init to avoid an
+// initialisation cycle.
 var globalNames map[string]bool
 
 func init() {
@@ -53,9 +53,9 @@ func init() {
 	maps.Copy(reserved, globalNames)
 }
 
-// plainName is the name of a function without that of its library, as errors
-// show it. A name too long for that is no function of a library, and isn't gone
-// through: a script may have one of 60,000 bytes, in each of its errors.
+// plainName returns a function's name without its library prefix, for errors. An overlong
+// name cannot be a library function's and is not scanned: a script could put a 60,000-byte
+// name in each of its errors.
 func plainName(name string) string {
 	if len(name) > nameBytesMax {
 		return shown(name)
@@ -63,7 +63,7 @@ func plainName(name string) string {
 	return name[strings.LastIndexByte(name, '.')+1:]
 }
 
-// The same functions serve all Lua states: they have no variables.
+// sharedFunctions are stateless, so all Lua states share them.
 var sharedFunctions = func() map[string]*lua.LFunction {
 	out := map[string]*lua.LFunction{}
 	for _, m := range []map[string]lua.LGFunction{baseFunctions, ownFunctions} {
@@ -79,7 +79,7 @@ var sharedFunctions = func() map[string]*lua.LFunction {
 	return out
 }()
 
-// stringMethods is what s:method() finds.
+// stringMethods are the functions available as s:method().
 var stringMethods = func() map[string]*lua.LFunction {
 	out := map[string]*lua.LFunction{}
 	for n := range libraries["string"].functions {
@@ -88,8 +88,8 @@ var stringMethods = func() map[string]*lua.LFunction {
 	return out
 }()
 
-// stringIndex is s[k] of a string. It is no table, which gopher-lua would look k
-// up in for one instruction, however long k is.
+// stringIndex implements s[k] for strings. It is a function rather than a table because a
+// table lookup would cost one instruction however long k is.
 func stringIndex(L *lua.LState) int {
 	x := execOf(L)
 	k := L.Get(2)
@@ -103,8 +103,8 @@ func stringIndex(L *lua.LState) int {
 	return luastd.Push(L, lua.LNil)
 }
 
-// sandbox fills the empty Lua state of a program. Functions are constants of the
-// code; what it looks up as globals are libraries and objects.
+// sandbox sets up a program's empty Lua state. Global functions are compiled in as
+// constants; only libraries and objects are looked up at run time.
 func (p *program) sandbox() {
 	L := p.x.L
 	for _, n := range slices.Sorted(maps.Keys(libraries)) {
@@ -131,14 +131,14 @@ func (p *program) sandbox() {
 	L.SetMetatable(lua.LString(""), stringMeta)
 }
 
-// globalMeta makes objects and libraries globals. There are no others, so that
-// all assignments come here, too.
+// globalMeta resolves globals to objects and libraries. The globals table itself is empty,
+// so every assignment reaches __newindex.
 var globalMeta = func() *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
 	t.RawSetString("__index", goFunction(func(L *lua.LState) int {
 		x := execOf(L)
 		name := L.Get(2).String()
-		if len(name) > nameBytesMax { // to look it up would take as long as it is
+		if len(name) > nameBytesMax { // a lookup takes time proportional to the length
 			return luastd.Push(L, lua.LNil)
 		}
 		if o := x.roots.named(name); o != nil {
@@ -159,9 +159,9 @@ var globalMeta = func() *lua.LTable {
 	return t
 }()
 
-// alternatives are names of Lua, of whatever version, that replicated code has not,
-// and what there is instead. Reading one gives nil, as libraries look which Lua they
-// run in; calling one is an error that says so.
+// alternatives maps standard names (from any Lua version) that replicated code lacks to a
+// suggested replacement. Reading one yields nil, since libraries probe for their Lua
+// version; calling one raises an error with the suggestion.
 var alternatives = map[string]string{
 	"os": "use now()", "os.time": "use now()", "os.clock": "use now()", "os.date": "format now() at the client", "os.getenv": "pass it as an argument", "os.exit": "use error()",
 	"io": "do it in a local method", "debug": "there is nothing in its place", "package": "deploy scripts together", "require": "deploy scripts together",
@@ -175,8 +175,8 @@ var alternatives = map[string]string{
 	"string.pack": "do it in a local method", "string.unpack": "do it in a local method",
 }
 
-// Missing says what to do about a name of Lua that replicated code has not: a
-// global, or "os.time" and its like. Empty: it has it, or Lua has not.
+// Missing returns the error message for a standard Lua name, such as "io" or "os.time",
+// that replicated code lacks. It returns "" for any other name.
 func Missing(name string) string {
 	if hint := alternatives[name]; hint != "" {
 		return name + ": not available in replicated code; " + hint
@@ -184,8 +184,8 @@ func Missing(name string) string {
 	return ""
 }
 
-// missingFunction stands for a field of a table that replicated code has not, such
-// as os.time, so that a library may keep it and never call it.
+// missingFunction returns a stub for an unavailable function such as os.time. The stub
+// fails only when called, so a library can still keep a reference to it.
 func missingFunction(table, name string) lua.LValue {
 	hint := Missing(table + "." + name)
 	if hint == "" {
@@ -197,8 +197,7 @@ func missingFunction(table, name string) lua.LValue {
 	}}
 }
 
-// missingEnv marks the functions that missingFunction makes: no two are the same
-// value, whether or not they are of one name.
+// missingEnv marks the stubs from missingFunction, each of which is a distinct value.
 var missingEnv = &lua.LTable{Metatable: lua.LNil}
 
 func isMissing(v lua.LValue) bool {
@@ -206,14 +205,14 @@ func isMissing(v lua.LValue) bool {
 	return ok && f.Env == missingEnv
 }
 
-// IsGlobal says whether scripts have a global of that name that is no object.
+// IsGlobal reports whether name is a built-in global in scripts.
 func IsGlobal(name string) bool { return globalNames[name] }
 
-// Functions are the names of the functions that replicated code may call.
+// Functions returns the names of the functions that replicated code may call.
 func Functions() []string { return slices.Sorted(maps.Keys(sharedFunctions)) }
 
-// IsLibrary says whether table is a library of replicated code, and whether it has
-// a function or number of that name.
+// IsLibrary reports whether table is a library in replicated code, and whether that library
+// has a function or constant with the given name.
 func IsLibrary(table, name string) (library, has bool) {
 	l, ok := libraries[table]
 	return ok, ok && (l.functions[name] != nil || l.numbers[name] != 0)

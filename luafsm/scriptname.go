@@ -1,4 +1,4 @@
 package luafsm
 
-// BadScriptName returns why a script can't be deployed under a name, or "" if it can.
+// BadScriptName returns the reason why name is not a valid script name, or "" if it is.
 func BadScriptName(name string) string { return badScriptName(name) }

@@ -12,57 +12,56 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A command of a session happens once, however often it is in the log: its
-// result is kept until the client has acknowledged it, and a further try gets
-// the result of the first. Sessions are part of the state.
+// Sessions make commands execute exactly once, however often they appear in the log: a
+// command's result is kept until the client acknowledges it, and a retry receives the
+// result of the first attempt. Sessions are part of the state.
 //
-// In their section a session sits under its id, a number: see
-// command.SessionID. Under a string, when it was used last and its id in digits of fixed
-// width, sits true: the first string is the session that was used least
-// recently. The time is that of the log clock in seconds, so that a busy session
-// moves once a second. Those of a user are in a section of their own too, under the user's
-// public key and the same string: a user who opens too many loses their oldest one.
+// The sessions section maps numeric ids (see command.SessionID) to sessions. It also holds
+// an LRU index: timeKey(last use, id) -> true, so the first string key is the least
+// recently used session. The time is the log clock in seconds, so a busy session is
+// reindexed once a second. A second section indexes each user's sessions by public key plus
+// the same string, so that a user who opens too many loses their own oldest.
 //
-// A session is a sequence: three numbers, then a ring in which the result of a
-// serial is at the place serial modulo length. The ring is as long as the window
-// has ever been, a power of two: what a serial overwrites is acknowledged. That of a
-// user has the public key under "login": it ends when the user gets another key, and is not
-// that of a later user of the name. An ordered session has under "done" the serial of its
-// last call that succeeded.
+// A session is a sequence of three numbers followed by a ring of results, indexed by serial
+// (sequence number) modulo the ring's length. That length is a power of two covering the
+// widest window so far, so only acknowledged results are overwritten. The field "login"
+// holds the user's public key, so a session cannot be used after a key change or by a later
+// user of the same name. In an ordered session, "done" is the last successful call's
+// serial.
 const (
 	atFloor = 1 // all serials up to this one are acknowledged
-	atUsed  = 2 // the last use, log clock in seconds
-	atBytes = 3 // of the large results that are kept
-	atRing  = 4 // of the ring: false, or a kept result: see appendKept
+	atUsed  = 2 // time of last use, in log clock seconds
+	atBytes = 3 // total size of the large results kept
+	atRing  = 4 // start of the ring; each slot is false or a result (see appendKept)
 )
 
-// hashed marks the serial of a kept result that the hash of its request follows.
+// hashed is set in a kept result's serial if the request's hash follows it.
 const hashed = 1 << 63
 
-// keptHeadBytes is the most that precedes a kept result: its serial and that hash.
+// keptHeadBytes is the maximum size of a kept result's header: serial and request hash.
 const keptHeadBytes = 16
 
-// Limits of sessions; session_ttl and sessions are settings.
+// Session limits, besides the settings session_ttl and sessions.
 const (
-	sessionsDropMax  = 32          // sessions that one entry or one new session removes
-	resultBytesMax   = 64 << 10    // of a result that is kept
-	sessionBytesMax  = 4 << 20     // of the large results of a session
-	sessionsBytesMax = 256 << 20   // of those of all sessions
-	resultSmallBytes = 64          // what is smaller stays in the ring until it is overwritten
-	resultTextMax    = 48          // of the message of an error that is too large to be kept
-	serialMax        = 1<<53 - 1   // numbers of a state are exact up to here
-	secondsMax       = int64(1e15) // timeDigits are enough for it
+	sessionsDropMax  = 32          // sessions that one entry or one Open may remove
+	resultBytesMax   = 64 << 10    // size of one kept result
+	sessionBytesMax  = 4 << 20     // total size of one session's large results
+	sessionsBytesMax = 256 << 20   // total size of all sessions' large results
+	resultSmallBytes = 64          // results up to this size stay in the ring until overwritten
+	resultTextMax    = 48          // message bytes kept from an error that is too large
+	serialMax        = 1<<53 - 1   // limit of the integers that Lua numbers hold exactly
+	secondsMax       = int64(1e15) // fits in timeDigits
 )
 
-// inSession is the place of the command that runs in its session.
+// inSession holds the running command's session and sequence number.
 type inSession struct {
-	session // t is nil if it has none; floor includes what the command acknowledges
+	session // t is nil without a session; floor includes this command's acknowledgement
 	serial  uint64
-	request uint64 // hash of the command without its session
-	keep    bool   // the result is that of a first try
+	request uint64 // hash of the command, excluding the session header
+	keep    bool   // this is the first attempt, so its result must be kept
 }
 
-// whole number of a session, 0 if a malformed dump has none there.
+// sessionNumber returns the integer in a session's slot, or 0 if the dump was malformed.
 func sessionNumber(t *state.Table, slot int) uint64 {
 	n, _ := t.GetIndex(nil, slot).(lua.LNumber)
 	if !whole(float64(n)) {
@@ -71,7 +70,7 @@ func sessionNumber(t *state.Table, slot int) uint64 {
 	return uint64(n)
 }
 
-// sure panics on an error of a write that can't be refused.
+// sure panics on an error from an internal write, which must never fail.
 func sure(errs ...error) {
 	for _, err := range errs {
 		if err != nil {
@@ -87,16 +86,15 @@ func (m *Machine) expired(used uint64) bool {
 	return m.seconds()-int64(used) > ttl
 }
 
-// oldestSession is the one that was used least recently; its key is empty if there is
-// none. What a malformed dump has there is of no session, and goes first.
+// oldestSession returns the least recently used session; key is empty if there is none. An
+// invalid key from a malformed dump matches no session and expires first.
 func (m *Machine) oldestSession() (key string, used, id uint64) {
 	key, _ = firstText(m.store.Section(sectionSessions))
 	u, i, _ := readTimeKey(key)
 	return key, uint64(u), uint64(i)
 }
 
-// oldestOf is the one of a user that was used least recently; its key is empty if there
-// is none.
+// oldestOf returns a user's least recently used session; key is empty if there is none.
 func (m *Machine) oldestOf(login string) (key string, id uint64) {
 	next, _, _, err := m.store.Section(sectionOwned).Next(nil, lua.LString(login))
 	text, _ := next.(lua.LString)
@@ -108,15 +106,15 @@ func (m *Machine) oldestOf(login string) (key string, id uint64) {
 	return key, uint64(i)
 }
 
-// loginOf is the public key of the user who opened a session; empty for others.
+// loginOf returns the public key of the user who opened a session, or "" if none did.
 func loginOf(t *state.Table) string {
 	login, _ := t.GetString(nil, "login").(lua.LString)
 	return string(login)
 }
 
-// own notes or forgets, with nil, that a session is of a user.
+// own adds a session to its user's index, or removes it if is is LNil.
 func (m *Machine) own(login, key string, is lua.LValue) {
-	if len(login) == userKeyBytes { // else it is of no user, or a malformed dump has it
+	if len(login) == userKeyBytes { // otherwise there is no user, or the dump was malformed
 		sure(m.store.Section(sectionOwned).SetString(login+key, is))
 	}
 }
@@ -132,7 +130,7 @@ func (m *Machine) dropSession(key string, id uint64) {
 	sure(sessions.SetString(key, lua.LNil), sessions.Set(lua.LNumber(id), lua.LNil))
 }
 
-// sessionBytes counts bytes of large results in and out.
+// sessionBytes adds n, which may be negative, to the sizes of kept large results.
 func (m *Machine) sessionBytes(t *state.Table, n int) {
 	if n == 0 {
 		return
@@ -143,8 +141,8 @@ func (m *Machine) sessionBytes(t *state.Table, n int) {
 		machine.SetString("session_bytes", max(all+lua.LNumber(n), 0)))
 }
 
-// expireSessions removes sessions that were not used for long. What is left
-// waits for the next entry; enter refuses it until then.
+// expireSessions removes up to sessionsDropMax expired sessions. The rest wait for later
+// entries, and enter rejects them in the meantime.
 func (m *Machine) expireSessions() {
 	defer m.trimSessions(0)
 	for range sessionsDropMax {
@@ -158,12 +156,12 @@ func (m *Machine) expireSessions() {
 	}
 }
 
-// sessionsEvicted, in the machine's section, counts the sessions that trimSessions has ended.
+// sessionsEvicted is the machine section's counter of sessions evicted by trimSessions.
 const sessionsEvicted = "sessions_evicted"
 
-// trimSessions ends the least recently used sessions while all exceed their bound in bytes,
-// except the one in use (0: none). The idle ones of its user go first. A call of an ended
-// session is refused, so none runs twice.
+// trimSessions evicts the least recently used sessions, other than inUse (0 for none),
+// until their total size is within the limit. The current user's idle sessions go first.
+// Calls in an evicted session are rejected, so none runs twice.
 func (m *Machine) trimSessions(inUse uint64) {
 	for !m.limits.has(quirkFixedBounds) && m.sizeOf(sectionSessions, sectionOwned) > int64(m.limits.sessionsBytes()) {
 		key, _, id := m.oldestSession()
@@ -190,8 +188,8 @@ func (m *Machine) trimSessions(inUse uint64) {
 	}
 }
 
-// openSession opens a session and returns its id. There may be no room for it: then the
-// least recently used one ends, chosen among the user's own if there are any.
+// openSession opens a session and appends its id. At the session limit, it evicts the
+// user's least recently used session or, if the user has none, the oldest overall.
 func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	id, used := m.current.index, uint64(m.seconds())
 	chosen := h.Session != 0 && !m.limits.has(quirkSessionIsIndex)
@@ -204,7 +202,7 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	}
 	m.begin()
 	sessions := m.store.Section(sectionSessions)
-	for range sessionsDropMax { // a lowered setting takes effect little by little
+	for range sessionsDropMax { // a lowered limit takes effect gradually
 		if sessions.Count(nil)/2 < m.limits.sessions {
 			break
 		}
@@ -241,9 +239,9 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	return command.AppendOpened(b, m.current.index, id, ordered)
 }
 
-// enter looks up the session of a command. It appends the answer and says true
-// when the command is not to run. It reads only: remember writes. fields are those of the
-// command after its header.
+// enter looks up a command's session. If the command must not run, it appends the result
+// and returns true. It does not write to the state; remember does. fields is the command
+// without its header.
 func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) {
 	if h.Session > serialMax || h.Serial > serialMax || h.Acked > serialMax {
 		return m.refuse(b, command.CodeBadArgument, "numbers of a session end at %d", uint64(serialMax)), true
@@ -251,8 +249,8 @@ func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) 
 	s, ok := m.findSession(h.Session)
 	if !ok {
 		if m.current.dry {
-			// A node that tries a command out may not have applied all that is committed:
-			// it is no judge of sessions.
+			// A node doing a dry run may not have applied all committed entries, so the
+			// session may well exist.
 			return b, false
 		}
 		return m.refuse(b, command.CodeSession, "session %016x has expired; this try of the call had no effect", h.Session), true
@@ -283,7 +281,7 @@ func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) 
 	return b, false
 }
 
-// repeat appends a result that was kept.
+// repeat appends a kept result.
 func (m *Machine) repeat(b []byte, h command.Head, result string) []byte {
 	start := len(b)
 	b = append(b, result...)
@@ -294,17 +292,16 @@ func (m *Machine) repeat(b []byte, h command.Head, result string) []byte {
 	return b
 }
 
-// ringLen is the length of the ring.
 func ringLen(t *state.Table) uint64 { return uint64(max(t.Len(nil)-atRing+1, 0)) }
 
-// ringSlot reads the place of a serial in a ring of size n.
+// ringSlot reads a serial's slot in a ring of size n. of is the serial found there.
 func ringSlot(t *state.Table, serial, n uint64) (slot int, text string, of uint64) {
 	slot = atRing + int(serial%n)
 	of, text = serialOf(t.GetIndex(nil, slot))
 	return slot, text, of
 }
 
-// serialOf splits a value of the ring; 0 is no serial.
+// serialOf returns the serial and bytes of a ring value, or 0 if the slot is empty.
 func serialOf(v lua.LValue) (serial uint64, text string) {
 	s, ok := v.(lua.LString)
 	if !ok || len(s) < 8 {
@@ -313,8 +310,8 @@ func serialOf(v lua.LValue) (serial uint64, text string) {
 	return binary.BigEndian.Uint64([]byte(s[:8])) &^ hashed, string(s)
 }
 
-// appendKept appends a value of the ring: eight bytes serial, eight bytes hash of the
-// request if the serial is marked so, and the result.
+// appendKept appends a ring value: the 8-byte serial, the 8-byte request hash if the hashed
+// bit is set, and the result.
 func (m *Machine) appendKept(b []byte, in *inSession, result []byte) []byte {
 	if m.limits.has(quirkRequestUnchecked) {
 		b = binary.BigEndian.AppendUint64(b, in.serial)
@@ -324,8 +321,8 @@ func (m *Machine) appendKept(b []byte, in *inSession, result []byte) []byte {
 	return append(b, result...)
 }
 
-// splitKept returns the result in a value of the ring, and whether it may be that of a
-// request with this hash.
+// splitKept returns the result in a ring value. same is false if it was stored for a
+// request with a different hash.
 func splitKept(text string, request uint64) (result string, same bool) {
 	if len(text) < 16 || binary.BigEndian.Uint64([]byte(text[:8]))&hashed == 0 {
 		return text[8:], true
@@ -343,11 +340,11 @@ func (s *session) keptResult(serial uint64) (text string, ok bool) {
 	return "", false
 }
 
-// remember ends a command of a session: it renews the session, forgets what is
-// acknowledged, and keeps the result of a first try. Nothing can come between it
-// and the command: an entry is applied as a whole or not at all. Nor has the
-// command ended its session: only an Open could, and a session has none of these.
-// The writes usually wait for the end of the streak.
+// remember finishes a session's command: it renews the session, drops acknowledged results
+// and keeps the result of a first attempt. This is atomic with the command, because an
+// entry is applied as a whole. The session still exists: only an Open could have evicted
+// it, and an Open never runs in a session. The writes are usually deferred until the streak
+// ends.
 func (m *Machine) remember(result []byte) {
 	in, s := &m.current.in, &m.streak
 	if in.t == nil {
@@ -376,8 +373,8 @@ func (m *Machine) remember(result []byte) {
 	in.t = nil
 }
 
-// postponed reports whether a result says that the object was unavailable. It is not kept, so
-// that a retry with the same sequence number can succeed.
+// postponed reports whether a result says that the object was unavailable. Such a result is
+// not kept, so that a retry with the same sequence number can succeed.
 func postponed(result []byte) bool {
 	r := codec.NewReader(result)
 	r.Len()
@@ -397,7 +394,7 @@ func (m *Machine) renew(t *state.Table, id uint64) {
 	m.own(login, after, lua.LTrue)
 }
 
-// acknowledge raises the floor and lets go of large results at once.
+// acknowledge raises the floor and immediately frees the large results that it covers.
 func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	was := sessionNumber(t, atFloor)
 	if floor <= was {
@@ -413,7 +410,7 @@ func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	}
 }
 
-// keep puts a result into the ring.
+// keep stores a result in the ring.
 func (m *Machine) keep(in *inSession, result []byte) {
 	t, serial := in.t, in.serial
 	floor := sessionNumber(t, atFloor)
@@ -431,13 +428,13 @@ func (m *Machine) keep(in *inSession, result []byte) {
 	sure(t.SetIndex(atRing+int(serial%n), lua.LString(m.scratch)))
 }
 
-// fits says whether a large result may be kept.
+// fits reports whether there is room to keep a large result.
 func (m *Machine) fits(t *state.Table, size int) bool {
 	all, _ := m.store.Section(sectionMachine).GetString(nil, "session_bytes").(lua.LNumber)
 	return size <= resultBytesMax && int(sessionNumber(t, atBytes))+size <= sessionBytesMax && int(all)+size <= m.limits.largeResultsBytes()
 }
 
-// widen makes the ring longer and returns its length.
+// widen grows the ring to hold window results and returns its new length.
 func widen(t *state.Table, floor, window uint64) uint64 {
 	var live []lua.LValue
 	for i := range int(ringLen(t)) {
@@ -460,8 +457,8 @@ func widen(t *state.Table, floor, window uint64) uint64 {
 	return n
 }
 
-// reduced is what is kept of a result that is too large: that the call happened
-// or, of an error, its code and the beginning of its message.
+// reduced returns the substitute for a result that is too large to keep: CodeHappened for a
+// success, or an error's code and truncated message.
 func reduced(result []byte) []byte {
 	d := codec.NewDecoder(result)
 	res, err := command.DecodeResult(&d)

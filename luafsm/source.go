@@ -11,19 +11,18 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Limits on the shape of a script. gopher-lua's parser has none: it recurses by
-// the nesting, and takes time that grows with the square of the operators in an
-// expression.
+// These constants limit a script's complexity. gopher-lua's parser has no limits: it
+// recurses on nesting, and takes quadratic time in the operators of an expression.
 const (
-	tokensMax    = 50_000 // of a script: some 5000 lines, which take 100 ms
-	nestingMax   = 100    // blocks and brackets within one another
-	operatorsMax = 150    // operators, calls and accesses in one expression
-	elseifsMax   = 150    // of one if
-	functionsMax = 16     // functions within one another
-	labelsMax    = 100    // labels and gotos of a script
+	tokensMax    = 50_000 // per script; about 5000 lines, which take 100 ms
+	nestingMax   = 100    // nested blocks and brackets
+	operatorsMax = 150    // operators, calls and index operations in one expression
+	elseifsMax   = 150    // per if statement
+	functionsMax = 16     // nested functions
+	labelsMax    = 100    // labels and gotos per script
 )
 
-// Finding is a fault in a script.
+// A Finding is a problem at a position in a script.
 type Finding struct {
 	File      string
 	Line, Col int
@@ -34,18 +33,18 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Text)
 }
 
-// Source is a script on its way to code.
+// A Source is a script that is being parsed and compiled.
 type Source struct {
 	Name  string
 	Chunk []ast.Stmt
 
-	text    string // what is parsed
+	text    string // without any byte order mark or #! line
 	tokens  []ast.Token
-	docs    map[int]string // text of the --- comments by the line below them
-	columns map[spot][]int // of the identifiers; Column makes it
+	docs    map[int]string // --- comments, keyed by the line that follows them
+	columns map[spot][]int // columns of identifiers; built on demand by Column
 }
 
-// Parse reads a script as a deploy does, but runs none of it.
+// Parse parses a script as a deploy does, without running it.
 func Parse(s command.Script) (*Source, *Finding) {
 	src, f := readSource(s.Name, s.Source, settingMax("script_bytes"))
 	if f == nil {
@@ -54,7 +53,7 @@ func Parse(s command.Script) (*Source, *Finding) {
 	return src, f
 }
 
-// readSource checks the shape of a script.
+// readSource tokenises a script and checks it against the complexity limits.
 func readSource(name, text string, bytesMax int) (*Source, *Finding) {
 	s := &Source{Name: name}
 	fail := func(line, col int, format string, args ...any) (*Source, *Finding) {
@@ -67,7 +66,7 @@ func readSource(name, text string, bytesMax int) (*Source, *Finding) {
 	if strings.HasPrefix(text, "\x1b") {
 		return fail(1, 1, "bytecode is not accepted")
 	}
-	if strings.HasPrefix(text, "#") { // a #! line; the line break stays
+	if strings.HasPrefix(text, "#") { // skip a #! line, but keep its line break
 		i := strings.IndexByte(text, '\n')
 		if i < 0 {
 			i = len(text)
@@ -81,13 +80,13 @@ func readSource(name, text string, bytesMax int) (*Source, *Finding) {
 	return s, nil
 }
 
-// Steps charged for a script that is deployed.
+// Charges for deploying a script.
 const (
-	scanBytesPerStep = 2  // bytes that are scanned for a step
+	scanBytesPerStep = 2  // bytes scanned per step
 	tokenSteps       = 40 // parsing, checking and compiling a token
 )
 
-// steps is what making code of the script is charged.
+// steps returns the charge for parsing and compiling the script.
 func (s *Source) steps() int {
 	n := tokenSteps * len(s.tokens)
 	for _, t := range s.tokens {
@@ -98,7 +97,7 @@ func (s *Source) steps() int {
 	return n
 }
 
-// parse reads the statements of a script whose shape was checked.
+// parse builds the syntax tree of a script that has passed readSource.
 func (s *Source) parse() *Finding {
 	chunk, err := parse.Parse(strings.NewReader(s.text), s.Name)
 	if err != nil {
@@ -117,7 +116,7 @@ func (s *Source) parse() *Finding {
 
 const endOfScript = "unexpected end of the script"
 
-// syntaxFinding is an error of gopher-lua's parser with a position.
+// syntaxFinding converts an error from gopher-lua's parser to a Finding.
 func syntaxFinding(name string, err error) *Finding {
 	e, ok := err.(*parse.Error)
 	if !ok {
@@ -137,11 +136,10 @@ func syntaxFinding(name string, err error) *Finding {
 type level struct {
 	operators, elseifs int
 	function           bool
-	shared             bool // a parenthesis that groups: its operators count for the outside too
+	shared             bool // a grouping parenthesis, whose operators count for the enclosing level too
 }
 
-// shape follows how deep the tokens read so far are nested. The zero value is not
-// ready: see scan.
+// shape tracks the nesting of the tokens read so far. levels must not be empty.
 type shape struct {
 	levels            []level // the last one is innermost
 	labels, functions int
@@ -149,8 +147,7 @@ type shape struct {
 
 func (p *shape) top() *level { return &p.levels[len(p.levels)-1] }
 
-// scan reads the tokens and refuses what would be too much for parser and
-// compiler.
+// scan tokenises the script and rejects it if it is too complex to parse and compile.
 func (s *Source) scan() *Finding {
 	sc := parse.NewScanner(strings.NewReader(s.text), s.Name)
 	lexer := &parse.Lexer{}
@@ -185,7 +182,7 @@ func (s *Source) scan() *Finding {
 	return nil
 }
 
-// add takes the type of a token and that of the one before it.
+// add processes a token of type t; last is the previous token's type.
 func (p *shape) add(t, last int) {
 	top := p.top()
 	switch t {
@@ -221,7 +218,7 @@ func (p *shape) open(t, last int) {
 	case l.function && endsOperand(last):
 		top.operators = 0 // a new statement
 	case endsOperand(last) || t == '[':
-		top.operators++ // a call or an access
+		top.operators++ // a call or an index operation
 	case t == '(':
 		l.shared, l.operators = true, top.operators
 	}
@@ -234,7 +231,7 @@ func (p *shape) open(t, last int) {
 	p.levels = append(p.levels, l)
 }
 
-// close ends the innermost one; what is wrong about it is the parser's to say.
+// close ends the innermost bracket or block. Mismatches are left to the parser.
 func (p *shape) close(t int) {
 	if len(p.levels) == 1 {
 		return
@@ -252,7 +249,7 @@ func (p *shape) close(t int) {
 	}
 }
 
-// beyond names the limit that is passed, if any.
+// beyond returns the message format and value of the limit that is exceeded, if any.
 func (p *shape) beyond() (text string, limit int) {
 	switch {
 	case p.top().elseifs > elseifsMax:
@@ -269,7 +266,7 @@ func (p *shape) beyond() (text string, limit int) {
 	return "", 0
 }
 
-// endsOperand says whether a value may end with this token.
+// endsOperand reports whether an expression can end with a token of type t.
 func endsOperand(t int) bool {
 	switch t {
 	case parse.TIdent, parse.TNumber, parse.TString, parse.TNil, parse.TTrue, parse.TFalse, parse.T3Comma, ')', ']', '}', parse.TEnd:
@@ -278,8 +275,8 @@ func endsOperand(t int) bool {
 	return false
 }
 
-// readDocs collects the comments that begin with ---, by the line below them: what is
-// defined there has them as its documentation, all on one line the same text.
+// readDocs collects the --- comments, keyed by the line that follows them. Every definition
+// on that line gets the comment as its documentation.
 func (s *Source) readDocs() {
 	s.docs = make(map[int]string)
 	code := make(map[int]bool)
@@ -303,10 +300,9 @@ func (s *Source) readDocs() {
 	}
 }
 
-// Column returns the column of the nth identifier name on a line, 1 if there is
-// none.
+// Column returns the column of the nth occurrence of an identifier on a line, or 1 if none.
 func (s *Source) Column(name string, line, nth int) int {
-	if s.columns == nil { // as a script may have a fault at each of its tokens
+	if s.columns == nil { // indexed, since a script may have a finding at every token
 		s.columns = map[spot][]int{}
 		for _, t := range s.tokens {
 			if t.Type == parse.TIdent {

@@ -12,26 +12,26 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A node offers its startup files at every start. An edited file must be deployed, and one
-// that a later deploy has replaced must not. To tell them apart the state has, under each
-// script's name, the hashes of its earlier sources and of what each node offered last.
+// A node offers its startup files every time it starts. An edited file must be deployed,
+// but one superseded by a later deploy must not. To tell them apart, sectionLineage records
+// for each script the hashes of its earlier sources and of each node's last offer.
 const sectionLineage = "lineage"
 
 const (
 	hashBytes  = 8
-	sourcesMax = 4096 // hashes of sources that are kept for a script
+	sourcesMax = 4096 // source hashes kept per script
 	offersMax  = 256  // nodes whose last offer is kept
 )
 
-// lineage is what is known of a script's past.
+// lineage is a script's deploy history.
 type lineage struct {
-	sources string // hashes of what was deployed, oldest first; empty if only version 1 has deployed it
+	sources string // hashes of deployed sources, oldest first; empty if deployed only under machine version 1
 	offers  string // pairs of hashes, oldest first: a node's name and the source it offered
 }
 
 func hashOf(s string) string { return string(binary.BigEndian.AppendUint64(nil, xxh3.HashString(s))) }
 
-// findHash is the offset of the record of size bytes that begins with hash, or -1.
+// findHash returns the offset of the size-byte record that starts with hash, or -1.
 func findHash(records, hash string, size int) int {
 	for i := 0; i+size <= len(records); i += size {
 		if strings.HasPrefix(records[i:], hash) {
@@ -41,7 +41,7 @@ func findHash(records, hash string, size int) int {
 	return -1
 }
 
-// withRecord moves a record to the end of records, of which at most most are kept.
+// withRecord adds or moves a record to the end of records, and keeps only the last most.
 func withRecord(records, record string, most int) string {
 	if i := findHash(records, record[:hashBytes], len(record)); i >= 0 {
 		records = records[:i] + records[i+len(record):]
@@ -69,7 +69,7 @@ func (m *Machine) noteDeployed(scripts []command.Script) {
 	for _, s := range scripts {
 		l := m.lineageOf(s.Name)
 		if old, ok := m.code.source(s.Name); ok && l.sources == "" {
-			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // all that is known of version 1's deploys
+			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // the only record of deploys under machine version 1
 				l.sources = withRecord(l.sources, l.offers[i:i+hashBytes], sourcesMax)
 			}
 			l.sources = withRecord(l.sources, hashOf(old), sourcesMax)
@@ -79,7 +79,7 @@ func (m *Machine) noteDeployed(scripts []command.Script) {
 	}
 }
 
-// stale says why a node's file must not replace the deployed source; empty if it may.
+// stale returns why a node's file must not replace the deployed source, or "" if it may.
 func (l lineage) stale(node, offered, deployed string) string {
 	last := ""
 	if i := findHash(l.offers, node, 2*hashBytes); i >= 0 {
@@ -98,7 +98,7 @@ func (l lineage) stale(node, offered, deployed string) string {
 	return ""
 }
 
-// startup deploys those of a node's startup files that are new or edited.
+// startup deploys a node's startup files that are new or edited.
 func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byte {
 	if err := m.checkScripts(scripts); err != nil {
 		return m.refuse(b, command.CodeBadArgument, "%v", err)
@@ -116,7 +116,7 @@ func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byt
 		return why != ""
 	})
 	if len(wanted) > 0 {
-		for _, s := range wanted { // new code under the same version is not in the report
+		for _, s := range wanted { // the report omits code changes that keep the version
 			if _, replaces := m.code.source(s.Name); replaces {
 				lines = append(lines, "updated "+s.Name)
 			}

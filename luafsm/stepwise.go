@@ -13,36 +13,36 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A definition with the option stepwise has its migrate called again and again, each time with
-// the cursor that it returned last, until it returns nothing. The deploy runs the first step;
-// ticks run the others, one per log entry, so that other objects are served in between. The
-// cursor is in the state, so any leader continues. Meanwhile the object is unavailable to
-// everything but its own steps; the step of another object that uses it waits until it has
-// finished. A step that fails is rolled back, and the migration halts there until a deploy
-// resumes it.
+// With the stepwise option, migrate is called repeatedly, each time with the cursor that it
+// last returned, until it returns nothing. The deploy runs the first step and ticks run the
+// rest, one per log entry, so other objects are served in between. The cursor is in the
+// state, so any leader can continue. Meanwhile the object is unavailable except to its own
+// steps; another object's step that uses it waits for the migration to finish. A failed
+// step is rolled back, and the migration halts until a deploy resumes it.
 const (
 	sectionMigrating = "migrating" // object -> migration
-	sectionHalted    = "halted"    // the same, of those whose step has failed
+	sectionHalted    = "halted"    // object -> migration whose last step failed
 
-	// keySteppedTimer, in the machine's section, is the greatest time key that a timer could
-	// have had if it was due at the last step.
+	// keySteppedTimer, in the machine section, holds an upper bound on the time keys of the
+	// timers that were due at the last step.
 	keySteppedTimer = "stepped_timer"
 )
 
 const (
 	cursorBytesMax   = 64 << 10
 	migrationsListed = 100
-	// A tick goes on to the next object until it has used this part of a call's budget.
+	// A tick migrates further objects until it has used 1/tickBudgetPart of a call's
+	// budget.
 	tickBudgetPart = 4
-	objectSteps    = 500 // what the bookkeeping for one object counts as in that
+	objectSteps    = 500 // bookkeeping cost per object, counted against that share
 )
 
-// migration is the progress of one object.
+// A migration records the progress of one object's stepwise migration.
 type migration struct {
 	from, steps int64
 	cursor      string // msgpack; empty before the first step and after the last
 	err         string
-	waits       string // what the last attempt at a step was blocked by: see waits.go
+	waits       string // what blocked the last attempt at a step; see waits.go
 }
 
 func readMigration(section *state.Table, view *state.Version, object string) (g migration, ok bool) {
@@ -56,7 +56,7 @@ func readMigration(section *state.Table, view *state.Version, object string) (g 
 	return migration{numberOf(t, view, "from"), numberOf(t, view, "steps"), textOf(t, view, "cursor"), textOf(t, view, "error"), textOf(t, view, "waits")}, true
 }
 
-// putMigration records an object's progress; nil ends it.
+// putMigration records an object's progress, or removes the record if g is nil.
 func (m *Machine) putMigration(object string, g *migration) {
 	running, halted := m.store.Section(sectionMigrating), m.store.Section(sectionHalted)
 	if running.Count(nil)+halted.Count(nil) > 0 {
@@ -98,12 +98,12 @@ func (x *exec) useMigrating(o *object) {
 	x.raise(o.unavailable())
 }
 
-// unavailable is the error for any use of an object that is being migrated.
+// unavailable returns the error for using an object that is being migrated.
 func (o *object) unavailable() *failure {
 	return &failure{command.CodeOverloaded, fmt.Sprintf("%s is unavailable until its migration to version %d has finished; see 'syncsh status'", o.name, o.version)}
 }
 
-// withMigrating is a copy of o that is, or is no longer, being migrated.
+// withMigrating returns a copy of o with the migrating flag set to is.
 func (o *object) withMigrating(is bool) *object {
 	changed := *o
 	changed.migrating = is
@@ -146,8 +146,8 @@ func (p *program) step(o *object, g *migration) error {
 	return nil
 }
 
-// closeStepwise makes the objects that the deploy will migrate in steps unavailable before any
-// init or migrate runs: their new methods must not meet their old state.
+// closeStepwise marks the objects that the deploy will migrate stepwise as unavailable
+// before any init or migrate runs, so that their new methods never see their old state.
 func (u *upgrade) closeStepwise(names []string) {
 	if u.m.limits.has(quirkStepsSeeMigrating) {
 		return
@@ -161,7 +161,7 @@ func (u *upgrade) closeStepwise(names []string) {
 }
 
 // explainBlocked rewords the error of a deploy that used an object whose migration it would
-// begin. Clients retry after overloaded, which can't help here.
+// start. Clients retry on CodeOverloaded, which cannot help here.
 func (u *upgrade) explainBlocked(err error) error {
 	blocker := u.p.x.blocker
 	if blocker == "" || u.m.Migrating(blocker) {
@@ -171,9 +171,9 @@ func (u *upgrade) explainBlocked(err error) error {
 		u.p.x.object, blocker)}
 }
 
-// beginSteps starts or resumes the stepwise migration of an object within a deploy. The
-// object that the script names takes a step at once, so that the dry run tests the code; its
-// instances wait for ticks.
+// beginSteps starts or resumes an object's stepwise migration within a deploy. The object
+// that the script defines runs one step immediately, so that the dry run tests the code;
+// its instances wait for ticks.
 func (u *upgrade) beginSteps(o *object, g migration) error {
 	resumed := g.err != ""
 	g.err = ""
@@ -196,9 +196,10 @@ func (u *upgrade) beginSteps(o *object, g migration) error {
 	return nil
 }
 
-// resume checks what a deploy does to an object that is being migrated, and resumes a halted
-// migration. The fix may be in any script, but only a deploy of the object's own is rejected if
-// the step fails again, and only a deploy of that or of its modules reports the outcome.
+// resume validates a deploy against an object that is being migrated, and resumes a halted
+// migration. The fix may be in any script. But a repeated failure rejects only a deploy of
+// the object's own script, and only a deploy of that script or its modules reports the
+// outcome.
 func (u *upgrade) resume(o *object, d *definition) error {
 	if d == nil || d.version != o.version || !d.stepwise || d.migrate == nil {
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s is being migrated to version %d: until that has finished its script must keep that version, stepwise and migrate; or drop %[1]s",
@@ -221,7 +222,7 @@ func (u *upgrade) resume(o *object, d *definition) error {
 	return nil
 }
 
-// retryMigration hands a halted migration back to ticks.
+// retryMigration marks a halted migration as running, so that ticks resume it.
 func (m *Machine) retryMigration(object string, g migration) {
 	g.err, g.waits = "", ""
 	m.putMigration(object, &g)
@@ -256,7 +257,8 @@ func (m *Machine) migrateTick() bool {
 	return true
 }
 
-// nextMigration returns the object to step: the first by name, or the one that it waits for.
+// nextMigration returns the object to step: the first by name, or the end of its wait
+// chain.
 func (m *Machine) nextMigration() lua.LValue {
 	r := m.store.Section(sectionMigrating).Range(nil, lua.LNil, false)
 	first, _, _ := r.Next()
@@ -266,8 +268,8 @@ func (m *Machine) nextMigration() lua.LValue {
 	return first
 }
 
-// waitChain returns an object, the one that it waits for, and so on, as far as their migrations
-// are running.
+// waitChain returns an object, the object that it waits for, and so on, while their
+// migrations are running.
 func (m *Machine) waitChain(object string) (chain []string) {
 	for !slices.Contains(chain, object) {
 		g, running := readMigration(m.store.Section(sectionMigrating), nil, object)
@@ -325,8 +327,8 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	return over || err != nil
 }
 
-// haltReason returns why a failed step halts its migration; empty if it only has to wait for a
-// migration that can finish.
+// haltReason returns why a failed step halts its migration, or "" if the step only has to
+// wait for another migration that can finish.
 func (m *Machine) haltReason(object, blocker string, err error) string {
 	if blocker == "" || blocker == waitRoom {
 		return cmp.Or(clipError(err.Error()), "an error without a message")
@@ -340,20 +342,19 @@ func (m *Machine) haltReason(object, blocker string, err error) string {
 	return ""
 }
 
-// announce reports to watches an object as a whole, or its drop, once its migration has ended.
+// announce reports an object's whole state, or its drop, to watches after its migration.
 func (m *Machine) announce(object string) {
 	if m.watches != nil && !m.current.dry && m.watches.Wants(object) {
 		m.watches.Changed([]lua.LValue{lua.LString(object)}, m.store.Root().GetString(nil, object))
 	}
 }
 
-// isMigrating reports whether an object's state may be half migrated, also while a deploy is
-// being committed.
+// isMigrating is like Migrating, but is also accurate while a deploy is being committed.
 func (m *Machine) isMigrating(name string) bool {
 	return m.Migrating(name) || m.store.Section(sectionMigrating).GetString(nil, name) != lua.LNil
 }
 
-// migrationList answers a ListMigrations query.
+// migrationList returns the result of a ListMigrations query.
 func (v *Version) migrationList() (l command.MigrationList) {
 	l.Pending, l.Failed = v.count(sectionMigrating), v.count(sectionHalted)
 	for _, name := range []string{sectionHalted, sectionMigrating} {

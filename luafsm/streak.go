@@ -13,7 +13,7 @@ import (
 type streak struct {
 	session              // as of the last command; t is nil if there is no streak
 	last    uint64       // serial of the last command
-	kept    []lua.LValue // for the ring: small results that fit without widening it
+	kept    []lua.LValue // small results that fit in the ring without widening it
 }
 
 // session is a session's table with its decoded fields.
@@ -22,9 +22,9 @@ type session struct {
 	id      uint64
 	login   string
 	floor   uint64
-	ring    uint64 // its length
+	ring    uint64 // length of the ring
 	ordered bool
-	done    lua.LNumber // if ordered
+	done    lua.LNumber // serial of the last successful call, if ordered
 }
 
 // findSession returns a session unless it is unknown or has expired.
@@ -56,7 +56,7 @@ func (m *Machine) endStreak() {
 	}
 }
 
-// writeStreak is endStreak within a transaction.
+// writeStreak writes the streak within the caller's transaction.
 func (m *Machine) writeStreak() {
 	s := m.streak
 	m.streak = streak{kept: s.kept[:0]}

@@ -14,14 +14,17 @@ import (
 )
 
 const (
-	// annotationBytesPerStep is how much source is searched for annotations in one step.
+	// annotationBytesPerStep is the number of source bytes scanned for annotations per
+	// step.
 	annotationBytesPerStep = 8
-	// aliasDepthMax bounds the names that are followed for one value: aliases may be cyclic.
+	// aliasDepthMax limits the chain of aliases followed for one value, which may be
+	// cyclic.
 	aliasDepthMax = 16
 )
 
-// contract is what a method of a strict object requires of clients. Timers and other
-// methods are trusted. The check sees decoded values only, so it needs no interpreter.
+// A contract holds the argument types that a strict object's method requires of clients.
+// Timers and other methods are trusted. Checking uses only decoded values, not the
+// interpreter.
 type contract struct {
 	signature.Contract
 	types signature.Types
@@ -34,8 +37,8 @@ func errPrivate(o *object, m *method) *failure {
 	return &failure{command.CodeNotFound, fmt.Sprintf("%s:%s is private: only timers and other methods can call it", o.name, m.name)}
 }
 
-// readContracts gives the methods of strict objects their contracts. Each script has the
-// budget of a chunk for that.
+// readContracts attaches contracts to the methods of strict objects, with a budget of
+// chunkSteps per script.
 func (p *program) readContracts(c *code) error {
 	strict := map[string][]*definition{}
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
@@ -46,7 +49,7 @@ func (p *program) readContracts(c *code) error {
 	if len(strict) == 0 {
 		return nil
 	}
-	lines := map[string]map[int]bool{} // at which methods are defined, by script
+	lines := map[string]map[int]bool{} // lines on which methods are defined, by script
 	for _, d := range p.defs {
 		for _, m := range d.order {
 			if lines[m.script] == nil {
@@ -66,7 +69,7 @@ func (p *program) readContracts(c *code) error {
 	return nil
 }
 
-// readScript is readContracts for the strict objects of one script.
+// readScript reads the contracts of one script's strict objects.
 func (p *program) readScript(c *code, script string, defs []*definition, lines map[int]bool) error {
 	needed := map[string]bool{}
 	p.modules.addRequired(needed, script)
@@ -103,8 +106,8 @@ func (p *program) readScript(c *code, script string, defs []*definition, lines m
 	return annotations.Detached(script, lines)
 }
 
-// arguments are the parameters that take a client's arguments: the first takes the object,
-// whatever its name.
+// arguments returns the parameters that receive a client's arguments. The first declared
+// parameter receives the object, whatever its name.
 func (m *method) arguments() []string {
 	if proto := m.fn.Proto; proto.NumParameters > 0 && proto.DbgLocals[0].Name != "self" {
 		return m.params[1:]
@@ -117,8 +120,8 @@ type argumentError string
 
 func (e argumentError) Error() string { return string(e) }
 
-// check checks argument i, counted from 0. A missing argument is nil, and a surplus nil is
-// harmless. The error is an argumentError, or that of the meter.
+// check validates argument i, counted from 0. A missing argument is nil, and an extra nil
+// is allowed. The error is an argumentError or comes from the meter.
 func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
 	last := len(c.Params) - 1
 	if i > last && (last < 0 || c.Params[last].Name != "...") {
@@ -142,15 +145,15 @@ func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
 	return argumentError(fmt.Sprintf("%s%s: expected %s, got %s", name, k.path, k.want, k.got))
 }
 
-// checker matches one argument against its type, for a step per type that it tries.
+// A checker matches one argument against its type, charging a step for each type tried.
 type checker struct {
 	types signature.Types
 	meter lualib.Meter
 	steps int   // not charged yet
-	err   error // of the meter; nothing fits once it is set
+	err   error // the meter's error; once it is set, nothing matches
 
 	// The last mismatch:
-	path      string // from the argument to the value
+	path      string // path from the argument to the value
 	want, got string // empty for an unknown field
 }
 
@@ -173,7 +176,7 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 	if k.fits(t, v, 0, &inside) {
 		return true
 	}
-	if inside != 1 && k.err == nil { // no table type fits, or it is unclear which was meant
+	if inside != 1 && k.err == nil { // no table type applies, or several do
 		resolved := k.types.Resolve(*t)
 		if resolved.Kind == signature.Record || resolved.Kind == signature.Any {
 			resolved = *t
@@ -185,7 +188,7 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 	return false
 }
 
-// fits tries the alternatives of t. inside counts those that failed within the table v.
+// fits tries the alternatives of t. inside counts those that failed on the contents of v.
 func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int) bool {
 	if k.steps++; k.steps >= chargeEvery {
 		if k.charge(); k.err != nil {
@@ -212,7 +215,7 @@ func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int
 		k.steps += len(t.Text) / compareBytes
 		return isLiteral(v, t.Value)
 	case signature.Named:
-		declared := k.types[t.Text] // any for a generic parameter
+		declared := k.types[t.Text] // Any for a generic parameter
 		return aliases < aliasDepthMax && k.fits(&declared, v, aliases+1, inside)
 	case signature.Union:
 		for i := range t.Of {
@@ -279,7 +282,7 @@ func (k *checker) table(t *signature.Type, table *state.Table) bool {
 	return ok
 }
 
-// other checks an entry of a table, unless it is a field or an element of a tuple.
+// other checks a table entry that is not a declared field or tuple element.
 func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue) bool {
 	n, _ := key.(lua.LNumber)
 	isIndex := n >= 1 && whole(float64(n))
@@ -303,10 +306,10 @@ func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue
 	return k.value(&t.Of[1], v)
 }
 
-// fieldsPerStep is how many names of fields are compared with a key in one step.
+// fieldsPerStep is the number of field names compared with a key per step.
 const fieldsPerStep = 8
 
-// isLiteral compares v with the value of a literal type.
+// isLiteral reports whether v equals the value of a literal type.
 func isLiteral(v lua.LValue, literal any) bool {
 	switch v := v.(type) {
 	case lua.LString:
@@ -319,7 +322,7 @@ func isLiteral(v lua.LValue, literal any) bool {
 	return false
 }
 
-// pathStep is a key as it appears in a path: .name, [2] or ["two words"].
+// pathStep formats a key as a path element: .name, [2] or ["two words"].
 func pathStep(key lua.LValue) string {
 	switch key := key.(type) {
 	case lua.LString:
@@ -327,7 +330,7 @@ func pathStep(key lua.LValue) string {
 		if state.IsName(name) {
 			return "." + name
 		}
-		return fmt.Sprintf("[%+q]", name) // ASCII: what is printable varies with Go's version
+		return fmt.Sprintf("[%+q]", name) // ASCII only: the printable set varies between Go versions
 	case lua.LNumber:
 		return "[" + lualib.FormatNumber(float64(key)) + "]"
 	}

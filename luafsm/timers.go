@@ -15,13 +15,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Timers are part of the state. In their section a timer sits under a string,
-// when it is due and its id in digits of fixed width, so that the first string
-// is the timer that is due first; under its id, a number, sits that string.
+// Timers are part of the state. Their section maps timeKey(due time, id) to the timer, so
+// the first string key is the next timer due, and maps the numeric id to that key.
 
 const timeDigits = 16
 
-// timeKey sorts by a time, then by an id.
+// timeKey returns a fixed-width key that sorts by time, then by id.
 func timeKey(time, id int64) string {
 	return fmt.Sprintf("%0*d %0*d", timeDigits, time, timeDigits, id)
 }
@@ -36,8 +35,7 @@ func readTimeKey(key string) (time, id int64, ok bool) {
 	return time, id, err1 == nil && err2 == nil
 }
 
-// firstText is the entry of a table with the first text as its key; empty if there is
-// none.
+// firstText returns t's entry with the smallest non-empty string key, or "" if none.
 func firstText(t *state.Table) (string, lua.LValue) {
 	k, v, _, err := t.Next(nil, lua.LString(""))
 	s, ok := k.(lua.LString)
@@ -47,8 +45,8 @@ func firstText(t *state.Table) (string, lua.LValue) {
 	return string(s), v
 }
 
-// NextTimer returns the log clock, in milliseconds, at which a tick is next needed: for a timer,
-// or to retry what failed on the quota. ok is false if none is.
+// NextTimer returns the log clock, in milliseconds, at which the next tick is needed, to
+// fire a timer or retry work that exceeded the quota. ok is false if no tick is needed.
 func (m *Machine) NextTimer() (clockMs int64, ok bool) {
 	key, _ := firstText(m.store.Section(sectionTimers))
 	due, _, ok := readTimeKey(key)
@@ -58,8 +56,8 @@ func (m *Machine) NextTimer() (clockMs int64, ok bool) {
 	return due, ok
 }
 
-// hasReplicated says whether o has a replicated method of that name. A long name
-// is not looked up, which takes as long as it is.
+// hasReplicated reports whether o has a replicated method with the given name. An overlong
+// name is not looked up, since that takes time proportional to its length.
 func (x *exec) hasReplicated(o *object, name string) bool {
 	d := x.prog.class(o)
 	if d == nil || len(name) > nameBytesMax {
@@ -69,7 +67,7 @@ func (x *exec) hasReplicated(o *object, name string) bool {
 	return m != nil && m.kind == kindReplicated
 }
 
-// changing refuses what only replicated code may do.
+// changing raises an error unless the named function is called from a replicated method.
 func (x *exec) changing(name string) {
 	if x.mode == modeQuery {
 		throwf(x.L, "%s: not available in query methods", name)
@@ -77,18 +75,18 @@ func (x *exec) changing(name string) {
 	x.inMethod(name)
 }
 
-// arguments is the arguments of a function from number first on as an array, of
-// at most most bytes; what names them if they are more.
+// arguments encodes the running function's arguments, starting at position first, as an
+// array of up to most bytes. name and what are used in error messages.
 func (x *exec) arguments(name string, first, most int, what string) []byte {
 	n := max(x.L.GetTop()-first+1, 0)
 	b := codec.AppendArrayLen(x.scratch[:0], n)
 	for i := first; i < first+n; i++ {
 		var err error
 		b, err = x.appendValue(b, x.view, x.L.Get(i), most)
-		x.scratch = b // also if it is refused: a loop would make it again and again
+		x.scratch = b // keep the buffer on error too, or a pcall loop would keep reallocating it
 		if err != nil {
 			var f *failure
-			if errors.As(err, &f) { // of the budget
+			if errors.As(err, &f) { // a budget error
 				x.raise(f)
 			}
 			throwf(x.L, "%s: argument #%d: %v", name, i, err)
@@ -101,10 +99,10 @@ func (x *exec) arguments(name string, first, most int, what string) []byte {
 	return bytes.Clone(b)
 }
 
-// AfterFunction is the error of after(1, function() ... end).
+// AfterFunction is the error message for after(1, function() ... end).
 const AfterFunction = `after: takes the name of a replicated method, not a function: after(1, "method", ...)`
 
-// after(seconds, method, ...) sets a timer and returns its id.
+// after implements after(seconds, method, ...), which sets a timer and returns its id.
 func after(L *lua.LState) int {
 	x := execOf(L)
 	x.changing("after")
@@ -135,7 +133,7 @@ func after(L *lua.LState) int {
 	last, _ := machine.GetString(nil, "timer").(lua.LNumber)
 	id := int64(last) + 1
 	due := x.clock + int64(math.Ceil(seconds*1000))
-	if float64(due)/1000 < float64(x.clock)/1000+seconds { // for a method that compares now() with what now() + seconds was
+	if float64(due)/1000 < float64(x.clock)/1000+seconds { // round up, so that the method sees now() >= the earlier now() + seconds
 		due++
 	}
 	key := timeKey(due, id)
@@ -147,8 +145,8 @@ func after(L *lua.LState) int {
 	return luastd.Push(L, lua.LNumber(id))
 }
 
-// cancel(id) takes a timer back and says whether it was still waiting. One that has failed
-// is discarded: nobody can retry it afterwards.
+// cancel implements cancel(id), which removes a timer and returns whether it was still
+// waiting. A failed timer is discarded too, and can no longer be retried.
 func cancel(L *lua.LState) int {
 	x := execOf(L)
 	x.changing("cancel")
@@ -158,15 +156,15 @@ func cancel(L *lua.LState) int {
 	if !whole(float64(id)) {
 		return luastd.Push(L, lua.LFalse)
 	}
-	x.moving(timers, id, lua.LNil) // the ids are a sequence until the first timer is gone
+	x.moving(timers, id, lua.LNil) // the ids form a sequence until the first timer is removed
 	t, section := removeTimer(x.store, x.limits, int64(id))
 	x.must(x.settle())
 	return luastd.Push(L, lua.LBool(t != nil && section != sectionFailed))
 }
 
-// tick runs a step of a migration or fires the timer that is due first. Each has a tick of its
-// own, and with it a log index and the budget of a call. Timers that were due at the last step
-// fire before the next one, and later timers after it, so neither starves the other.
+// tick runs a migration step or fires the earliest due timer. Each gets its own tick, and
+// so its own log index and call budget. Timers that were due at the last step fire before
+// the next step, and later timers after it, so neither starves the other.
 func (m *Machine) tick(b []byte) []byte {
 	m.wakeForRoom()
 	fired := 0
@@ -183,10 +181,10 @@ func (m *Machine) tick(b []byte) []byte {
 	return codec.AppendInt(b, int64(fired))
 }
 
-// fire removes a timer and calls its method, unless the object is another one of
-// the same name by now. For what becomes of one that fails see failed.go.
+// fire removes a timer and calls its method, unless the object has since been dropped or
+// recreated. See failed.go for timers that fail.
 func (m *Machine) fire(key string, due, id int64, t *state.Table) {
-	if ceiling := m.ceiling(); ceiling > 0 { // its call may use the room that the timer had
+	if ceiling := m.ceiling(); ceiling > 0 { // the call may reuse the quota that the timer occupied
 		m.current.fired = ceiling + rearmBytes
 		defer func() { m.current.fired = 0 }()
 	}
@@ -224,7 +222,7 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	}
 	waits, migrating := m.blocker(), res.Code == command.CodeOverloaded
 	if waits == waitRoom && -m.room() > int64(m.limits.failedBytes()) {
-		waits = "" // parking takes room too, so beyond this it is an ordinary failure, which may be evicted
+		waits = "" // parking uses quota too; beyond this overrun, treat it as an ordinary, evictable failure
 	}
 	if !m.limits.has(quirkTimersLost) {
 		m.keepFailed(id, due, t, res.Message, waits, waits != "" || migrating || !m.prog.x.hasReplicated(o, set.Method))
@@ -240,7 +238,7 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	}
 }
 
-// timerSet is what the state has of a timer.
+// timerSet returns a stored timer's object, method and arguments.
 func timerSet(t *state.Table) command.TimerSet {
 	return command.TimerSet{Object: textOf(t, nil, "object"), Method: textOf(t, nil, "method"), Args: []byte(textOf(t, nil, "args"))}
 }

@@ -12,17 +12,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Users are part of the state: under the name of each sits a sequence, the two keys
-// and the rights as access.ParseRights reads them. The machine has them decoded as
-// well, because each command is checked against them.
+// Users are part of the state: each name maps to a sequence of two keys followed by the
+// permissions, in the format of access.ParseRights. The machine also keeps them decoded,
+// because every command is checked against them.
 
 const userKeyBytes = 32
 
-// Users are those who may log in. Nobody changes them: when others may, the pointer
-// is another one.
+// Users returns the users who may log in. The value is immutable: a change replaces the
+// pointer.
 func (m *Machine) Users() *access.Users { return m.users }
 
-// newUser checks what a user is made of.
+// newUser validates a user's name, keys and permissions.
 func newUser(name string, public, node []byte, rights []string) (u access.User, err error) {
 	if err := access.CheckName(name); err != nil {
 		return u, err
@@ -67,8 +67,7 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 	return m.appendLines(b, nil)
 }
 
-// ForgetUsers removes all users, outside of the log: of a state that begins a cluster of
-// its own.
+// ForgetUsers removes all users, bypassing the log, from a state that starts a new cluster.
 func (m *Machine) ForgetUsers() {
 	m.begin()
 	for _, name := range slices.Sorted(maps.Keys(*m.users)) {
@@ -78,7 +77,7 @@ func (m *Machine) ForgetUsers() {
 	m.users = &access.Users{}
 }
 
-// readUsers reads who may log in.
+// readUsers decodes the users from the state.
 func readUsers(store *state.Store) (*access.Users, error) {
 	users, err := access.Users{}, error(nil)
 	store.Section(sectionUsers).Each(nil, func(k, v lua.LValue) bool {
@@ -104,7 +103,7 @@ func readUsers(store *state.Store) (*access.Users, error) {
 	return &users, err
 }
 
-// userInfos are the users for people, sorted, without their keys.
+// userInfos returns the users for display, sorted and without their keys.
 func userInfos(users access.Users) []command.UserInfo {
 	infos := make([]command.UserInfo, 0, len(users))
 	for _, name := range slices.Sorted(maps.Keys(users)) {

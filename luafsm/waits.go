@@ -8,23 +8,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A timer or a migration step can fail for a reason that passes: it uses an object that is
-// being migrated, or the state quota is full. It then records what it waits for, the object's
-// name or waitRoom, and is retried without an operator when that is available.
+// A timer or a migration step can fail temporarily, because it uses an object that is being
+// migrated or because the quota is full. It then records its blocker, the object's name or
+// waitRoom, and is retried automatically once that is available.
 const (
-	sectionTimerWaits = "timer_waits" // ownerKey(what it waits for, id) -> true, for parked timers
+	sectionTimerWaits = "timer_waits" // ownerKey(blocker, id) -> true, for parked timers
 	waitRoom          = "*"           // not an object name
 
-	// Keys of the machine's section, present while something waits for room.
+	// These keys are in the machine section while anything waits for free quota ("room").
 	keyRoomSince = "room_since" // log clock of the first failure
-	keyRoomLeast = "room_least" // the least room that a failure has left
+	keyRoomLeast = "room_least" // the least free quota at any failure
 
-	// roomRetryMs is the least time between retries. Each parked timer adds a millisecond, so
-	// that retries take a small share of the applier however many timers wait.
+	// roomRetryMs is the minimum time between retries. Each parked timer adds a
+	// millisecond, so that retries use a small share of the applier's time however many
+	// timers wait.
 	roomRetryMs = 1000
 )
 
-// blocker returns what the call that has just failed waits for; empty if it failed by itself.
+// blocker returns what blocked the call that just failed, or "" for an ordinary failure.
 func (m *Machine) blocker() string {
 	if m.limits.has(quirkNoWaits) {
 		return ""
@@ -47,13 +48,13 @@ func eachListed(section *state.Table, name string, visit func(id int64)) {
 	}
 }
 
-// wakeTimers rearms the timers that wait for an object or for room.
+// wakeTimers rearms the timers that wait for the named object, or for waitRoom.
 func (m *Machine) wakeTimers(what string) {
 	eachListed(m.store.Section(sectionTimerWaits), what, m.rearm)
 }
 
-// wakeMigrations resumes the migrations that halted while waiting, not for an error of their
-// own. Those that are still blocked halt again.
+// wakeMigrations resumes the migrations that halted because they were blocked. Those that
+// are still blocked halt again.
 func (m *Machine) wakeMigrations() {
 	halted := m.store.Section(sectionHalted)
 	for r := halted.Range(nil, lua.LNil, false); ; {
@@ -67,7 +68,7 @@ func (m *Machine) wakeMigrations() {
 	}
 }
 
-// room is the number of bytes that the quota still allows; negative if it is exceeded.
+// room returns the free quota in bytes, which is negative if the quota is exceeded.
 func (m *Machine) room() int64 {
 	if quota := m.limits.quota(); quota > 0 {
 		return quota - m.used()
@@ -75,8 +76,8 @@ func (m *Machine) room() int64 {
 	return quotaMax
 }
 
-// awaitRoom records that something has just failed on the quota. It runs its own transaction,
-// because sizes include a write only after its commit.
+// awaitRoom records a failure caused by the quota. It runs its own transaction, because
+// sizes include a write only after its commit.
 func (m *Machine) awaitRoom() {
 	machine, room := m.store.Section(sectionMachine), lua.LNumber(m.room())
 	m.begin()
@@ -89,8 +90,8 @@ func (m *Machine) awaitRoom() {
 	m.commit()
 }
 
-// roomRetry returns when a tick should retry what waits for room. ok is false until there is
-// more room than at a failure, so a cluster whose quota stays full stays idle.
+// roomRetry returns when a tick should retry the work that exceeded the quota. ok is false
+// until more quota is free than at a failure, so a cluster that stays full stays idle.
 func (m *Machine) roomRetry() (clockMs int64, ok bool) {
 	machine := m.store.Section(sectionMachine)
 	least, waiting := machine.GetString(nil, keyRoomLeast).(lua.LNumber)
@@ -100,7 +101,7 @@ func (m *Machine) roomRetry() (clockMs int64, ok bool) {
 	return numberOf(machine, nil, keyRoomSince) + roomRetryMs + int64(m.store.Section(sectionParked).Count(nil)), true
 }
 
-// wakeForRoom retries what waits for room, if that is due.
+// wakeForRoom retries the work that exceeded the quota, if a retry is due.
 func (m *Machine) wakeForRoom() {
 	if due, ok := m.roomRetry(); !ok || due > m.clock {
 		return

@@ -14,29 +14,29 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Limits of what the machine says of the changes that are watched. It encodes
-// them while it applies, so they bound what a watcher can cost all others.
+// Watched changes are encoded while entries are applied, so these limits bound how much a
+// watcher can slow down other clients.
 const (
 	changeBytesMax   = 1 << 20 // value of one change
-	changeEntriesMax = 10_000  // entries of tables in it
+	changeEntriesMax = 10_000  // table entries in that value
 	changesBytesMax  = 4 << 20 // values of all changes of one log entry
 )
 
-// TopicAll is the topic of a watch for the events of all topics.
+// TopicAll is the topic that matches all events.
 const TopicAll = "*"
 
-// Watch is a place of the state, or a topic, whose changes the machine reports.
-// It is held until as many Releases as times it was given out.
+// A Watch is a subscription to a state path or an event topic. It is reference-counted:
+// each time it is returned by the Machine, it must be released once.
 type Watch struct {
-	topic string     // empty: a place
-	last  lua.LValue // of a place, its present value if that is no table; nil if it is
-	rank  int        // in Changes, among the watches that one command affects
+	topic string     // empty for a path
+	last  lua.LValue // the current value at the path; nil if that is a table
+	rank  int        // order in Changes among the watches that one command affects
 	refs  atomic.Int64
 	of    *watches
-	at    *place // nil: of a topic
+	at    *place // nil for a topic
 }
 
-// Release lets go of the watch. Any goroutine may call it.
+// Release drops a reference to the watch. Any goroutine may call it.
 func (w *Watch) Release() {
 	if w.refs.Add(-1) == 0 {
 		w.of.mu.Lock()
@@ -45,50 +45,50 @@ func (w *Watch) Release() {
 	}
 }
 
-// Change is what one command did that a watch is for.
+// A Change is a state change or event that one command produced for a Watch.
 type Change struct {
 	Watch *Watch
-	Index raft.Index // of the command
-	// Of a place: where below it, a msgpack array of keys, and what is there now.
-	// Value is nil when nothing is, and when TooLarge says that it is left out.
+	Index raft.Index // the command's log index
+	// For a path watch, Path is a msgpack array of keys relative to the watched path, and
+	// Value is the new value. Value is nil if the key was removed or TooLarge is set.
 	Path, Value []byte
 	TooLarge    bool
-	// Of a topic.
+	// Event is set for a topic watch.
 	Event Event
 }
 
-// Size is about what the change takes in memory.
+// Size estimates the change's size in memory.
 func (c *Change) Size() int {
 	const fixed = 160
 	return fixed + len(c.Path) + len(c.Value) + len(c.Event.Values)
 }
 
-// watches are what a machine has to report. It implements state.Observer.
+// watches holds a machine's watches and their changes. It implements state.Observer.
 type watches struct {
 	m       *Machine
 	objects map[string]*place
-	places  int // made so far
+	places  int // number of places created so far
 	topics  map[string]*Watch
-	changes []Change // of the entry that is applied
-	bytes   int      // of their values
-	kept    int      // changes before the transaction that is open
+	changes []Change // changes made by the current entry
+	bytes   int      // total size of their values
+	kept    int      // number of changes before the open transaction
 
 	mu       sync.Mutex
-	released []*Watch // whose last reference has gone since the last entry
+	released []*Watch // watches fully released since the last entry
 }
 
-// place is a node of the tree of watched paths.
+// A place is a node in the tree of watched paths.
 type place struct {
-	watch *Watch // nil: only places below are watched
-	drop  *Watch // of an object; nil: nobody waits for its drop
+	watch *Watch // nil if only paths below are watched
+	drop  *Watch // watch for the object's drop, or nil
 	below map[lua.LValue]*place
-	order int        // 1, 2, ... as they were made
-	above *place     // nil: it is an object
-	key   lua.LValue // there, or the object's name
+	order int        // creation order, from 1
+	above *place     // parent; nil for an object
+	key   lua.LValue // key in the parent, or the object's name
 }
 
-// WatchPlace gives the watch of the value at a path below an object's state,
-// which need not be there. Changes reports it from the next entry on.
+// WatchPlace returns a watch on a path in an object's state. The path need not exist.
+// Changes includes the watch's changes starting with the next entry.
 func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	w := m.watching()
 	p := w.object(object)
@@ -107,7 +107,7 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	}
 	if p.watch == nil {
 		p.watch = &Watch{of: w, at: p, rank: p.order}
-		if !m.Migrating(object) { // else the value is half migrated, and the last one is unknown
+		if !m.Migrating(object) { // otherwise the value is half migrated, and the previous one is unknown
 			p.watch.seen(value)
 		}
 	}
@@ -135,8 +135,8 @@ func (w *watches) object(name string) *place {
 	return w.objects[name]
 }
 
-// DecodePath reads the path of a place: an array of strings, numbers and booleans. The
-// caller has bounded its bytes.
+// DecodePath decodes a path: an array of strings, numbers and booleans. The caller must
+// limit the size of b.
 func DecodePath(b []byte) (path []lua.LValue, err error) {
 	if b == nil {
 		return nil, nil
@@ -156,7 +156,7 @@ func DecodePath(b []byte) (path []lua.LValue, err error) {
 			return nil, err
 		}
 		switch f, number := k.(lua.LNumber); {
-		case number && f != f: // equal to no key, and so never let go of
+		case number && f != f: // NaN never equals a map key, so its watch could not be removed
 			return nil, fmt.Errorf("NaN is no key")
 		case !number && k.Type() != lua.LTString && k.Type() != lua.LTBool:
 			return nil, fmt.Errorf("a key is a string, a number or a boolean, not a %v", k.Type())
@@ -166,7 +166,7 @@ func DecodePath(b []byte) (path []lua.LValue, err error) {
 	return path, d.End()
 }
 
-// WatchTopic gives the watch of a topic's events.
+// WatchTopic returns a watch on a topic's events.
 func (m *Machine) WatchTopic(topic string) *Watch {
 	w := m.watching()
 	t := w.topics[topic]
@@ -178,7 +178,7 @@ func (m *Machine) WatchTopic(topic string) *Watch {
 	return t
 }
 
-// watching has the machine report changes.
+// watching returns m.watches, creating it and enabling change reports if necessary.
 func (m *Machine) watching() *watches {
 	if m.watches == nil {
 		m.watches = &watches{m: m, objects: map[string]*place{}, topics: map[string]*Watch{}}
@@ -203,8 +203,8 @@ func (m *Machine) Changes() []Change {
 	return out
 }
 
-// applies readies the watches for the next entry. m.watches is nil until the
-// first watch, so that nobody pays for what nobody asked for.
+// applies prepares the watches for the next entry. m.watches is nil until the first watch,
+// so a machine without watches skips this work.
 func (w *watches) applies() {
 	w.changes, w.bytes, w.kept = nil, 0, 0
 	w.mu.Lock()
@@ -212,7 +212,7 @@ func (w *watches) applies() {
 	w.released = nil
 	w.mu.Unlock()
 	for _, r := range released {
-		if r.refs.Load() == 0 { // or it was given out again
+		if r.refs.Load() == 0 { // otherwise it has been acquired again
 			w.remove(r)
 		}
 	}
@@ -221,7 +221,7 @@ func (w *watches) applies() {
 	}
 }
 
-// remove drops a watch, if it is still there, and the places that only it needed.
+// remove deletes a watch, if it is still registered, and prunes its unused places.
 func (w *watches) remove(r *Watch) {
 	p := r.at
 	switch {
@@ -261,9 +261,8 @@ func (w *watches) Wants(object string) bool {
 	return w.objects[object] != nil && !w.m.isMigrating(object)
 }
 
-// Changed implements state.Observer: it reports the change of a place to the
-// watches of that place and of those above it, and to those below it whose own
-// values were replaced with it.
+// Changed implements state.Observer. It reports a change to the watches on path and its
+// prefixes, and to the watches below path whose values were replaced.
 func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 	p := w.objects[string(path[0].(lua.LString))]
 	if p.drop != nil && len(path) == 1 && value == lua.LNil {
@@ -283,9 +282,8 @@ func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 	w.below(p, value)
 }
 
-// below reports to the watches below a place whose value was replaced. One that
-// has the same number or text as before has not changed; of a table that is not
-// known.
+// below notifies the watches under p, whose value was replaced. It skips those whose scalar
+// value is unchanged; a table is always assumed to have changed.
 func (w *watches) below(p *place, value lua.LValue) {
 	keys := make([]lua.LValue, 0, len(p.below))
 	for k := range p.below {
@@ -301,7 +299,7 @@ func (w *watches) below(p *place, value lua.LValue) {
 	}
 }
 
-// fieldOf is the value at k of what may be a table.
+// fieldOf returns v[k], or LNil if v is not a table.
 func fieldOf(v, k lua.LValue) lua.LValue {
 	if t, ok := state.TableOf(v); ok {
 		return t.Get(nil, k)
@@ -309,7 +307,7 @@ func fieldOf(v, k lua.LValue) lua.LValue {
 	return lua.LNil
 }
 
-// report adds a change. A value is encoded once for all who watch the place.
+// report adds a change. The value is encoded once for all clients that share the watch.
 func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
 	c := Change{Watch: to, Index: raft.Index(w.m.current.index), Path: pathBytes(path)}
 	if len(path) == 0 {
@@ -334,18 +332,18 @@ func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
 	w.changes = append(w.changes, c)
 }
 
-// pathBytes is a path as an array.
+// pathBytes encodes a path as a msgpack array.
 func pathBytes(path []lua.LValue) []byte {
 	b := codec.AppendArrayLen(nil, len(path))
 	for _, k := range path {
-		b, _ = state.AppendValue(b, nil, k, state.Limits{}) // keys of the state are values
+		b, _ = state.AppendValue(b, nil, k, state.Limits{}) // stored keys are scalars
 	}
 	return b
 }
 
-// seen remembers what is at the place now.
+// seen records the current value at the watched path.
 func (w *Watch) seen(value lua.LValue) {
 	if w.last = value; value.Type() == lua.LTUserData {
-		w.last = nil // unlike any value: the table may change
+		w.last = nil // unequal to any value, since the table may change
 	}
 }
