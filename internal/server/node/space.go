@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	// spaceTicks is how often the node looks what the others say of their disks: once a
-	// second.
+	// spaceTicks is how often the node checks the disk state that other members gossip: 1
+	// s.
 	spaceTicks = 50
-	// handOverTicks is how often a leader with a full disk offers the lead: an
-	// attempt refuses calls for an election timeout.
+	// handOverTicks is how often a leader with a full disk attempts a leadership transfer.
+	// Each attempt blocks calls for up to an election timeout.
 	handOverTicks = 500
 )
 
-// watchSpace tells the log and the others whether this node's disk is full, the replica
-// whether theirs are, and hands over where that helps (scenario 55).
+// watchSpace logs and gossips whether the local disk is full, passes the other members'
+// disk state to the replica, and transfers leadership if that helps.
 func (l *loop) watchSpace() {
 	l.replica.Refuse(l.othersFull(l.replica.Configuration()))
 	if own := l.replica.Full(); (own != nil) != l.isFull {
 		l.isFull = own != nil
 		switch {
-		case l.files.missing != nil: // the alarm log_missing reports it
+		case l.files.missing != nil: // already reported by the log_missing alarm
 		case l.isFull:
 			l.log.Error("disk full: writes are refused until there is space again; reads continue", "err", own)
 		default:
@@ -35,8 +35,8 @@ func (l *loop) watchSpace() {
 	l.offerLead()
 }
 
-// othersFull is why a leader takes no calls although its own disk has space: those
-// of so many others are full that no majority could store them.
+// othersFull returns the reason for rejecting calls if this node is the leader and so many
+// other disks are full that no majority could store them. Otherwise it returns "".
 func (l *loop) othersFull(config raft.Configuration) string {
 	if !l.replica.IsLeader() {
 		return ""
@@ -55,8 +55,8 @@ func (l *loop) othersFull(config raft.Configuration) string {
 	return fmt.Sprintf("the disks of %s have no space for the log or have lost it, and the others are no majority; nothing happened", strings.Join(full, ", "))
 }
 
-// offerLead moves leadership from a full disk to a voter whose disk is not, if
-// gossip knows one. If all are full the leader stays: reads go on.
+// offerLead transfers leadership from a node with a full disk to a voter that has space. If
+// there is none, the leader stays and keeps serving reads.
 func (l *loop) offerLead() {
 	if l.replica.Full() == nil || !l.replica.IsLeader() || l.offered != 0 && l.ticks-l.offered < handOverTicks {
 		return
@@ -69,7 +69,7 @@ func (l *loop) offerLead() {
 	}
 }
 
-// offerLeadTo asks a member to lead; false says that it can't now.
+// offerLeadTo starts a leadership transfer, and reports whether it could.
 func (l *loop) offerLeadTo(id raft.ID, why string, attrs ...any) bool {
 	if err := l.replica.Transfer(id); err != nil {
 		l.log.Debug("leadership not offered", "to", l.nameOf(id), "err", err)

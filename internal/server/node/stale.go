@@ -9,12 +9,12 @@ import (
 )
 
 // staleWait is how long a stale read waits for a busy applier, so that it normally sees
-// every call that this node has answered.
+// every call that this node has acknowledged.
 const staleWait = 20 * time.Millisecond
 
-// batchedCalls marks the entries of pipelined clients. After each published version the
-// applier copies the tables that it writes, which would cost those clients throughput, so
-// while such entries arrive the version is allowed to age for half of staleWait.
+// batchedCalls is the entry size that indicates pipelining clients. After publishing a
+// version the applier must copy the tables it writes, which would cost those clients
+// throughput. So while such entries arrive, the version may age for half of staleWait.
 const batchedCalls = 16
 
 // staleReads keeps stale reads out of the applier's queue. The applier serves them when it
@@ -23,16 +23,16 @@ const batchedCalls = 16
 type staleReads struct {
 	mu      sync.Mutex
 	waiting []replica.Query
-	since   time.Time // when the oldest of them arrived
+	since   time.Time // when the oldest waiting read arrived
 
-	busy      bool            // the applier is at work
-	version   *luafsm.Version // the state before that work
+	busy      bool            // the applier is working
+	version   *luafsm.Version // the state before its current work
 	idle      *luafsm.Version // the current state, if it was read since the last work
 	published time.Time
-	batchedAt time.Time // the last entry of at least batchedCalls
+	batchedAt time.Time // time of the last entry with at least batchedCalls calls
 }
 
-// readStale queues a stale read. It runs on the loop's goroutine.
+// readStale queues a stale read. It runs on the loop goroutine.
 func (n *Node) readStale(q replica.Query) {
 	s := &n.stale
 	s.mu.Lock()
@@ -51,7 +51,7 @@ func (n *Node) readStale(q replica.Query) {
 	}
 }
 
-// before runs on the applier's goroutine before each work, and keeps version current.
+// before keeps version up to date. The applier calls it before each work item.
 func (s *staleReads) before(w *replica.Work, a *replica.Applier) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +60,7 @@ func (s *staleReads) before(w *replica.Work, a *replica.Applier) {
 	now := time.Now()
 	switch {
 	case w.Kind == replica.WorkRead:
-		s.release() // later reads must not see an older state than these
+		s.release() // later stale reads must not see an older state than this read
 	case s.version == nil || now.Sub(s.batchedAt) > staleWait/2 || now.Sub(s.published) > staleWait/2:
 		s.release()
 		s.version, s.published = a.Publish(), now
@@ -107,7 +107,7 @@ func (s *staleReads) setIdle(v *luafsm.Version) {
 	s.idle = v
 }
 
-// current returns idle, retained, or nil.
+// current retains and returns the idle version, or returns nil if there is none.
 func (s *staleReads) current() *luafsm.Version {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,12 +117,11 @@ func (s *staleReads) current() *luafsm.Version {
 	return s.idle
 }
 
-// serveOverdueStale runs on every tick. It serves the waiting reads if the applier has kept
-// them too long.
+// serveOverdueStale serves the reads that have waited too long for the applier.
 func (l *loop) serveOverdueStale() {
 	s := &l.stale
 	s.mu.Lock()
-	if s.idle != nil && l.replica.Consistency().Diverged { // the replica refuses reads now
+	if s.idle != nil && l.replica.Consistency().Diverged { // a diverged replica rejects reads
 		s.setIdle(nil)
 	}
 	if !s.busy {

@@ -2,7 +2,7 @@ package node
 
 import "github.com/syncsh/syncsh/internal/wire"
 
-// StartupDone ends the wait that Config.Deploying began.
+// StartupDone reports that the startup files have been handled; see Config.Deploying.
 func (n *Node) StartupDone() { n.deployed.Store(true) }
 
 // StartupFailed raises the alarm startup_failed, or clears it if err is nil.

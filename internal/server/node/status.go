@@ -13,17 +13,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// seen is what people were told last.
+// seen holds the role, term and leader that were last logged.
 type seen struct {
 	role   string
 	term   uint64
 	leader string
 }
 
-// role of this node for people: leader, follower, candidate, learner, observer,
-// joining.
+// role returns the node's role for display: leader, follower, candidate, learner, observer,
+// joining or removed.
 func (l *loop) role() string {
-	if l.removed { // nobody hears it any more: a candidate would stay one
+	if l.removed { // peers ignore a removed node, so it would appear as a candidate forever
 		return "removed"
 	}
 	switch l.replica.State() {
@@ -42,12 +42,11 @@ func (l *loop) role() string {
 	}
 }
 
-// statusAskBytesMax bounds the payload of an OpStatus, which the loop reads.
+// statusAskBytesMax bounds the payload of an OpStatus, which is decoded on the loop.
 const statusAskBytesMax = 4 << 10
 
-// answerStatus answers OpStatus, on the loop's goroutine. All that one drain of
-// the inbox has of them get one answer: a client that asks without end would
-// otherwise keep the loop from its heartbeats.
+// answerStatus handles OpStatus. All requests in one drain of the inbox share one status,
+// so that a flood of them can't delay heartbeats.
 func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 	ask, err := uint64(0), error(nil)
 	if size := len(req.Payload); size > statusAskBytesMax {
@@ -78,21 +77,21 @@ func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 	l.reports.push(reportAsk{to, req.ID, t.status})
 }
 
-// statusAnswers are given to all who ask for the status within one drain of the inbox.
+// statusAnswers caches the status for one drain of the inbox.
 type statusAnswers struct {
-	status  *wire.NodeStatus  // nil: nobody has asked
-	results map[string][]byte // by login
+	status  *wire.NodeStatus  // nil until requested
+	results map[string][]byte // encoded responses, by login
 }
 
-// reportAsk is a request for what was counted of calls.
+// A reportAsk is a status request that includes call statistics.
 type reportAsk struct {
 	to     replica.Replier
 	id     uint64
 	status *wire.NodeStatus
 }
 
-// reportCalls answers them. That takes the time of some calls, so it is done on a
-// goroutine of its own, once for all who have asked meanwhile.
+// reportCalls serves reportAsks. A report costs as much as several calls, so it is built on
+// a separate goroutine, once for all waiting requests.
 func (n *Node) reportCalls() {
 	for {
 		select {
@@ -114,7 +113,7 @@ func (n *Node) reportCalls() {
 	}
 }
 
-// statusResult is the answer to OpStatus.
+// statusResult encodes the response to OpStatus.
 func statusResult(s *wire.NodeStatus) []byte {
 	b, err := wire.EncodeNodeStatus(s)
 	if err != nil {
@@ -124,7 +123,6 @@ func statusResult(s *wire.NodeStatus) []byte {
 	return command.AppendOK(nil, s.Applied, values)
 }
 
-// status may be called on the loop's goroutine only.
 func (l *loop) status() (s wire.NodeStatus) {
 	s = l.bootStatus()
 	defer l.addAlarms(&s)
@@ -169,7 +167,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	return s
 }
 
-// addConsistency says how the state compares with that of the other members.
+// addConsistency adds the results of digest comparisons to a status.
 func addConsistency(s *wire.NodeStatus, c replica.Consistency) {
 	s.AgreedIndex, s.Diverged, s.Undecided = uint64(c.Agreed), c.Diverged, c.Undecided
 	if c.Count > 0 {
@@ -180,7 +178,7 @@ func addConsistency(s *wire.NodeStatus, c replica.Consistency) {
 	}
 }
 
-// bootStatus is what can be said before there is a replica.
+// bootStatus returns the part of the status that does not need a replica.
 func (l *loop) bootStatus() wire.NodeStatus {
 	return wire.NodeStatus{
 		Cluster: l.Cluster(), Name: l.cfg.Name, ID: l.id.String(), Addr: l.advertise, Role: "joining",

@@ -7,18 +7,18 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// The most time that a call's charges can explain, about ten times what is usual.
+// These bound the time that a call's charges can account for, at about ten times the norm.
 const (
 	callTimeMax = 100 * time.Microsecond
 	stepTimeMax = 200 * time.Nanosecond
 	byteTimeMax = 10 * time.Nanosecond
 )
 
-// stopwatch times calls for admission control. It leaves out time that their charges cannot
-// explain: on a busy host the applier is descheduled in the middle of cheap calls, which
-// would then queue with the expensive ones.
+// A stopwatch times calls for admission control. It excludes time that their charges can't
+// account for: on a busy host the applier is descheduled in the middle of cheap calls,
+// which would then be queued with the expensive ones.
 type stopwatch struct {
-	at      time.Duration // of the last reading
+	at      time.Duration // time of the last reading
 	charged luafsm.Charges
 }
 

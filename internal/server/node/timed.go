@@ -9,17 +9,17 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// timed is the Replier of a call that is to be measured. The core has no clock. What
-// the node knows is when the loop took the call, how long the last write to the log
-// took, which was that of the call, and when the applier began with its entry.
+// timed is the Replier of a call whose latency is to be reported. The replica has no clock,
+// so the breakdown uses what the node knows: when the loop took the call, how long the
+// latest log write (the call's own) took, and when the applier began its entry.
 type timed struct {
 	node  *Node
 	to    replica.Replier
 	came  time.Time
-	taken time.Time // by the loop; zero if this node did not lead
+	taken time.Time // when the loop took the call; zero if this node was not the leader
 }
 
-// measured returns the Replier that takes the answer to a client's request.
+// measured wraps to in a timed Replier if the request asks for timing.
 func (n *Node) measured(to replica.Replier, req *wire.Request) replica.Replier {
 	if req.Mode != wire.Timed {
 		return to
@@ -27,7 +27,7 @@ func (n *Node) measured(to replica.Replier, req *wire.Request) replica.Replier {
 	return &timed{node: n, to: to, came: time.Now()}
 }
 
-// take notes that the loop gives the call to the replica.
+// take records the time at which the loop passes the call to the replica.
 func (w *timed) take(l *loop) *timed {
 	if l.replica.IsLeader() {
 		w.taken = time.Now()
@@ -35,7 +35,6 @@ func (w *timed) take(l *loop) *timed {
 	return w
 }
 
-// Reply implements replica.Replier.
 func (w *timed) Reply(id uint64, result []byte) {
 	d := codec.NewDecoder(result)
 	if r, err := command.DecodeResult(&d); err == nil {
@@ -48,15 +47,14 @@ func (w *timed) Reply(id uint64, result []byte) {
 	w.to.Reply(id, result)
 }
 
-// times is where the time went until now: as this node saw it, or as the leader
-// told it in the result.
+// times returns the call's latency breakdown, as measured here or reported by the leader.
 func (w *timed) times(r *command.Result) (t command.Times, ok bool) {
 	now, decided := time.Now(), w.node.started.Add(time.Duration(w.node.applyBegan.Load()))
 	switch {
 	case r.Times != nil:
 		t = *r.Times
 		t.Forward = max(now.Sub(w.came).Microseconds()-t.Total(), 0)
-	case r.Index == 0 || w.taken.IsZero() || decided.Before(w.taken): // it was in no entry, or not here
+	case r.Index == 0 || w.taken.IsZero() || decided.Before(w.taken): // not logged, or not proposed here
 		return t, false
 	default:
 		t.Queue, t.Replicate = w.taken.Sub(w.came).Microseconds(), decided.Sub(w.taken).Microseconds()

@@ -8,15 +8,14 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// asyncFile stands in the data directory while the log may lack what was
-// acknowledged if the machine went down: a node with durability async runs on
-// it, or did and has not filled it up since. It holds the machine's boot id.
+// asyncFile exists in the data directory while a host crash could lose acknowledged
+// entries: a node with durability async is running, or crashed and has not caught up since.
+// The file contains the host's boot id.
 const asyncFile = "async"
 
-// mayLack tells whether the log may have less than was acknowledged: it was last
-// used with durability async, and the machine went down before the node closed
-// it. The end of the process alone loses nothing, as what was written is with
-// the operating system; the boot id tells the two apart (scenario 56).
+// mayLack reports whether the log may be missing acknowledged entries, because the host
+// crashed while a node with durability async had it open. A process crash alone loses
+// nothing, since the operating system has the data. The boot id distinguishes the two.
 func (n *Node) mayLack() bool {
 	was, err := n.dir.ReadNote(asyncFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -26,9 +25,8 @@ func (n *Node) mayLack() bool {
 	return err != nil || now == "" || strings.TrimSpace(string(was)) != now
 }
 
-// distrust decides whether the core is told that the log may lack something. A
-// member that is the only voter has nobody to be filled up from: what it lost is
-// lost, as durability async says.
+// distrust reports whether raft must treat the log as possibly incomplete. A sole voter has
+// no leader to recover from, so it accepts the loss, as durability async allows.
 func (n *Node) distrust(rec *persist.Recovered) bool {
 	if !n.mayLack() {
 		return false
@@ -41,30 +39,30 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 	return true
 }
 
-// markTrusted leaves word for the next start: with async the boot id of now, else
-// nothing. It is not called while the log may lack something, so that a second
-// start before it was filled up finds the old word.
+// markTrusted writes the current boot id to asyncFile, or removes the file if durability is
+// not async. It must not be called while the log may be incomplete, so that another restart
+// still finds the old boot id.
 func (n *Node) markTrusted() error {
 	if n.cfg.Durability != "async" {
 		return n.unmark()
 	}
 	now := bootID() + "\n"
 	if was, err := n.dir.ReadNote(asyncFile); err == nil && string(was) == now {
-		return nil // so that a start on a full disk has nothing to write
+		return nil // avoid writing, so that the node can start on a full disk
 	}
 	return n.dir.WriteNote(asyncFile, []byte(now))
 }
 
-// unmark is called once everything is on disk.
+// unmark removes asyncFile. The whole log must be on disk.
 func (n *Node) unmark() error { return n.dir.RemoveNote(asyncFile) }
 
-// watchTrust notices that the leader has filled up the log.
+// watchTrust marks the log as trusted once the leader has refilled it.
 func (l *loop) watchTrust() error {
 	if !l.distrusted || l.replica.Status().Untrusted {
 		return nil
 	}
 	if l.replica.Full() != nil {
-		return nil // the log has not all of it yet, or the mark would find no space
+		return nil // entries may still be unwritten, or the marker may not fit
 	}
 	l.distrusted = false
 	if err := l.store.Sync(); err != nil {

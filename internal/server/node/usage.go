@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	// quotaAlarmPercent of the quota in use raises an alarm.
+	// quotaAlarmPercent is the quota usage at which an alarm is raised.
 	quotaAlarmPercent = 80
-	// Listing the largest objects visits all of them. The applier does so at most every
-	// censusEvery, and spends at most one part in censusShare of its time on it.
+	// Listing the largest objects visits every object. The applier does so at most every
+	// censusEvery, and spends at most 1/censusShare of its time on it.
 	censusEvery = 10 * time.Millisecond
 	censusShare = 200
 )
 
-// census keeps the list of the largest objects, which only the applier can make.
+// census holds the list of the largest objects, which only the applier can compute.
 type census struct {
 	largest atomic.Pointer[[]wire.ObjectUsage]
 
-	// The applier's:
-	next time.Time        // the earliest time for another one
-	due  <-chan time.Time // not nil while one is postponed
+	// Owned by the applier goroutine:
+	next time.Time        // earliest time of the next census
+	due  <-chan time.Time // non-nil while a census is postponed
 }
 
-// changed makes a new list, now or when due fires.
+// changed refreshes the list, either now or when due fires.
 func (c *census) changed(a *replica.Applier) {
 	if c.due != nil {
 		return
@@ -47,7 +47,7 @@ func (c *census) take(a *replica.Applier) {
 	c.next, c.due = start.Add(max(censusEvery, censusShare*time.Since(start))), nil
 }
 
-// ObjectUsages converts sizes for a status.
+// ObjectUsages converts object sizes to their form in a status.
 func ObjectUsages(sizes []luafsm.ObjectSize) []wire.ObjectUsage {
 	list := make([]wire.ObjectUsage, len(sizes))
 	for i, s := range sizes {
@@ -56,7 +56,6 @@ func ObjectUsages(sizes []luafsm.ObjectSize) []wire.ObjectUsage {
 	return list
 }
 
-// usage is that of the status.
 func (l *loop) usage() *wire.Usage {
 	applied := l.replica.Applied().Usage
 	u := &wire.Usage{Bytes: applied.Bytes, Quota: applied.Quota, Objects: []wire.ObjectUsage{}}
@@ -66,7 +65,7 @@ func (l *loop) usage() *wire.Usage {
 	return u
 }
 
-// nearQuota describes a state that nears its quota.
+// nearQuota returns the text of the state_quota alarm, or "" if there is enough room.
 func (l *loop) nearQuota() string {
 	u := l.replica.Applied().Usage
 	if u.Quota == 0 || u.Bytes*100 < u.Quota*quotaAlarmPercent {

@@ -18,24 +18,25 @@ import (
 )
 
 const (
-	// watchesMax bounds the watches that are open at a node, native and HTTP together.
+	// watchesMax bounds a node's open watches, native and HTTP together.
 	watchesMax = 10_000
-	// watchPathBytesMax bounds the payload of an OpWatch: the node keeps it, and the
-	// keys of its path, for as long as the watch is open.
+	// watchPathBytesMax bounds the payload of an OpWatch, which the node retains, along
+	// with the decoded keys, while the watch is open.
 	watchPathBytesMax = 4 << 10
-	// A watch lags when backlogBytes of updates wait for it, plus backlogPerValue times the
-	// size of its initial value: starting over would take longer than catching up.
+	// A watch is lagging when its queued updates exceed backlogBytes plus backlogPerValue
+	// times the size of its initial value. Below that, catching up is faster than starting
+	// over.
 	backlogBytes    = 4 << 20
 	backlogPerValue = 4
-	// batchBytes ends what Next returns at once.
+	// batchBytes is the size at which Next stops adding updates to its result.
 	batchBytes = 64 << 10
 )
 
-// Watch is a subscription to a path or a topic. One goroutine consumes it: Start, for a path
-// Load, then Next until that fails, and always Close.
+// A Watch is a subscription to a path or a topic. A single goroutine consumes it by calling
+// Start, then Load (for a path), then Next until it fails, and finally Close.
 //
-// To the replica it is the sender of a query. That fixes its position: what precedes the query
-// is in the initial value, and what follows arrives as updates.
+// The replica sees a Watch as the sender of a query, which fixes its position in the log:
+// earlier changes are in the initial value, and later ones arrive as updates.
 type Watch struct {
 	s         *watches
 	user      access.User
@@ -44,34 +45,34 @@ type Watch struct {
 	keys      []lua.LValue
 	mode      wire.Mode
 	began     time.Time
-	interrupt func()      // makes a consumer that is blocked in a write give up
+	interrupt func()      // unblocks a consumer that is stuck in a write
 	started   chan []byte // the query's result
 	wake      signal
 
 	// Guarded by s.mu.
 	handles      []*luafsm.Watch
-	version      *pin      // of the initial value, while it has further pages
-	held, loaded int       // bytes of the initial value: in memory now, and in all
-	queue, taken []*Update // before and after Next
-	queued       int       // bytes of queue
-	allowance    int       // for queued
-	reported     time.Time // the last heartbeat
-	idle         bool      // Next returns even without an update
+	version      *pin      // the initial value's version, while more pages remain
+	held, loaded int       // bytes of the initial value: now in memory, and in total
+	queue, taken []*Update // updates not yet returned by Next, and last returned
+	queued       int       // bytes in queue
+	allowance    int       // limit on queued
+	reported     time.Time // time of the last heartbeat
+	idle         bool      // Next should return even without an update
 	end          wire.WatchEnd
 	closed       bool
 }
 
-// Update is the changes of one call, an event, or else progress. Watches share it.
+// An Update is one call's changes, an event, or a progress report. Watches share it.
 type Update struct {
 	Index   uint64
 	Changes []wire.Change
 	Event   *wire.Event
-	// Of progress: everything up to Index and the event number Seq has been delivered, and a
-	// quorum has confirmed that this includes all that was committed at the time Current.
+	// In a progress report, everything up to Index and event number Seq has been delivered,
+	// and a quorum has confirmed that this includes everything committed as of Current.
 	Seq     uint64
 	Current time.Time
 
-	bytes int // about its size on the wire
+	bytes int // approximate size on the wire
 
 	s            *watches
 	refs, memory int // guarded by s.mu
@@ -80,7 +81,7 @@ type Update struct {
 	texts [2][]byte
 }
 
-// Text returns the update in one of two encodings, 0 or 1, which is made once for all watches.
+// Text returns the update in encoding 0 or 1. The result is cached for all watches.
 func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byte, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -103,8 +104,8 @@ func sizeOf(updates []*Update) (bytes int) {
 	return bytes
 }
 
-// Watch opens a watch for a user in this process; a user without a name has all permissions.
-// When the node runs out of memory for watches, it may call interrupt, which must not block.
+// Watch opens an in-process watch for a user; a user without a name has all permissions. If
+// the node runs out of memory for watches, it may call interrupt, which must not block.
 func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, interrupt func()) (*Watch, error) {
 	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec)}
 	if need, _ := needOf(&req); user.Name != "" && !user.Rights.Allow(need) {
@@ -121,7 +122,7 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 	return w, nil
 }
 
-// newWatch checks a request and counts its watch.
+// newWatch validates a request and creates its watch, within the limit on open watches.
 func (s *watches) newWatch(user access.User, req wire.Request, interrupt func()) (w *Watch, err *command.Error) {
 	bad := func(format string, args ...any) (*Watch, *command.Error) {
 		return nil, &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(format, args...)}
@@ -129,7 +130,7 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	if n := len(req.Payload); n > watchPathBytesMax {
 		return bad("a path or topic of %d bytes, at most %d can be watched", n, watchPathBytesMax)
 	}
-	spec, malformed := wire.DecodeWatch(bytes.Clone(req.Payload)) // or it would keep a chunk of the stream
+	spec, malformed := wire.DecodeWatch(bytes.Clone(req.Payload)) // clone, to avoid retaining the read buffer
 	if malformed != nil {
 		return bad("malformed watch: %v", malformed)
 	}
@@ -137,7 +138,7 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	if malformed != nil {
 		return bad("path of the watch: %v", malformed)
 	}
-	if limit := min(watchesMax, s.node.connectionsMax()); s.open.Add(1) > int64(limit) { // one connection can carry many
+	if limit := min(watchesMax, s.node.connectionsMax()); s.open.Add(1) > int64(limit) { // one connection can carry many watches
 		s.open.Add(-1)
 		s.node.log.Warn("a watch was refused: too many are open", "limit", limit)
 		return nil, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d watches are open at this node", limit)}
@@ -152,9 +153,9 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	return w, nil
 }
 
-// Next waits for updates and returns the oldest. They count as memory until the next call.
-// About once a second it returns none, as long as the node is alive. When the node has
-// ended the watch, the error is a wire.WatchEnd.
+// Next waits for updates and returns the oldest ones, which count against the budget until
+// the next call. While the node is alive, an idle watch gets an empty result about once a
+// second. If the node has ended the watch, the error is a wire.WatchEnd.
 func (w *Watch) Next(ctx context.Context) ([]*Update, error) {
 	for {
 		if updates, ok, err := w.take(); ok {
@@ -172,12 +173,12 @@ func (w *Watch) Next(ctx context.Context) ([]*Update, error) {
 
 var errStopping = &command.Error{Code: command.CodeClosed, Message: "the node is stopping"}
 
-// take is Next without waiting.
+// take is the nonblocking form of Next.
 func (w *Watch) take() (updates []*Update, ok bool, err error) {
 	s := w.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.allowance == math.MaxInt { // the initial value is through
+	if w.allowance == math.MaxInt { // first call: the initial value has been delivered
 		w.allowance = w.queued + backlogBytes + backlogPerValue*w.loaded
 		w.unload()
 	}
@@ -201,7 +202,8 @@ func (w *Watch) take() (updates []*Update, ok bool, err error) {
 	return w.taken, ok, nil
 }
 
-// Sync requests progress as soon as the watch has passed an index. Any goroutine may call it.
+// Sync requests a progress report once the watch has reached index. Any goroutine may call
+// it.
 func (w *Watch) Sync(index uint64) {
 	s, applied, now := w.s, w.s.applied.Load(), time.Now()
 	s.add(func() {

@@ -10,8 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// subscribe handles an OpWatch on the loop's goroutine: that of Node.Watch, or one of the
-// native protocol.
+// subscribe handles an OpWatch from Node.Watch or from a native client.
 func (s *watches) subscribe(l *loop, from replica.Replier, req wire.Request) {
 	w, _ := from.(*Watch)
 	if c, ok := from.(*clientConn); ok {
@@ -22,7 +21,7 @@ func (s *watches) subscribe(l *loop, from replica.Replier, req wire.Request) {
 	}
 }
 
-// watch opens the watch of a request. It returns nil if it has responded instead.
+// watch opens the watch for a request. It returns nil if it has already responded.
 func (c *clientConn) watch(req wire.Request) *Watch {
 	if spec, err := wire.DecodeWatch(req.Payload); err == nil && spec.Sync != 0 {
 		c.out.mu.Lock()
@@ -33,7 +32,7 @@ func (c *clientConn) watch(req wire.Request) *Watch {
 		c.Reply(req.ID, command.AppendOK(nil, 0, nil))
 		return nil
 	}
-	w, err := c.node.watches.newWatch(c.user, req, func() { go c.conn.Close() }) // TLS may block
+	w, err := c.node.watches.newWatch(c.user, req, func() { go c.conn.Close() }) // closing a TLS connection may block
 	if err != nil {
 		c.Reply(req.ID, errorResult(err))
 		return nil
@@ -55,18 +54,18 @@ func (c *clientConn) watch(req wire.Request) *Watch {
 	return w
 }
 
-// serveWatch sends the reply and the frames of a watch until it ends.
+// serveWatch sends a watch's response and then its frames, until the watch ends.
 func (c *clientConn) serveWatch(id uint64, w *Watch) {
 	result := w.result(c.ctx)
 	c.Reply(id, result)
 	c.node.flushReplies()
 	res, err := decodeResult(result)
 	if r := codec.NewReader(res.Values); err != nil || w.spec.Topic != "" && r.Len() > 0 && !r.Bool() {
-		return // refused, or a Replay that is not live: the client asks again
+		return // rejected, or a partial Replay, after which the client requests the rest
 	}
 	if w.spec.Paged && w.spec.Topic == "" {
 		err = w.Load(c.ctx, res.Values, func(p Page) ([]byte, error) {
-			if p.First && len(p.Path) == 0 { // it was the reply
+			if p.First && len(p.Path) == 0 { // already sent as the response
 				return nil, nil
 			}
 			return appendFrame(nil, func(b []byte) []byte { return wire.AppendPage(b, id, p.Values) }), nil
@@ -78,7 +77,7 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 			err = c.send(sizeOf(updates), func(b []byte) []byte { return w.appendFrames(b, id, updates) })
 		}
 	}
-	end := wire.WatchEnd{Reason: wire.EndLagged} // such as when there was no room for a page
+	end := wire.WatchEnd{Reason: wire.EndLagged} // the default, as when a page did not fit the budget
 	errors.As(err, &end)
 	end.Request = id
 	_ = c.send(0, func(b []byte) []byte { // fails if the client is gone
@@ -86,8 +85,8 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 	})
 }
 
-// send waits until the client has read most of what was sent, and the budget has room for size
-// bytes. Then it appends frames to the connection.
+// send waits until the client has read most of the buffered output and the budget has room
+// for size bytes. Then it appends frames to the connection.
 func (c *clientConn) send(size int, frames func([]byte) []byte) error {
 	for c.ctx.Err() == nil {
 		c.out.mu.Lock()

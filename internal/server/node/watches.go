@@ -14,54 +14,54 @@ import (
 )
 
 const (
-	// aliveEvery is how often the client of a quiet watch, and a peer that has connected, hear
-	// that the node is alive.
+	// aliveEvery is the keepalive interval for idle watches and inbound peer connections.
 	aliveEvery = time.Second
-	// heartbeatMin is the shortest interval at which a watch gets progress.
+	// heartbeatMin is the shortest interval between a watch's progress reports.
 	heartbeatMin = 100 * time.Millisecond
-	// watchedFor is how long after its last watch a node still has commits announced at once:
-	// those who wait for a lock come and go.
+	// watchedFor is how long a node still requests immediate commit notifications after its
+	// last watch has closed, since lock waiters come and go.
 	watchedFor = 10 * time.Second
-	// leaderlessTicks is for how long a node may hear no leader, or lack entries of its, before
-	// it ends its watches, 3 s: it may be cut off or its disk full, and the others go on.
+	// leaderlessTicks is how long a node may be without a leader, or lagging, before it
+	// ends its watches: 3 s. It may be partitioned or out of disk space while the cluster
+	// continues.
 	leaderlessTicks = 150
-	// What an Update, a change in it and its place in a queue take in memory, beside their data.
+	// Memory overheads of an Update, of each change in it, and of its slot in a queue.
 	updateBytes, changeBytes, slotBytes = 288, 64, 16
 )
 
-// watches distributes what the applier reports to the watches of all clients. The applier only
-// hands over; a goroutine of its own puts each update, once in memory, into the queue of every
-// watch that it concerns. Consumers empty their queues at their own pace.
+// watches distributes the applier's changes to all watches. The applier only hands them
+// over; the distributor goroutine adds each update, without copying it, to the queue of
+// every watch that it affects. Consumers drain their queues at their own pace.
 //
-// Queues and initial values share one limit. At the limit the watches with the largest
-// backlog lag: they lose their queue, and their clients start over.
+// Queues and initial values share one memory limit. When it is reached, the watches with
+// the largest backlogs are ended as lagging, and their clients start over.
 type watches struct {
 	node    *Node
 	open    atomic.Int64
-	applied atomic.Uint64 // an index whose changes have been handed over
-	turns   chan struct{} // for encoding pages
+	applied atomic.Uint64 // changes up to this index have been handed over
+	turns   chan struct{} // semaphore for encoding pages
 
 	newsMu    sync.Mutex
-	news      []func() // for the distributor, in order; it calls them under mu
-	newsBytes int      // of the changes in them
-	lost      bool     // the last of them reports changes that found no room
+	news      []func() // tasks that the distributor runs in order, holding mu
+	newsBytes int      // size of the changes in news
+	lost      bool     // the last task reports that changes were dropped
 	wake      signal
 
 	mu                    sync.Mutex
-	all                   map[*Watch]bool // from their position until Close
+	all                   map[*Watch]bool // watches from their start position until Close
 	by                    map[*luafsm.Watch]map[*Watch]bool
 	queueBytes, loadBytes int
 	wanted                map[*Watch]wanted
 	index, seq            uint64    // distributed so far
 	current               time.Time // when the last confirmed probe was sent
 	probing               bool
-	watched               bool      // what the replica was told
-	usedAt                time.Time // when there last was a watch
+	watched               bool      // last value passed to Replica.SetWatched
+	usedAt                time.Time // last time at which a watch was open
 	aliveAt               time.Time
-	clock                 int64 // of the node at that time
+	clock                 int64 // the node's clock at aliveAt
 }
 
-// wanted is a Sync that waits.
+// wanted is a pending Sync.
 type wanted struct {
 	index uint64
 	since time.Time
@@ -76,7 +76,7 @@ func newWatches(n *Node) *watches {
 
 func (s *watches) limit() int { return int(s.node.watching.Limit()) }
 
-// add has the distributor do something.
+// add schedules a task for the distributor.
 func (s *watches) add(do func()) {
 	s.newsMu.Lock()
 	s.news, s.lost = append(s.news, do), false
@@ -84,7 +84,8 @@ func (s *watches) add(do func()) {
 	s.wake.set()
 }
 
-// addChanges has it pass on what an entry has changed. If it is too far behind, all watches lag.
+// addChanges queues an entry's changes. If the distributor is too far behind, all watches
+// are ended as lagging.
 func (s *watches) addChanges(changes []luafsm.Change) {
 	size, index := 0, changes[0].Index
 	for i := range changes {
@@ -103,7 +104,7 @@ func (s *watches) addChanges(changes []luafsm.Change) {
 	s.wake.set()
 }
 
-// replaced ends all watches: the machine that reported to them is gone.
+// replaced ends all watches, because their state machine was replaced.
 func (s *watches) replaced(index raft.Index) {
 	s.applied.Store(uint64(index))
 	s.add(func() {
@@ -123,7 +124,7 @@ func (s *watches) usersChanged() {
 
 func (s *watches) checkUser(w *Watch) {
 	if w.user.Name != "" && !s.node.LoggedIn(w.user) {
-		s.end(w, wire.EndNoLeader, 0) // the client reconnects, and is told
+		s.end(w, wire.EndNoLeader, 0) // the client learns the reason when it reconnects
 	}
 }
 
@@ -157,7 +158,7 @@ func (s *watches) run() {
 	}
 }
 
-// grow accounts for more memory of an update.
+// grow charges n more bytes to an update.
 func (s *watches) grow(u *Update, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,14 +169,14 @@ func (s *watches) grow(u *Update, n int) {
 	}
 }
 
-// The callers of the following methods hold mu.
+// This and the following methods require the caller to hold mu.
 
 func (s *watches) charge(n int) {
 	s.queueBytes += n
 	s.node.watching.Add(int64(n))
 }
 
-// opened starts to deliver what follows an index to a watch.
+// opened starts delivering the changes after index to w.
 func (s *watches) opened(w *Watch, index uint64) {
 	if w.closed {
 		return
@@ -202,7 +203,7 @@ func (s *watches) distribute(changes []luafsm.Change) {
 		for w := range s.by[first.Watch] {
 			switch e := u.Event; {
 			case e != nil:
-				// A watch that was opened with a stale read may begin before its start.
+				// A watch opened with a stale read may see events from before its cursor.
 				early := w.spec.Start == wire.WatchAfterIndex && e.Index <= w.spec.After || w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After
 				if !early && w.mayRead(e.Object) {
 					s.push(w, u)
@@ -219,8 +220,8 @@ func (s *watches) distribute(changes []luafsm.Change) {
 	}
 }
 
-// update makes the Update of an event or of one call's changes. It has no Changes if one was
-// too large to be reported.
+// update builds the Update for an event or for one call's changes. Changes is nil if any of
+// them was too large to report.
 func (s *watches) update(changes []luafsm.Change) *Update {
 	u := &Update{Index: uint64(changes[0].Index), s: s, bytes: slotBytes, memory: updateBytes}
 	for i := range changes {
@@ -243,7 +244,7 @@ func (s *watches) progress(current time.Time) *Update {
 	return &Update{Index: s.index, Seq: s.seq, Current: current, bytes: slotBytes, memory: updateBytes}
 }
 
-// push queues an update for a watch, unless that makes it lag.
+// push queues an update for w, or ends w as lagging if its queue is full.
 func (s *watches) push(w *Watch, u *Update) {
 	if w.end.Reason != 0 {
 		return
@@ -260,7 +261,7 @@ func (s *watches) push(w *Watch, u *Update) {
 	w.wake.set()
 }
 
-// release empties a list of updates.
+// release empties a list of updates and releases their memory.
 func (s *watches) release(list *[]*Update) {
 	for _, u := range *list {
 		if u.refs--; u.refs == 0 {
@@ -271,7 +272,7 @@ func (s *watches) release(list *[]*Update) {
 	*list = nil
 }
 
-// lag ends a watch whose queue is not empty, and drops that.
+// lag ends w as lagging and drops its queue, which must not be empty.
 func (s *watches) lag(w *Watch) {
 	s.end(w, wire.EndLagged, 0)
 	if w.end.Reason != wire.EndDropped {
@@ -281,11 +282,12 @@ func (s *watches) lag(w *Watch) {
 	w.queued = 0
 }
 
-// makeRoom enforces the limit. A watch first loses its queue, and then its connection if it
-// is still writing earlier updates.
+// makeRoom enforces the memory limit. A slow watch first loses its queue, and then its
+// connection if it is still writing earlier updates.
 func (s *watches) makeRoom() {
 	backlog := func(w *Watch) int { return w.queued + sizeOf(w.taken) }
-	// A quarter is for the news. Values that are loading may take half, but a single one any amount.
+	// A quarter is reserved for news. Initial values may use half, or a single one any
+	// amount.
 	for limit := s.limit(); s.queueBytes > limit*3/4-min(s.loadBytes, limit/2); {
 		most := 0
 		for w := range s.all {
@@ -310,7 +312,7 @@ func (s *watches) makeRoom() {
 	}
 }
 
-// end ends a watch after the updates that are queued.
+// end ends a watch once its queued updates have been delivered.
 func (s *watches) end(w *Watch, reason uint64, index raft.Index) {
 	if w.end.Reason != 0 {
 		return
@@ -333,8 +335,8 @@ func (s *watches) endAll(reason uint64, index raft.Index) {
 	}
 }
 
-// tick sends a probe if a heartbeat is due, and lets quiet watches report that the node is alive.
-// A node whose loop waits for its disk is silent, so that its clients move to another one.
+// tick sends a probe if a heartbeat is due, and triggers keepalives on idle watches. A node
+// whose loop is blocked on its disk sends none, so that its clients move to another node.
 func (s *watches) tick() {
 	now, clock := time.Now(), s.node.clock.Load()
 	alive := now.Sub(s.aliveAt) >= aliveEvery-heartbeatMin/2 && clock != s.clock
@@ -364,12 +366,13 @@ func (w *Watch) heartbeatDue(now time.Time) bool {
 	return w.spec.HeartbeatMs > 0 && w.end.Reason == 0 && now.Sub(w.reported) >= time.Duration(w.spec.HeartbeatMs)*time.Millisecond-heartbeatMin/2
 }
 
-// passed notes that all changes up to an index have been distributed, and serves the Syncs that
-// wait for it. For the others it sends a probe, which makes the leader announce its commit index.
+// passed records that all changes up to index have been distributed, and completes the
+// Syncs that were waiting for it. If others remain it sends a probe, which makes the leader
+// announce its commit index.
 func (s *watches) passed(index uint64) {
 	s.index = max(s.index, index)
 	for w, want := range s.wanted {
-		if want.index <= s.index || want.since.Before(s.current) { // or it is no index of this cluster
+		if want.index <= s.index || want.since.Before(s.current) { // the latter means that this cluster has no such index
 			delete(s.wanted, w)
 			s.push(w, s.progress(s.current))
 		}
@@ -379,8 +382,8 @@ func (s *watches) passed(index uint64) {
 	}
 }
 
-// probe is a linearizable read, one at a time for all watches of a node. When the applier reaches
-// it, it has handed over everything that was committed before the probe was sent.
+// A probe is a linearizable read shared by all watches; only one is in flight. When the
+// applier reaches it, everything committed before it was sent has been handed over.
 type probe struct {
 	s         *watches
 	sent      time.Time

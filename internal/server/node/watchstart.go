@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// watchPageBytes is the size of a page of an initial value. A client that reads slowly
-	// holds one, so they are small.
+	// watchPageBytes is the page size of an initial value. It is small because each slow
+	// client holds one page in memory.
 	watchPageBytes = 32 << 10
-	// startFreeBytes is the size up to which a watch can always start: a socket takes that at once.
+	// startFreeBytes is the size of initial value that is always admitted, since a socket
+	// accepts that much at once.
 	startFreeBytes = 4 << 10
-	// One response has at most so many kept events, of so many bytes, and examines no
-	// more than that.
+	// These bound the number and size of the retained events in one response, and the
+	// number of events scanned for it.
 	replayEventsMax = 1000
 	replayBytesMax  = 256 << 10
 	replayScanMax   = 10_000
@@ -52,17 +53,17 @@ func (w *Watch) Watch(m *luafsm.Machine) {
 	s.add(func() { s.opened(w, index) })
 }
 
-// Reply implements replica.Replier. Only refusals come this way.
+// Reply implements replica.Replier. It is called only for errors.
 func (w *Watch) Reply(_ uint64, result []byte) { w.started <- slices.Clone(result) }
 
-// Gone reports whether the consumer has left.
+// Gone reports whether the watch has been closed.
 func (w *Watch) Gone() bool {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
 	return w.closed
 }
 
-// answer makes the result that the watch starts with. It runs on a reader.
+// answer computes the watch's initial result. It runs on a reader.
 func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) []byte {
 	var result []byte
 	switch {
@@ -86,8 +87,8 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	return buf
 }
 
-// hold accounts for the next size bytes of the initial value, which take memory bytes. It
-// reports false if the watches that load would then hold more than limit. The caller holds s.mu.
+// hold accounts for the next size bytes of the initial value, which occupy memory bytes. It
+// reports false if all loading watches together would exceed limit. The caller holds s.mu.
 func (w *Watch) hold(size, memory, limit int) bool {
 	others := w.s.loadBytes - w.held
 	if size > startFreeBytes && others > 0 && others+memory > limit {
@@ -99,7 +100,7 @@ func (w *Watch) hold(size, memory, limit int) bool {
 	return true
 }
 
-// unload releases what the initial value holds. The caller holds s.mu.
+// unload releases the initial value's resources. The caller holds s.mu.
 func (w *Watch) unload() {
 	w.hold(0, 0, 0)
 	if w.version != nil {
@@ -108,8 +109,8 @@ func (w *Watch) unload() {
 	}
 }
 
-// Start waits until the position of the watch is fixed. The values of the result are a
-// wire.Replay for a topic. For a path they are the value, or with Paged its first page.
+// Start waits until the watch's position is fixed. For a topic, the result holds a
+// wire.Replay. For a path, it holds the initial value or, with Paged, its first page.
 func (w *Watch) Start(ctx context.Context) (command.Result, error) {
 	return decodeResult(w.result(ctx))
 }
@@ -132,21 +133,21 @@ func decodeResult(result []byte) (command.Result, error) {
 	return res, res.Err()
 }
 
-// Page is a part of an initial value. If its last entry has no value, that is a table whose
-// pages come next. The last page of a table is the one without More.
+// A Page is part of an initial value. If its last entry has no value, that entry is a table
+// whose pages come next. The last page of a table is the one without More.
 type Page struct {
 	command.TablePage
 	Values []byte       // the encoded TablePage
-	Path   command.Path // of the table, below the watched path
-	First  bool         // of the table
-	// Keys are all keys of the table. They are set for the first of several pages, and valid
-	// while it is being encoded.
+	Path   command.Path // the table's path, relative to the watched path
+	First  bool         // this is the table's first page
+	// Keys yields all keys of the table. It is set for the first of several pages, and is
+	// valid only during encoding.
 	Keys iter.Seq[[]byte]
 }
 
-// Load passes the pages of the initial value, beginning with the one from Start, through encode
-// to write. Few watches encode at a time, so that loading can't starve the node. If the watch
-// lags meanwhile, the error is a wire.WatchEnd.
+// Load encodes and writes the pages of the initial value, beginning with the one from
+// Start. Only a few watches encode at a time, so that loading can't starve the node. If the
+// watch falls too far behind meanwhile, the error is a wire.WatchEnd.
 func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byte, error), write func([]byte) error) error {
 	var load func(p Page) error
 	load = func(p Page) error {
@@ -169,7 +170,8 @@ func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byt
 	return load(Page{Values: first, First: true})
 }
 
-// encodePage reads the page that follows a key, unless p has its values, and encodes it.
+// encodePage encodes p. If p has no values yet, it first reads the page after the given
+// key.
 func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode func(Page) ([]byte, error)) (text []byte, err error) {
 	s := w.s
 	select {
@@ -200,7 +202,7 @@ func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode fu
 		text, err = encode(*p)
 	}
 	size := len(p.Values)
-	p.Keys, p.Entries = nil, slices.Clone(p.Entries[max(len(p.Entries)-1, 0):]) // Load needs only the last
+	p.Keys, p.Entries = nil, slices.Clone(p.Entries[max(len(p.Entries)-1, 0):]) // Load needs only the last entry
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && !w.hold(size, size+cap(text), s.limit()/2) {
@@ -209,7 +211,7 @@ func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode fu
 	return text, err
 }
 
-// path is the watched path followed by further keys.
+// path returns the watched path extended by below.
 func (w *Watch) path(below command.Path) command.Path {
 	r := codec.NewReader(w.spec.Keys)
 	return append(codec.List(&r, (*codec.Reader).Raw), below...)
@@ -219,7 +221,7 @@ func (w *Watch) pageQuery(below command.Path, after []byte) []byte {
 	return command.AppendPageQuery(nil, command.PageQuery{Object: w.spec.Object, Path: w.path(below), Key: after, Entries: command.AllEntries, Bytes: watchPageBytes})
 }
 
-// replay returns the result with the kept events that a watch of a topic starts with.
+// replay returns a topic watch's initial result, which holds the retained events.
 func (w *Watch) replay(v *luafsm.Version) []byte {
 	index := uint64(v.Index())
 	var events []luafsm.Event
@@ -231,7 +233,7 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 		unit, newest = "event", v.LastEvent()
 		events, complete = v.EventsAfter(w.spec.After, replayScanMax)
 	}
-	if w.mode == wire.Linearizable && w.spec.After > newest { // of another cluster, or of one before it was restored
+	if w.mode == wire.Linearizable && w.spec.After > newest { // the cursor is from another cluster, or from before a restore
 		text := fmt.Sprintf("there is no %s %d yet, the newest is %d", unit, w.spec.After, newest)
 		return command.AppendError(nil, index, command.CodeBadArgument, text, "", nil)
 	}
@@ -257,15 +259,16 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 	}
 	if r.Live {
 		r.Last = v.LastEvent()
-		if w.spec.Start == wire.WatchAfterNumber { // a stale read may not have come so far
+		if w.spec.Start == wire.WatchAfterNumber { // a stale read may not have reached the cursor
 			r.Last = max(r.Last, w.spec.After)
 		}
 	}
 	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
 }
 
-// expired returns the error for a cursor, an "index" or an "event" number, whose next events are
-// no longer kept. Its text names the oldest usable cursor of that unit, and its value both.
+// expired returns the error for a cursor whose next events are no longer retained. The unit
+// is "index" or "event". The message gives the oldest usable cursor in that unit, and the
+// error value gives it in both.
 func expired(v *luafsm.Version, unit string, cursor uint64) []byte {
 	index, number := uint64(v.EventsLost()), v.LastEvent()
 	if kept, _ := v.EventsAfter(0, 1); len(kept) > 0 {

@@ -16,34 +16,30 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// The node's port also takes those who speak HTTP. The node knows the connections,
-// bounds them, and hands them to whoever serves HTTP: package internal/server/web, which
-// talks to the cluster as any other client does.
+// The service port also accepts HTTP. The node tracks and limits those connections, and
+// hands them to package internal/server/web, which uses the cluster like any other client.
 
-// WebConn is a connection of somebody who speaks HTTP. It is one in the clear, or what
-// is under a tls.Conn.
+// A WebConn is an HTTP connection, either plaintext or beneath a tls.Conn.
 type WebConn struct {
 	net.Conn
-	Open   bool // everybody is let in: the cluster has no key
-	Secure bool // it is under TLS
-	// Surplus is set if the node has no room for another client. The connection is to get one
-	// short response, and may be closed at any time.
+	Open   bool // no authentication is required
+	Secure bool // the connection uses TLS
+	// Surplus is set if the node has no room for another client. The connection should get
+	// one short response, and may be closed at any time.
 	Surplus bool
 
 	known func()
-	leave func() // nil: not handed to the HTTP server
+	leave func() // nil until handed to the HTTP server
 	ended sync.Once
 }
 
-// Known is called once somebody has logged in on the connection: until then it may have
-// to make room for others.
+// Known marks the connection as authenticated. Until then it may be evicted.
 func (c *WebConn) Known() {
 	if !c.Surplus {
 		c.known()
 	}
 }
 
-// Close ends the connection.
 func (c *WebConn) Close() error {
 	c.ended.Do(func() {
 		if c.leave != nil {
@@ -53,14 +49,14 @@ func (c *WebConn) Close() error {
 	return c.Conn.Close()
 }
 
-// webConns waits for whoever serves HTTP.
+// webConns passes connections to the HTTP server.
 type webConns struct {
 	served atomic.Bool
 	conns  chan net.Conn
 }
 
-// Web is where connections arrive that speak HTTP, each a *WebConn or a *tls.Conn above
-// one. Before it is called they are refused. It is closed with the node.
+// Web returns a listener for HTTP connections, each a *WebConn or a *tls.Conn that wraps
+// one. Until Web is called they are rejected. The listener closes with the node.
 func (n *Node) Web() net.Listener {
 	n.web.served.Store(true)
 	return webListener{n}
@@ -80,13 +76,14 @@ func (l webListener) Accept() (net.Conn, error) {
 func (l webListener) Close() error   { l.n.web.served.Store(false); return nil }
 func (l webListener) Addr() net.Addr { return l.n.listener.Addr() }
 
-// errWeb is how prove ends for a connection that speaks HTTP.
+// errWeb is returned by prove when it has handed a connection to the HTTP server.
 var errWeb = errors.New("it speaks HTTP")
 
-// giveWeb hands a connection over. A surplus one stays among the unproven, which bounds those.
+// giveWeb hands a connection to the HTTP server. A surplus connection stays in the unproven
+// queue, which bounds their number.
 func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 	w.Surplus = !n.countClient()
-	w.SetDeadline(time.Time{}) //nolint:errcheck // reading reports it
+	w.SetDeadline(time.Time{}) // the next read reports any error
 	if w.Open {
 		w.Known()
 	}
@@ -102,28 +99,29 @@ func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 	}
 }
 
-// Overloaded logs, at a limited rate, that an HTTP request was refused because of a limit.
+// Overloaded logs, with rate limiting, that an HTTP request was rejected because of a
+// limit.
 func (n *Node) Overloaded(why string) {
 	n.log.Warn("overloaded: an HTTP request was refused", "why", why)
 }
 
-// Login tells who a name and a secret belong to; the error is a secure.Refusal.
+// Login authenticates a user by name and secret. Any error is a secure.Refusal.
 func (n *Node) Login(name string, secret secure.Secret) (access.User, error) {
 	public := secret.Verifier().Public
 	return n.findUser(name, func(v secure.Verifier) bool { return string(v.Public) == string(public) })
 }
 
-// LoggedIn tells whether a user may still do what Login has allowed.
+// LoggedIn reports whether a user returned by Login still exists unchanged.
 func (n *Node) LoggedIn(u access.User) bool { return sameUser(u, n.users()[u.Name]) }
 
-// Hosts are the names or addresses that the node listens on and advertises.
+// Hosts returns the hosts that the node listens on and advertises.
 func (n *Node) Hosts() []string { return []string{hostOf(n.cfg.Addr), hostOf(n.advertise)} }
 
-// Lags tells whether this node has followed no leader for some seconds, or lacks what the
-// leader has: watches end here then.
+// Lags reports whether the node has been leaderless or behind the leader for several
+// seconds. In that state it ends its watches.
 func (n *Node) Lags() bool { return n.lags.Load() }
 
-// DialAs connects a user within the process; the address does not matter.
+// DialAs returns a dialer that connects in-process as u. It ignores the address.
 func (n *Node) DialAs(u access.User) func(context.Context, string) (net.Conn, error) {
 	return func(context.Context, string) (net.Conn, error) {
 		if !n.LoggedIn(u) {
@@ -133,7 +131,7 @@ func (n *Node) DialAs(u access.User) func(context.Context, string) (net.Conn, er
 	}
 }
 
-// DialMember connects to a member as this one does: within the process to itself.
+// DialMember connects to a member with this node's credentials, or in-process to itself.
 func (n *Node) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 	if addr == n.advertise || addr == n.cfg.Name {
 		return n.Dial(ctx)
@@ -141,14 +139,14 @@ func (n *Node) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 	return n.dialNode(ctx, addr)
 }
 
-// certificate is what browsers and programs that speak HTTPS are shown.
+// certificate holds the server certificate for HTTPS.
 type certificate struct {
-	config *tls.Config // nil: there is none
+	config *tls.Config // nil if there is no certificate
 	now    atomic.Pointer[tls.Certificate]
-	unread string // as guard.unread
+	unread string // last error reading the files; owned by watchKeys
 }
 
-// loadCertificate reads the files at the start.
+// loadCertificate reads the certificate files at startup.
 func (n *Node) loadCertificate() error {
 	c := &n.certificate
 	if n.cfg.Cert == "" {
@@ -161,15 +159,15 @@ func (n *Node) loadCertificate() error {
 	c.now.Store(&loaded)
 	c.config = &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", "http/1.0"},
-		SessionTicketsDisabled: true, // as they are before it is known who connects: there are no keys for them
+		SessionTicketsDisabled: true, // as in the initial TLS config, which has no ticket keys
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.now.Load(), nil },
 	}
 	return nil
 }
 
-// webConfig is the TLS for a client that offers these protocols. While too many speak
-// HTTP/2 without a login, a client that can speak HTTP/1.1 gets that, so that none of
-// them is closed: they may be its own, opened a moment ago.
+// webConfig returns the TLS config for a client that offers the given protocols. While
+// there are too many unauthenticated HTTP/2 connections, it prefers HTTP/1.1 to evicting
+// one of them, which the same client may just have opened.
 func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
 	config := n.certificate.config
 	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
@@ -179,8 +177,8 @@ func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
 	return config
 }
 
-// rereadCertificate takes over files that were renewed. Those that can't be read change
-// nothing: they may be on their way.
+// rereadCertificate adopts a renewed certificate. If the files can't be read, perhaps
+// because they are being replaced, the current one stays in use.
 func (n *Node) rereadCertificate() {
 	c := &n.certificate
 	if c.config == nil {
@@ -198,7 +196,7 @@ func (n *Node) rereadCertificate() {
 	} else if why := err.Error(); why != c.unread {
 		c.unread = why
 		n.log.Warn("the certificate can't be read: the node keeps its current one", "err", err)
-	} else { // not a file that is being replaced
+	} else { // failed twice, so not a replacement in progress
 		n.setAlarm(wire.AlarmCertificate, why)
 	}
 }

@@ -12,40 +12,37 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Effects does for an Applier what it must not do itself.
+// Effects performs I/O and other side effects for an Applier.
 type Effects interface {
-	// Read runs queries on a version, answers them and releases the version.
+	// Read runs queries on a version, responds to them and releases the version.
 	Read(v *luafsm.Version, queries []Query)
-	// Dump writes a version to a snapshot, releases it and has the replica told by
-	// Dumped.
+	// Dump writes a version as a snapshot, releases it and calls Replica.Dumped.
 	Dump(v *luafsm.Version, meta raft.SnapshotMeta)
-	// Install checks the received snapshot, makes it durable and restores a
-	// machine from it.
+	// Install verifies the received snapshot, makes it durable and restores it.
 	Install(meta raft.SnapshotMeta) (*luafsm.Machine, error)
-	// Changed takes what an applied entry has done that is watched.
+	// Changed receives the watched changes of an applied entry.
 	Changed(changes []luafsm.Change)
-	// Replaced hears that the machine was replaced by one from a snapshot, which
-	// reports nothing until it is watched anew.
+	// Replaced is called when the state machine was replaced from a snapshot. The new one
+	// reports no changes until watches are registered again.
 	Replaced(index raft.Index)
-	// Users hears who may log in: at the start, and when that has changed, before
-	// reads that come later are given out.
+	// Users receives the users who may log in, at startup and on each change, before any
+	// later read is dispatched.
 	Users(access.Users)
 }
 
-// Applier owns the machine and does the Work of a replica, in order. It may run
-// on another goroutine than the replica.
+// An Applier owns the state machine and executes a replica's Work in order. It may run on a
+// different goroutine from the replica.
 type Applier struct {
 	machine *luafsm.Machine
-	lost    error // why there is no machine
+	lost    error // why machine is nil
 	effects Effects
-	users   *access.Users // that effects have heard of
+	users   *access.Users // as last passed to effects
 	results luafsm.Results
-	tickets []Ticket // of the entry that is being applied
+	tickets []Ticket // tickets of the entry being applied
 	timer   runTimer
 	digests digests
 }
 
-// newApplier returns an applier of a machine.
 func newApplier(m *luafsm.Machine, e Effects) *Applier {
 	a := &Applier{machine: m, effects: e, users: m.Users()}
 	a.results.Each = a.answer
@@ -53,8 +50,8 @@ func newApplier(m *luafsm.Machine, e Effects) *Applier {
 	return a
 }
 
-// Err is why the machine can't go on: the log raised its version above what this
-// program runs, or it was discarded in vain. The driver stops; no further work may be done.
+// Err returns a fatal error if the log requires an unsupported machine version, or if the
+// state was discarded for a snapshot that failed to install. The host must then stop.
 func (a *Applier) Err() error {
 	if a.lost != nil {
 		return a.lost
@@ -62,22 +59,23 @@ func (a *Applier) Err() error {
 	return a.machine.Err()
 }
 
-// Discard drops the machine. Only Effects.Install may call it, and if that then fails, so does Err.
+// Discard drops the state machine. Only Effects.Install may call it; if the installation
+// then fails, Err returns an error.
 func (a *Applier) Discard() { a.machine, a.timer.machine = nil, nil }
 
-// Size, Memory, Retained and Sweep are those of the machine.
+// Size, Memory, Retained and Sweep delegate to the state machine.
 func (a *Applier) Size() int64           { return a.machine.Size() }
 func (a *Applier) Memory() luafsm.Memory { return a.machine.Memory() }
 func (a *Applier) Retained() int64       { return a.machine.Retained() }
 func (a *Applier) Sweep(tables int) bool { return a.machine.Sweep(tables) }
 
-// Publish returns a version of the present state, to be released.
+// Publish returns a version of the current state, which the caller must release.
 func (a *Applier) Publish() *luafsm.Version { return a.machine.Publish() }
 
-// Largest returns up to most objects of the present state, the largest first.
+// Largest returns the largest objects, at most most of them, in descending order of size.
 func (a *Applier) Largest(most int) []luafsm.ObjectSize { return a.machine.Largest(most) }
 
-// State is where the machine stands.
+// State returns a summary of the state machine.
 func (a *Applier) State() Applied {
 	s := Applied{Index: a.machine.Index(), Clock: a.machine.Clock(), Digest: a.machine.Digest(), Version: a.machine.Version()}
 	s.Autopilot = a.machine.Autopilot()
@@ -90,8 +88,8 @@ func (a *Applier) State() Applied {
 	return s
 }
 
-// Do does one work and adds to the report. The caller sets done.Applied with
-// State once per batch of works.
+// Do executes w and adds its outcome to done. The caller sets done.Applied from State once
+// per batch.
 func (a *Applier) Do(w *Work, done *Done) {
 	switch w.Kind {
 	case WorkApply:
@@ -129,10 +127,10 @@ func (a *Applier) Do(w *Work, done *Done) {
 	}
 }
 
-// dryRun tries a command out. What lint finds in the scripts of a deploy keeps them
-// from being proposed, and says more than the first error of the run; scripts that
-// are beyond the budget are too large for it. Of a deploy that has happened the result
-// is that of the earlier try, whose index has been applied: lint is not asked.
+// dryRun runs a command and rolls it back. For a deploy, lint findings replace the result:
+// they block the proposal, and say more than the run's first error. Lint is skipped for
+// scripts that exceed the budget, which are too large for it, and for a retry of a deploy
+// that was already applied, which returns the earlier result.
 func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	result := a.machine.DryRun(payload, clock, nil)
 	c, err := command.Decode(payload)
@@ -154,8 +152,8 @@ func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	return command.AppendError(nil, 0, command.CodeBadArgument, strings.Join(lines, "\n"), "", nil)
 }
 
-// install replaces the machine. The log may have brought it further than the
-// snapshot meanwhile (scenario 47), unless its state is known to be wrong.
+// install replaces the state machine with a snapshot. It fails if the log has meanwhile
+// taken the state machine past the snapshot, unless the state is known to have diverged.
 func (a *Applier) install(w *Work, done *Done) error {
 	meta := w.Meta
 	if i := a.machine.Index(); i >= meta.Index && !w.Replace {
@@ -177,11 +175,11 @@ func (a *Applier) install(w *Work, done *Done) error {
 	return nil
 }
 
-// apply applies one entry and answers those who wait for it.
+// apply applies one entry and responds to its callers.
 func (a *Applier) apply(w *Work, done *Done) {
 	done.Bytes += uint64(len(w.Entry.Data))
 	if w.Entry.Index <= a.machine.Index() {
-		// A snapshot that was installed in between covers it.
+		// A snapshot installed in the meantime covers the entry.
 		unknown := command.AppendError(nil, 0, command.CodeTimeout, "a snapshot that was installed covers the call; outcome unknown", "", nil)
 		for _, t := range w.Tickets {
 			if t.To != nil {
@@ -194,7 +192,7 @@ func (a *Applier) apply(w *Work, done *Done) {
 	a.machine.Apply(w.Entry, &a.results)
 	a.tickets = nil
 	if a.machine.Err() != nil {
-		return // not applied: the driver stops
+		return // not applied; the host stops
 	}
 	a.remember(w.Entry, done)
 	if changes := a.machine.Changes(); changes != nil {
@@ -210,11 +208,11 @@ func (a *Applier) apply(w *Work, done *Done) {
 	}
 }
 
-// answer passes a result on as soon as it is there: all those of an entry
-// together may be more than the memory holds.
+// answer sends each result as soon as it is ready, because all the results of an entry
+// together may not fit in memory.
 func (a *Applier) answer(i int, result []byte) {
 	a.timer.callEnded()
-	if a.tickets == nil || a.machine.Err() != nil { // the driver stops: nothing more was applied
+	if a.tickets == nil || a.machine.Err() != nil { // after an error the call was not applied
 		return
 	}
 	if t := a.tickets[i]; t.To != nil {

@@ -7,31 +7,31 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Budget divides a node's memory among what it holds. The bounds of the replicated
-// state follow its quota (luafsm/quota.go), so that all replicas agree on them.
-// docs/OPERATIONS.md lists both, and a test of package node keeps their sum below the memory.
+// A Budget divides a node's memory among its uses. The limits within the replicated state
+// derive from its quota instead (luafsm/quota.go), so that all replicas agree on them.
+// docs/OPERATIONS.md lists both, and a test in package node checks that their sum fits.
 type Budget struct {
-	State       int64 // the default quota, were this the smallest voter
+	State       int64 // the default quota if this is the smallest voter
 	Connections int64 // buffers and goroutines of client connections
-	Requests    int64 // requests that are arriving, and HTTP bodies
+	Requests    int64 // partially received requests, and HTTP bodies
 	Queues      int64 // requests that wait for the loop, the log or a reader
 	Log         int64 // log entries
 	Peers       int64 // messages from and to other members
-	Queries     int64 // what running queries have allocated
+	Queries     int64 // allocations of running queries
 	Responses   int64 // responses that clients have not read
 	Versions    int64 // overwritten data that cursors, queries and snapshots still read
 	Watches     int64 // changes and events on their way to watchers
 	Snapshots   int64 // snapshot files, on a node without a data directory
 }
 
-// assumedMemory stands in for the memory of a node that does not know it.
+// assumedMemory is used for a node whose memory is unknown.
 const assumedMemory = 12800 << 20
 
-// NewBudget returns the budget of a node with so many bytes of memory, 0 if that is unknown.
+// NewBudget returns the budget for a node with the given memory in bytes, or 0 if unknown.
 func NewBudget(memory int64, d Durability) Budget {
 	percent := cmp.Or(memory, assumedMemory) / 100
 	b, flexible := Budget{State: memory / quotaShare}, percent
-	if d == Memory { // the holders that only buy throughput make room for a snapshot
+	if d == Memory { // shrink the shares that only affect throughput, to fit a snapshot
 		b.Snapshots, flexible = 28*percent, percent/2
 	}
 	b.Requests, b.Responses, b.Watches, b.Queries = 4*percent, 4*percent, 3*percent, 6*percent
@@ -39,21 +39,21 @@ func NewBudget(memory int64, d Durability) Budget {
 	return b
 }
 
-// queues is how many bounds of Queue bytes there are: one for the host's inbox, two for
-// admission or forwarding, two for reads and one for dry runs.
+// queues is the number of queues bounded by Queue: the host's inbox, two for admission or
+// forwarding, two for reads and one for dry runs.
 const queues = 6
 
-// Queue is the bound of each of the queues that a request passes, in bytes.
+// Queue returns the byte limit of each request queue.
 func (b *Budget) Queue() int { return int(min(max(b.Queues/queues, BatchBytesMax), OpenBytesMax)) }
 
-// SnapshotDue is the size of the log at which a snapshot starts. The rest of the log's share
-// is for what arrives while it is written.
+// SnapshotDue returns the log size that triggers a snapshot. The rest of the log's share is
+// for entries that arrive while the snapshot is written.
 func (b *Budget) SnapshotDue() uint64 { return uint64(min(b.Log*5/8, 256<<20)) }
 
-// unapplied bounds the committed entries that wait for the applier, and the uncommitted ones.
+// unapplied returns the byte limit for unapplied entries, and also for uncommitted ones.
 func (b *Budget) unapplied() uint64 { return uint64(min(b.Log/4, UnappliedBytesMax)) }
 
-// limit scales down what raft keeps and sends.
+// limit scales raft's retention and flow control limits to the budget.
 func (b *Budget) limit(c *raft.Config) {
 	const chunkBytes = 256 << 10
 	c.UncommittedBytesMax = b.unapplied()
@@ -62,23 +62,23 @@ func (b *Budget) limit(c *raft.Config) {
 	c.SnapshotChunkBytes, c.SnapshotChunksInflightMax = chunkBytes, int(min(c.InflightBytesMax/chunkBytes, 16))
 }
 
-// logFull reports whether new entries have to wait for a snapshot that is being written, or
-// that has failed.
+// logFull reports whether new entries must wait for a running or failed snapshot.
 func (r *Replica) logFull() bool {
 	return (r.dumping || r.dumpWait > 0) && r.raft.LogBytes() > uint64(r.budget.Log)
 }
 
-// dumpBreaksTransfer reports whether a snapshot that is merely due should wait: it would take
-// the place of the one in memory that a follower is receiving.
+// dumpBreaksTransfer reports whether a routine snapshot should be postponed, because it
+// would evict the in-memory snapshot that a follower is receiving.
 func (r *Replica) dumpBreaksTransfer() bool {
 	return r.budget.Snapshots > 0 && r.snapshot.Bytes > r.budget.snapshotsKept()/2 && r.raft.LogBytes() < r.cfg.SnapshotBytes &&
 		slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.Alive && f.State == "snapshot" })
 }
 
-// snapshotsKept is how many bytes of older snapshots may stay in memory beside a new one.
+// snapshotsKept returns how many bytes of older snapshots may stay in memory with a new
+// one.
 func (b *Budget) snapshotsKept() uint64 { return uint64(b.Snapshots / 8) }
 
-// QueuedBytes is the size of the requests that wait in the replica.
+// QueuedBytes returns the size of the requests waiting in the replica.
 func (r *Replica) QueuedBytes() int {
 	return r.admission.queued.bytes + r.forwarding.held.bytes + r.reads.bytes + r.dryRuns.bytes + r.upgrades.bytes.bytes
 }

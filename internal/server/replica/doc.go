@@ -1,16 +1,16 @@
-// Package replica is one member of a cluster as a deterministic event machine:
-// the raft core, the calls that wait for it, reads, forwarding and the snapshot
-// policy. It has no goroutine, clock, random source, file or socket.
+// Package replica implements one cluster member as a deterministic event machine. It
+// combines the raft core with pending calls, reads, forwarding and the snapshot policy. It
+// has no goroutine, clock, random source, file or socket.
 //
-// Inputs are ticks, the time, messages of peers, requests of clients, completed
-// writes and completed work. A Driver carries out what the Replica asks for: it
-// sends, answers, stores parts of snapshots, and lets nothing leave that relies on a
-// save which is not durable. internal/server/node is its host with real sockets, disks and
-// goroutines, internal/sim/virtual with virtual ones.
+// Its inputs are ticks, the time, peer messages, client requests, completed writes and
+// completed work. A Driver executes the Replica's output: it sends messages and responses,
+// stores snapshot chunks, and holds back anything that depends on a save until that save is
+// durable. The host runs the Driver: internal/server/node with real sockets, disks and
+// goroutines, internal/sim/virtual with simulated ones.
 //
-// # The host's part
+// # The host's loop
 //
-//	d, applier, err := replica.Start(...) // on a directory that was loaded
+//	d, applier, err := replica.Start(...) // on a loaded directory
 //	for {
 //		// wait for inputs or the next tick
 //		d.SetClocks(wall, monotonic) // after the inputs arrived
@@ -23,28 +23,26 @@
 //		}
 //	}
 //
-// One goroutine at a time calls a Driver. Saves are written in the order taken; a
-// host may go on while it writes. Work is given to the one Applier in the order
-// taken, on any goroutine; what it reports in Done comes back through Replica.Done.
-// As the order is kept, a read that stands behind an entry sees the entry: nothing
-// waits for an index.
+// A Driver is not safe for concurrent use. The host must write saves in order, but may keep
+// running while it writes. It must pass Work to the Applier in order, on any goroutine, and
+// return the Applier's reports through Replica.Done. Because the order is preserved, a read
+// queued after an entry sees that entry, and nothing waits for an applied index.
 //
 // # The life of a call
 //
-// Submit at the leader puts the call into the open batch, or queues it while the applier
-// has enough to do (admission.go); Driver.Next closes the batch into log entries. When the entry is committed it becomes Work with
-// the tickets of those who wait; the Applier answers them. At a follower Submit
-// forwards the call to the leader, once; the leader's answer comes back as a
-// ForwardReply.
+// On the leader, Submit adds the call to the open batch, or queues it while the applier is
+// busy (admission.go). Driver.Next turns the batch into log entries. A committed entry
+// becomes Work that carries the callers' tickets, and the Applier responds to them. On a
+// follower, Submit forwards the call to the leader, once; the response is a ForwardReply.
 //
 // # The leader's policies
 //
 // Members report their condition to the leader (report.go), which places leadership by
-// priority (placement.go) and repairs the membership (autopilot.go). The reports also keep one
-// wrong clock from moving the log clock (clock.go).
+// priority (placement.go) and repairs the membership (autopilot.go). The reports also keep
+// one wrong clock from moving the log clock (clock.go).
 //
-// # When states differ
+// # Divergence
 //
-// Replicas compare digests of their states. One that is in the minority stops
-// serving and takes a snapshot of the leader: diverge.go, docs/SAFETY.md.
+// Replicas compare digests of their states. A replica in the minority stops serving and
+// fetches a snapshot from the leader; see diverge.go and docs/SAFETY.md.
 package replica

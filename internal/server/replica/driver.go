@@ -10,25 +10,25 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Driver carries out what a Replica asks for, and keeps the rule on which safety
-// rests: nothing leaves that relies on a save which is not durable. Between Next
-// and Saved anything may happen: other turns, other saves, a crash.
+// A Driver executes a Replica's output. It enforces the rule that safety depends on: no
+// message is sent before the save it relies on is durable. Anything may happen between Next
+// and Saved, including more inputs, more saves or a crash.
 type Driver struct {
 	*Replica // inputs: Step, Submit, Done, Dumped, LostPeer
 	store    *Store
 	send     Send
 
-	waiting []raft.Message // for a save to be durable, in order
-	saved   raft.LSN       // the last save of which the driver was told how it ended
+	waiting []raft.Message // messages waiting for a save to become durable, in order
+	saved   raft.LSN       // the last save reported to Saved
 
-	flushIn, spaceIn int64 // ms of ticks
+	flushIn, spaceIn int64 // ms until the next flush and the next space check
 }
 
-// Send takes a message to a peer and tells whether there is a way to it. It must
-// read the bytes of a raft.MsgSnapshot itself, by Store.Fill.
+// Send queues a message for a peer and reports whether the peer is reachable. It must load
+// the data of a raft.MsgSnapshot itself, using Store.Fill.
 type Send func(to raft.ID, m wire.PeerMessage) (leaves bool)
 
-// Start goes on from what a member's directory holds.
+// Start resumes a member from the contents of its data directory.
 func Start(cfg Config, store *Store, rec *persist.Recovered, send Send, effects Effects) (*Driver, *Applier, error) {
 	init := raft.Initial{HardState: rec.HardState, Entries: rec.Entries, Untrusted: cfg.Untrusted}
 	machine := luafsm.New(store.machine)
@@ -55,8 +55,8 @@ func Start(cfg Config, store *Store, rec *persist.Recovered, send Send, effects 
 	return &Driver{Replica: r, store: store, send: send}, applier, nil
 }
 
-// Tick passes one tick of the election clock. It also flushes an async store and
-// looks for space on the disk: what found none may be durable behind it.
+// Tick advances the replica's clock by one tick. Periodically it also syncs an async store
+// and checks for disk space, after which saves that did not fit may have become durable.
 func (d *Driver) Tick() error {
 	d.tick()
 	if d.flushIn -= d.cfg.TickMs; d.flushIn < d.cfg.TickMs {
@@ -74,21 +74,21 @@ func (d *Driver) Tick() error {
 		d.raft.Stored(d.store.Durable())
 		d.full = err
 		if d.store.durability == Memory && d.IsLeader() && d.snapshot.Bytes > 0 && !d.dumping && d.store.dir.SnapshotBytes() == 0 {
-			d.dumpWanted = true // it made room for one that never came, and followers may need one
+			d.dumpWanted = true // it was dropped for a new one that never came; followers may need one
 		}
 	}
 	return nil
 }
 
-// Next carries out the next output but for its Work and its Save, which are the
-// host's. nil: the replica waits for inputs. A message waits for a save that is under
-// way; one that relies on a save which found no space is lost, which raft repairs.
+// Next executes and returns the next output, leaving its Work and Save to the host. It
+// returns nil if the replica needs more input. Messages that depend on a pending save are
+// held; those that depend on a save that did not fit are dropped, and raft resends them.
 func (d *Driver) Next() (*Output, error) {
 	if !d.hasOutput() {
 		return nil, nil
 	}
 	out := d.output()
-	out.Unstored = d.store.receive(out.Chunks, out.DropSnapshot) // before the work that installs it
+	out.Unstored = d.store.receive(out.Chunks, out.DropSnapshot) // must precede the work that installs the snapshot
 	for i := range out.Messages {
 		if m := &out.Messages[i]; m.After <= d.store.Durable() {
 			d.send(m.To, wire.PeerMessage{Raft: m})
@@ -104,7 +104,7 @@ func (d *Driver) Next() (*Output, error) {
 	for _, a := range out.answers {
 		a.ticket.To.Reply(a.ticket.ID, a.result)
 	}
-	if d.out.peer == nil && d.out.answers == nil { // else sending has begun the next output
+	if d.out.peer == nil && d.out.answers == nil { // otherwise sending has started the next output
 		d.out.peer, d.out.answers = emptied(out.peer), emptied(out.answers)
 	}
 	if out.Compacted != 0 {
@@ -113,15 +113,14 @@ func (d *Driver) Next() (*Output, error) {
 	return &out, nil
 }
 
-// Saved takes what Store.Save returned, in order, and lets leave what waited for
-// it. What waited for a save that found no space is lost. An error is final: the
-// member stops.
+// Saved takes the result of each Store.Save, in order, and sends the messages that were
+// waiting for it. If the disk was full, they are dropped. An error from Saved is fatal.
 func (d *Driver) Saved(lsn raft.LSN, err error) error {
 	switch {
 	case err == nil:
 		d.raft.Stored(lsn)
-		// The next segment may have been tried in vain since: a second later this one
-		// may be full, and calls that wait for the disk are neither refused nor done.
+		// Allocating the next segment may have failed meanwhile. By the next space check
+		// this one may be full too, leaving calls neither rejected nor completed.
 		err = d.store.space()
 	case !errors.Is(err, persist.ErrNoSpace):
 		return err

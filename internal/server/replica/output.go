@@ -9,34 +9,33 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// WorkKind says what the applier is to do.
+// WorkKind identifies an operation of the applier.
 type WorkKind uint8
 
 const (
-	WorkApply   WorkKind = iota + 1 // apply Entry, answer Tickets
-	WorkRead                        // publish a version, run Queries on it
-	WorkDryRun                      // try DryRun.Payload out and roll it back
-	WorkDump                        // publish a version, write it to a snapshot as Meta says
-	WorkInstall                     // check and restore the received snapshot Meta, replace the machine
+	WorkApply   WorkKind = iota + 1 // apply Entry and respond to Tickets
+	WorkRead                        // publish a version and run Queries on it
+	WorkDryRun                      // run DryRun.Payload and roll it back
+	WorkDump                        // publish a version and write it as snapshot Meta
+	WorkInstall                     // replace the state machine with the received snapshot Meta
 	WorkDigest                      // report the digest at Meta.Index
-	WorkClock                       // let queries see the time Clock
+	WorkClock                       // set the time that queries see to Clock
 )
 
-// Work is one thing for the applier. The order of works is part of their
-// meaning.
+// Work is one item for the applier. Items must be executed in order.
 type Work struct {
 	Kind    WorkKind
 	Entry   raft.Entry
-	Tickets []Ticket // one per index of Entry, nil when nobody waits here
-	Runs    []Run    // of Entry, to be timed; nil unless this member proposed it
+	Tickets []Ticket // one per index of Entry; nil if no caller waits on this member
+	Runs    []Run    // Entry's calls to be timed; nil unless this member proposed it
 	Queries []Query
 	DryRun  DryRun
 	Clock   int64 // WorkDryRun, WorkClock: the log clock, ms
 	Meta    raft.SnapshotMeta
-	Replace bool // WorkInstall: also if the machine is further
+	Replace bool // WorkInstall: install even if the state machine is ahead
 }
 
-// DryRun is a command to be tried out.
+// A DryRun is a command to be run and rolled back.
 type DryRun struct {
 	Ticket  Ticket
 	Payload []byte
@@ -44,54 +43,54 @@ type DryRun struct {
 	Result  []byte // filled in by the applier
 }
 
-// answer is one for a client.
+// An answer is a response to a client.
 type answer struct {
 	ticket Ticket
 	result []byte
 }
 
-// peerSend is a message other than raft's for a peer.
+// A peerSend is a non-raft message for a peer.
 type peerSend struct {
 	to  raft.ID
 	msg wire.PeerMessage
 }
 
-// Output is what the replica asks for. Its slices belong to the host, which
-// carries out Work and Save; the rest tells what the Driver did.
+// Output is the replica's output. The host owns its slices and must execute Work and Save;
+// the other fields report what the Driver has done.
 type Output struct {
-	raft.Output          // Save is for Store.Save, whose result Driver.Saved takes; it may be empty
+	raft.Output          // pass Save, unless empty, to Store.Save and the result to Driver.Saved
 	Work        []Work   // for the Applier, in this order
-	Unstored    error    // why Chunks are not stored; the leader begins anew
-	Actions     []string // what the leader's policies have started, for the log
+	Unstored    error    // why Chunks could not be stored; the leader will start over
+	Actions     []string // actions started by the leader's policies, for logging
 
 	peer    []peerSend
 	answers []answer
 }
 
-// Done is what the applier reports.
+// Done is the applier's progress report.
 type Done struct {
 	Applied   Applied
-	Bytes     uint64 // of the entries it applied
-	Runs      []Run  // of those entries, timed
-	ApplyNs   int64  // that applying them took, if the host measures it
+	Bytes     uint64 // size of the applied entries
+	Runs      []Run  // measured runs of those entries
+	ApplyNs   int64  // time spent applying them, if the host measures it
 	DryRuns   []DryRun
 	Digests   []Digest
 	Installed *Installed
 }
 
-// Installed says how the installation of a snapshot ended.
+// Installed is the outcome of a snapshot installation.
 type Installed struct {
 	Meta raft.SnapshotMeta
 	Err  error
 }
 
-// Done takes the applier's report.
+// Done handles the applier's report.
 func (r *Replica) Done(d Done) {
 	r.unapplied -= min(d.Bytes, r.unapplied)
 	r.measured(d.Runs)
 	r.cadence.replayNs += d.ApplyNs
 	if clock := 1000 * d.Applied.Clock; d.Applied.Clock != r.applied.Clock && (clock > r.now || !r.IsLeader()) {
-		r.now = clock // a leader's own stamps are behind it
+		r.now = clock // a leader only moves forward, since its own stamps trail r.now
 	}
 	if d.Applied.Index >= r.applied.Index || d.Installed != nil {
 		r.applied = d.Applied
@@ -110,7 +109,7 @@ func (r *Replica) Done(d Done) {
 		if in.Err == nil {
 			r.snapshot, r.snapshotAt, r.cadence.replayNs = in.Meta, r.ran, 0
 		}
-		if in.Err == nil && r.raft.Handed() == in.Meta.Index { // forward to it, or back
+		if in.Err == nil && r.raft.Handed() == in.Meta.Index { // the snapshot may be ahead of emitted or behind it
 			r.config, r.out.Changed = in.Meta.Config, true
 			r.emitted, r.emittedTerm = in.Meta.Index, in.Meta.Term
 			r.covered(in.Meta.Index)
@@ -123,7 +122,7 @@ func (r *Replica) Done(d Done) {
 	r.considerDump()
 }
 
-// Dumped says that a snapshot is on disk, or why not.
+// Dumped reports that a snapshot was written, or failed with err.
 func (r *Replica) Dumped(meta raft.SnapshotMeta, err error) {
 	r.dumping = false
 	tickets := r.dumpingTickets
@@ -142,7 +141,7 @@ func (r *Replica) Dumped(meta raft.SnapshotMeta, err error) {
 	}
 	r.dumpWait, r.cadence.replayNs = 0, max(r.cadence.replayNs-r.cadence.coveredNs, 0)
 	if r.consistency.diverged {
-		r.tickDiverged() // the snapshot holds a wrong state; a newer one replaces it
+		r.tickDiverged() // the snapshot holds the diverged state, and will be replaced
 		return
 	}
 	if meta.Index > r.snapshot.Index {
@@ -151,9 +150,8 @@ func (r *Replica) Dumped(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// considerDump asks for a dump when it is time. One is under way at a time, and
-// none behind the installation of a snapshot: the machine will then be at the
-// index of that and not at emitted (seed 29 of internal/test/simulator).
+// considerDump starts a snapshot if one is due. Only one runs at a time, and none is queued
+// after an installation, which leaves the state machine at an index other than emitted.
 func (r *Replica) considerDump() {
 	if r.dumping || r.installing > 0 || r.applied.Index == 0 || r.emitted == 0 || r.consistency.diverged || r.raft.Refetching() {
 		return
@@ -179,13 +177,13 @@ func (r *Replica) considerDump() {
 	r.out.Work = append(r.out.Work, Work{Kind: WorkDump, Meta: raft.SnapshotMeta{Index: r.emitted, Term: r.emittedTerm, Config: r.config}})
 }
 
-// hasOutput tells whether output would have anything.
+// hasOutput reports whether output would return anything.
 func (r *Replica) hasOutput() bool {
 	return len(r.open) > 0 || r.readsDue || len(r.out.Work) > 0 || len(r.out.answers) > 0 ||
 		len(r.out.peer) > 0 || r.raft.HasOutput() || r.admissionDue() || r.forwardDue()
 }
 
-// output closes the open batch and takes all that is to be carried out.
+// output closes the open batch and returns all pending output.
 func (r *Replica) output() Output {
 	r.leadChanged()
 	r.flush()
@@ -214,7 +212,7 @@ func (r *Replica) output() Output {
 	return out
 }
 
-// emit gives a committed entry to the applier.
+// emit passes a committed entry to the applier.
 func (r *Replica) emit(e raft.Entry) {
 	if e.First() != r.emitted+1 {
 		panic(fmt.Sprintf("replica: committed entry covers %d to %d after %d", e.First(), e.Index, r.emitted))
@@ -235,7 +233,7 @@ func (r *Replica) emit(e raft.Entry) {
 	r.out.Work = append(r.out.Work, Work{Kind: WorkApply, Entry: e, Tickets: r.withhold(tickets), Runs: runs})
 }
 
-// note adds a fact for the log.
+// note adds a message for the host to log.
 func (r *Replica) note(format string, args ...any) {
 	r.out.Notes = append(r.out.Notes, fmt.Sprintf(format, args...))
 }

@@ -10,42 +10,43 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// readKind says what a read index has to rest on.
+// readKind says how a read index is confirmed.
 type readKind uint8
 
 const (
-	strict  readKind = iota // a round of heartbeats
-	byLease                 // the leader's lease will do
+	strict  readKind = iota // by a round of heartbeats
+	byLease                 // by the leader's lease, if it has one
 )
 
-// behindMs, plus two round trips, is how long a follower lets a read wait for entries that it lacks. Then the
-// client is sent elsewhere: a full disk or a cut link may keep them away for long.
+// behindMs, plus two round trips, is how long a read on a follower waits for missing
+// entries. Then the client is sent elsewhere, since a full disk or a partition may last a
+// long time.
 const behindMs = 250
 
-// readyRead is a batch of queries whose read index is known.
+// A readyRead is a batch of queries whose read index is known.
 type readyRead struct {
 	index   raft.Index
 	queries []Query
-	since   uint64 // ms of the monotonic clock
+	since   uint64 // on the monotonic clock, in ms
 }
 
-// readRound is a question to the core and those who wait for its answer.
+// A readRound is a read index request and the queries waiting for it.
 type readRound struct {
 	queries []Query
-	asked   uint64 // ms of the monotonic clock
+	asked   uint64 // on the monotonic clock, in ms
 	kind    readKind
 }
 
-// knownIndex is what a round told: all that was acknowledged before asked, by
-// this member's monotonic clock, is at or below index.
+// knownIndex is the result of a read round: everything acknowledged before asked, on this
+// member's monotonic clock, is at or below index.
 type knownIndex struct {
 	index raft.Index
-	asked uint64 // 0: none has yet
+	asked uint64 // 0 until a round has completed
 }
 
-// submitRead takes a query. A stale one goes into the stream of work at once, a
-// bounded one behind an index that was learned within the bound; all others join
-// the next round (§6.4), which serves all that waited before it began.
+// submitRead handles a query. A stale query goes straight to the applier, as does a bounded
+// one if a read index was learned within its bound. All others join the next read round
+// (Raft dissertation, §6.4), which serves every query that was waiting when it began.
 func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	within, bounded := mode.Within()
 	switch {
@@ -68,14 +69,14 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	}
 }
 
-// readsEnd counts queries that wait for a read index no more.
+// readsEnd removes queries from the backlog of reads.
 func (r *Replica) readsEnd(queries []Query) {
 	for i := range queries {
 		r.reads.remove(len(queries[i].Payload))
 	}
 }
 
-// failReads answers such queries with an error.
+// failReads removes queries from the backlog and fails them.
 func (r *Replica) failReads(queries []Query, code command.Code, message string) {
 	r.readsEnd(queries)
 	for i := range queries {
@@ -83,7 +84,7 @@ func (r *Replica) failReads(queries []Query, code command.Code, message string) 
 	}
 }
 
-// beginReads asks the core for a read index for all queries that wait.
+// beginReads requests a read index for the waiting queries.
 func (r *Replica) beginReads() {
 	if !r.readsDue {
 		return
@@ -105,10 +106,10 @@ func (r *Replica) beginReads() {
 	}
 }
 
-// readsAnswered takes what the core says of reads. A read that it lost is asked again
-// under a new id, until its deadline (scenario 71), and from the next tick on: it may be
-// lost again at once, and the host goes on while there is output. What a lease told is
-// not kept for bounded reads: they ask nothing of other clocks.
+// readsAnswered handles the read indexes from raft. A lost read is retried under a new id
+// until its deadline. The retry waits for the next tick, since it may be lost again at once
+// and the host loops while there is output. Lease results are not used for bounded reads,
+// which make no assumptions about other members' clocks.
 func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 	for _, s := range ready {
 		round, ok := r.readRounds[s.ID]
@@ -128,8 +129,7 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 	}
 }
 
-// releaseReads puts queries into the stream of work behind the entries that they
-// must see (scenario 31).
+// releaseReads queues queries for the applier after the entries that they must see.
 func (r *Replica) releaseReads() {
 	r.readable = slices.DeleteFunc(r.readable, func(s readyRead) bool {
 		if s.index <= r.emitted {
@@ -141,7 +141,7 @@ func (r *Replica) releaseReads() {
 	})
 }
 
-// emitReads adds to the last work if that is a read too: they see one version.
+// emitReads queues queries for the applier. Consecutive reads share one Work and version.
 func (r *Replica) emitReads(queries []Query) {
 	if r.consistency.diverged {
 		for _, q := range queries {

@@ -11,164 +11,157 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Limits. Each bounds memory that a client or a slow part could make grow. Budget
-// lowers those in bytes on a small node.
+// These limits bound memory that a client or a slow component could otherwise grow. On a
+// small node, Budget lowers the byte limits.
 const (
-	// BatchBytesMax closes a batch: an entry stays small enough to be sent and
-	// written in one piece.
+	// BatchBytesMax ends a batch, so that an entry can be sent and written in one piece.
 	BatchBytesMax = 1 << 20
-	// BatchCallsMax bounds how long the applier is at one entry.
+	// BatchCallsMax bounds the time that the applier spends on one entry.
 	BatchCallsMax = 4096
-	// OpenBytesMax bounds calls that were accepted and are not in the log yet.
+	// OpenBytesMax bounds the calls that were accepted but are not yet in the log.
 	OpenBytesMax = 64 << 20
-	// ForwardedMax bounds calls that wait for the leader's answer.
+	// ForwardedMax bounds the calls waiting for the leader's response.
 	ForwardedMax = 1 << 16
-	// ReadsMax bounds queries that wait for a read index.
+	// ReadsMax bounds the queries waiting for a read index.
 	ReadsMax = 1 << 16
-	// DryRunsMax bounds commands that wait to be tried out: each may keep the applier
-	// for as long as the budgets of a deploy let it.
+	// DryRunsMax bounds the pending dry runs, each of which may occupy the applier for a
+	// deploy's whole budget.
 	DryRunsMax = 32
-	// DumpAsksMax bounds requests for a snapshot that wait for one to begin.
+	// DumpAsksMax bounds the requests waiting for a snapshot to start.
 	DumpAsksMax = 1024
 	// UnappliedBytesMax bounds committed data that the applier has not finished.
 	UnappliedBytesMax = 128 << 20
-	// UnappliedCallsMax bounds committed calls that wait for the applier when another
-	// one comes: all wait behind them.
+	// UnappliedCallsMax bounds the committed calls that a new call may have to wait behind.
 	UnappliedCallsMax = 1 << 17
 	// TimeoutDefaultMs and TimeoutMaxMs bound how long a request may wait here.
 	TimeoutDefaultMs = 10_000
 	TimeoutMaxMs     = 600_000
 	// timersMax bounds the replicated timers that one entry fires.
 	timersMax = 256
-	// dumpWaitMinMs, doubled at each failure up to dumpWaitMaxMs, is how long a
-	// failed dump is not tried again: on a full disk each try writes the state.
+	// A failed snapshot is retried after dumpWaitMinMs, doubling up to dumpWaitMaxMs,
+	// because on a full disk each attempt writes the state again.
 	dumpWaitMinMs = 1_000
 	dumpWaitMaxMs = 60_000
-	// expireTicks is how often deadlines are looked at.
+	// expireTicks is how often deadlines are checked.
 	expireTicks = 5
-	// wantedEveryMs is how often at most a leader dumps because a follower wants a
-	// newer snapshot.
+	// wantedEveryMs is the minimum interval between snapshots taken for a follower.
 	wantedEveryMs = 1000
 )
 
-// The timing of real nodes, which the simulator has too. An election takes one to two
-// election timeouts after the last heartbeat; a leader whose process ended is noticed
-// earlier, by its broken connections.
+// Real nodes and the simulator share these timings. An election starts one to two election
+// timeouts after the last heartbeat, or earlier if the leader's connections break.
 const (
-	TickMs         = 20 // of a Config without one
+	TickMs         = 20 // default of Config.TickMs
 	HeartbeatTicks = 5  // 100 ms
 	ElectionTicks  = 30 // 600 ms plus three round trips, randomised up to twice that
-	JoinTicks      = 25 // how often a node asks to be let in, if JoinRequest says so
+	JoinTicks      = 25 // how often a node sends its JoinRequest
 )
 
-// Leases: how long a member promises to help nobody else to lead, an election timeout, and
-// how long a leader relies on that. It holds as long as no member's clock runs faster than
-// another's by a quarter (an NTP daemon keeps clocks within a thousandth), and none stands
-// still while others run, as that of a virtual machine does that is paused with its clock.
+// PromiseMs, one election timeout, is how long a member promises not to elect another
+// leader. LeaseMs is how long the leader relies on that promise. This is safe as long as no
+// member's clock runs 25% faster than another's (NTP keeps them within 0.1%), and no clock
+// stops while others run, as it can in a paused virtual machine.
 const (
 	PromiseMs = 600
 	LeaseMs   = 480
 )
 
-// Config of a replica.
+// Config configures a replica.
 type Config struct {
-	Self raft.Member // as the others are to know it
+	Self raft.Member // this member as the others see it
 	Raft raft.Config
-	// Seed starts the numbers that are given to batches and forwarded calls; it
-	// must differ at every start.
+	// Seed initializes batch seeds and forwarding ids. It must differ on every start.
 	Seed uint64
-	// TickMs is how long a tick is, TickMs if 0. Deadlines and the interval
-	// of snapshots are counted in ticks: the wall clock may jump.
+	// TickMs is the length of a tick; 0 means the constant TickMs. Deadlines and the
+	// snapshot interval are counted in ticks, because the wall clock may jump.
 	TickMs int64
-	// SnapshotEntries, SnapshotBytes and SnapshotIntervalMs say when to dump:
-	// after so many applied log indexes, so many bytes of log, or so much time
-	// with anything new. 0 is never.
+	// SnapshotEntries, SnapshotBytes and SnapshotIntervalMs trigger a snapshot after that
+	// many applied indexes, bytes of log, or milliseconds with any new entry. 0 means
+	// never.
 	SnapshotEntries    uint64
 	SnapshotBytes      uint64
 	SnapshotIntervalMs int64
-	// SnapshotByCost moves the dump of SnapshotEntries later if it is expensive, and
-	// earlier if the entries are: see cadence. It needs Done.ApplyNs and DumpTook.
+	// SnapshotByCost scales SnapshotEntries up if snapshots are expensive and down if
+	// entries are; see cadence. It requires Done.ApplyNs and DumpTook.
 	SnapshotByCost bool
-	// Memory is how many bytes the process may use; 0: unknown. The default quota
-	// follows from that of the smallest voter.
+	// Memory is how many bytes the process may use, or 0 if unknown. The default quota is
+	// derived from the smallest voter's value.
 	Memory int64
-	// Runs is the highest version of the machine that this program runs,
-	// luafsm.MachineVersion if 0.
+	// Runs is the highest supported machine version; 0 means luafsm.MachineVersion.
 	Runs int
-	// Untrusted: the log may lack what was acknowledged; see raft.Initial.
+	// Untrusted is set if the log may be missing acknowledged entries; see raft.Initial.
 	Untrusted bool
-	// FlushMs is how often a store of durability Async is flushed; with each tick if
-	// 0.
+	// FlushMs is how often an Async store is synced; 0 means on every tick.
 	FlushMs int64
-	// Priority attracts leadership: see placement.go.
+	// Priority ranks voters for leadership; see placement.go.
 	Priority int
-	// Expect is the number of voters that a new member asks the cluster to have at least.
+	// Expect is the minimum number of voters that a new member requests for the cluster.
 	Expect int
 	// Stopwatch measures what calls cost. If it is nil, calls count as free and are admitted
 	// in the order of arrival.
 	Stopwatch Stopwatch
 }
 
-// Replier takes answers. result is an encoded command.Result and is only valid
+// A Replier receives responses. The result is an encoded command.Result, and is valid only
 // during the call.
 type Replier interface {
 	Reply(id uint64, result []byte)
 }
 
-// Ticket says who waits for an answer.
+// A Ticket identifies a request that is waiting for its response.
 type Ticket struct {
 	To       Replier
 	ID       uint64
-	Deadline int64 // ms of the replica's ticks; afterwards the answer is "timeout"
+	Deadline int64 // on Replica.Clock; after it the request fails with a timeout
 }
 
-// Query is a read that waits.
+// A Query is a pending read.
 type Query struct {
 	Ticket  Ticket
 	Payload []byte
 }
 
-// proposal is a command on its way into the log.
+// A proposal is a command that is waiting to enter the log.
 type proposal struct {
 	ticket  Ticket
 	payload []byte
-	tick    bool // the last Tick of those proposed together
+	tick    bool // the last of a group of Tick commands
 	charge  charge
 }
 
-// Core is what the consensus core says of itself.
+// Core is the part of the raft core that a Replica exposes.
 type Core interface {
 	State() raft.State
 	Term() raft.Term
-	Leader() raft.ID // 0: none is known
+	Leader() raft.ID // 0 if unknown
 	Commit() raft.Index
-	Configuration() raft.Configuration // in force
-	Untrusted() bool                   // it takes no part in elections
+	Configuration() raft.Configuration // the current one, which may be uncommitted
+	Untrusted() bool                   // the member takes no part in elections
 	Status() raft.Status
-	// Transfer asks another member to lead, 0: the one that is best prepared.
+	// Transfer transfers leadership to a member, or to the best candidate if to is 0.
 	Transfer(to raft.ID) error
 }
 
-// Replica is one member. Its methods may be called by one goroutine at a time.
+// A Replica is one member. It is not safe for concurrent use.
 type Replica struct {
 	Core
 	cfg    Config
 	budget Budget
 	raft   *raft.Raft
-	now    int64  // µs of the log clock, as this member would stamp it; see clock.go
-	wall   int64  // ms of the wall clock
-	ran    int64  // ms of ticks since the start
-	mono   uint64 // ms of the monotonic clock since the start
+	now    int64  // the log clock as this member would stamp it, in µs; see clock.go
+	wall   int64  // wall clock, in ms
+	ran    int64  // time since the start as counted in ticks, in ms
+	mono   uint64 // monotonic time since the start, in ms
 	rand   uint64
 
 	roundTripMs int64 // see SetRoundTrip
 
-	open      []proposal // accepted at the leader, in no entry yet
+	open      []proposal // accepted by the leader but not yet in an entry
 	openBytes int
 	admission admission
 
-	pending          []inflight // entries that were proposed since this member leads, by index
-	fromEarlierTerms []inflight // those from before: their outcome is open until commit passes them
+	pending          []inflight // entries proposed in this term of leadership, in index order
+	fromEarlierTerms []inflight // earlier proposals, undecided until the commit index passes them
 	wasTerm          raft.Term
 	wasState         raft.State
 
@@ -176,41 +169,41 @@ type Replica struct {
 	nextForward uint64
 	forwarding  forwarding
 
-	reads      Backlog                   // queries in the three that follow
-	readQueues [2][]Query                // by readKind: the core is not asked yet
-	readsDue   bool                      // it is to be asked now
-	readRounds map[raft.ReadID]readRound // the core is asked
-	readable   []readyRead               // index known, waits until the stream of work has passed it
+	reads      Backlog                   // totals of the queries in the fields below
+	readQueues [2][]Query                // by readKind; no read index requested yet
+	readsDue   bool                      // request read indexes at the next output
+	readRounds map[raft.ReadID]readRound // read index requested
+	readable   []readyRead               // read index known, but not yet passed to the applier
 	known      knownIndex                // for bounded reads
 
-	dryRuns Backlog // given to the applier and not reported done
+	dryRuns Backlog // passed to the applier and not yet reported done
 
 	emitted     raft.Index // last index given to the applier
 	emittedTerm raft.Term
-	leaderAt    raft.Index         // what the leader said last that it has applied
-	config      raft.Configuration // in force at emitted
-	configured  raft.Index         // of the entry that config is from; 0: from a snapshot
+	leaderAt    raft.Index         // the applied index that the leader last reported
+	config      raft.Configuration // the configuration as of emitted
+	configured  raft.Index         // index of config's entry; 0 if it came from a snapshot
 	applied     Applied
-	unapplied   uint64 // bytes given to the applier and not reported done
+	unapplied   uint64 // bytes passed to the applier and not yet reported done
 
 	snapshot    raft.SnapshotMeta // newest known to be on disk
-	dumpWait    int64             // ms to wait after failed dumps; 0 after a good one
-	snapshotAt  int64             // ms of ticks at the last dump or attempt
+	dumpWait    int64             // backoff after failed snapshots, in ms; 0 after a success
+	snapshotAt  int64             // value of ran at the last snapshot or attempt
 	cadence     cadence
 	dumping     bool
-	installing  int // snapshots that the applier is to install
+	installing  int // snapshot installations queued for the applier
 	dumpWanted  bool
-	dumpTickets []Ticket // wait for a dump that has not begun
-	// dumpingTickets wait for the dump under way. A later request gets a later
-	// one, with all that was acknowledged before.
+	dumpTickets []Ticket // waiting for a snapshot that has not started
+	// dumpingTickets wait for the snapshot in progress. Later requests wait for the next
+	// one, so that it includes everything acknowledged before them.
 	dumpingTickets []Ticket
-	tickPending    bool       // Ticks were proposed and are not applied yet
-	tickIndex      raft.Index // of the last of them; 0 until it is in the log
-	timers         int        // Ticks to propose next time; 0 counts as 1
+	tickPending    bool       // Tick commands were proposed and are not applied yet
+	tickIndex      raft.Index // index of the last such Tick; 0 until it is in the log
+	timers         int        // how many Ticks to propose next; 0 counts as 1
 
 	out Output
 
-	full        error  // why the local disk takes no more log than the present segment; nil while it does
+	full        error  // non-nil if the disk has no room for another log segment
 	othersFull  string // see Refuse
 	consistency consistency
 	upgrades    upgrades
@@ -221,35 +214,34 @@ type Replica struct {
 	pilot       pilot
 }
 
-// Backlog is what waits somewhere.
+// A Backlog counts the items and bytes in a queue.
 type Backlog struct{ count, bytes int }
 
-// Takes tells whether n bytes more may wait. One is always let in.
+// Takes reports whether another item of n bytes fits. An empty backlog accepts any size.
 func (b *Backlog) Takes(n, countMax, bytesMax int) bool {
 	return b.count == 0 || b.count < countMax && b.bytes+n <= bytesMax
 }
 
-// Add counts one of n bytes.
+// Add counts an item of n bytes.
 func (b *Backlog) Add(n int) { b.count, b.bytes = b.count+1, b.bytes+n }
 
 func (b *Backlog) remove(n int) { b.count, b.bytes = b.count-1, b.bytes-n }
 
-// Applied is how far the machine is.
+// Applied summarizes the state machine at its applied index.
 type Applied struct {
 	Index     raft.Index
-	Clock     int64 // ms, the log clock
+	Clock     int64 // the log clock, in ms
 	Digest    [16]byte
-	Version   int   // of the machine's semantics, in force
-	NextTimer int64 // ms of the log clock at which a replicated timer is due; 0 for none
+	Version   int   // the active machine version
+	NextTimer int64 // when the next timer is due on the log clock, in ms; 0 if none
 	Usage     luafsm.Usage
 
-	FailedTimers      int // that are kept
+	FailedTimers      int // failed timers that are retained
 	Migrating, Halted int // objects whose stepwise migration is running, or has failed
 	Autopilot         luafsm.Autopilot
 }
 
-// newReplica returns a replica that goes on from what was stored. machine is where
-// the restored machine stands.
+// newReplica returns a replica that resumes from the stored log and restored state machine.
 func newReplica(cfg Config, init raft.Initial, machine Applied) (*Replica, error) {
 	if cfg.TickMs == 0 {
 		cfg.TickMs = TickMs
@@ -275,7 +267,7 @@ func newReplica(cfg Config, init raft.Initial, machine Applied) (*Replica, error
 	}, nil
 }
 
-// random is splitmix64 over the seed.
+// random returns the next splitmix64 value.
 func (r *Replica) random() uint64 {
 	r.rand += 0x9e3779b97f4a7c15
 	z := r.rand
@@ -284,7 +276,7 @@ func (r *Replica) random() uint64 {
 	return z ^ (z >> 31)
 }
 
-// tick passes one tick of the election clock.
+// tick advances the replica's clock by one tick.
 func (r *Replica) tick() {
 	r.ran += r.cfg.TickMs
 	r.raft.Tick()
@@ -301,10 +293,10 @@ func (r *Replica) tick() {
 	}
 }
 
-// proposeTimerTick lets the leader push the log clock when a replicated timer
-// is due. The command Tick fires one timer, as each is to have a log index of its own. How
-// many are due isn't known here: while some are left, twice as many are proposed
-// as the last time; what finds no timer does nothing.
+// proposeTimerTick makes the leader advance the log clock when a replicated timer is due.
+// Each Tick command fires one timer, so that every timer gets its own log index. The number
+// of due timers is unknown here, so the number of Ticks doubles while any remain. A surplus
+// Tick does nothing.
 func (r *Replica) proposeTimerTick() {
 	if !r.IsLeader() || r.consistency.diverged || r.Refusal() != "" || r.tickPending {
 		return
@@ -321,13 +313,11 @@ func (r *Replica) proposeTimerTick() {
 	r.timers = min(2*max(r.timers, 1), timersMax)
 }
 
-// Step takes a message of a peer. back takes the answer to a forwarded request
-// to that peer.
+// Step handles a peer's message. If it is a forwarded request, back receives the response.
 func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 	switch {
 	case m.Raft != nil && m.Raft.Kind == raft.MsgAppend && len(m.Raft.Entries) > 0 && r.unapplied > r.budget.unapplied():
-		// As if it were lost: the leader probes, slowly, until the applier has
-		// caught up (scenario 28).
+		// Drop the message. The leader falls back to probing until the applier catches up.
 		return nil
 	case m.Raft != nil:
 		if m.Raft.From != m.From || m.Raft.To != r.cfg.Self.ID {
@@ -359,11 +349,11 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 	return nil
 }
 
-// JoinRequest is what this member should send all others now, to be let in, or nil.
-// It asks while it is in no configuration, or hears of no leader, unless it was
-// removed. Without a leader the configuration that it has may be one that was never
-// committed: then nobody else knows of it, and nobody would ever send it anything
-// (seed 1141 of internal/test/simulator). A leader that knows it does nothing.
+// JoinRequest returns the request that this member should now send to all others, or nil.
+// Unless it was removed, a member asks to join while it is not in the configuration or
+// knows no leader. In the latter case its configuration may never have been committed, so
+// that no other member knows of it or would ever contact it. A leader that already knows
+// the member ignores the request.
 func (r *Replica) JoinRequest() *raft.Member {
 	config, me := r.raft.Configuration(), r.cfg.Self
 	if _, in := config.Member(me.ID); in && r.raft.Leader() != 0 || config.WasRemoved(me.ID) {
@@ -375,11 +365,10 @@ func (r *Replica) JoinRequest() *raft.Member {
 	return &me
 }
 
-// join lets a node in as a learner or observer. It asks again until it finds
-// itself in a configuration, so every refusal for now is just not answered. Names
-// are unique among those that answer: a node with the name of one is told so.
-// It takes the place of a learner or observer of its name that does not answer, as
-// after a restart without data; a voter counts until it is replaced (autopilot.go).
+// join adds a node as a learner or observer. The node retries until it is a member, so
+// temporary failures get no response. Names are unique among live members, and a node whose
+// name is taken is rejected. An unresponsive learner or observer of the same name is
+// replaced, as after a restart without data; a voter stays until autopilot.go replaces it.
 func (r *Replica) join(from raft.ID, m raft.Member) error {
 	if m.ID != from || (m.Role != raft.Learner && m.Role != raft.Observer) {
 		return fmt.Errorf("join of %v as %d from %v: %w", m.ID, m.Role, from, raft.ErrBadMessage)
@@ -413,64 +402,60 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 	return err
 }
 
-// answers tells, at the leader, whether a member answered within an election
-// timeout.
+// answers reports whether a member has responded to this leader within an election timeout.
 func (r *Replica) answers(id raft.ID) bool {
 	return id == r.cfg.Self.ID || slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.ID == id && f.Alive })
 }
 
-// LostPeer says that the connection to a peer broke: calls that it was to answer
-// have an unknown outcome, and if it was the leader an election may be near
-// (scenario 83).
+// LostPeer handles a broken connection to a peer. Calls forwarded to it fail with an
+// unknown outcome, and if it was the leader, an election may start early.
 func (r *Replica) LostPeer(id raft.ID) {
 	r.dropForwards("the connection to the leader broke; outcome unknown", func(f *forwarded) bool { return f.to == id })
 	r.raft.LostPeer(id)
 }
 
-// notForwarded says that a forwarded request did not leave: nothing happened.
+// notForwarded fails a forwarded request that could not be sent, and so had no effect.
 func (r *Replica) notForwarded(id uint64) {
 	if _, ok := r.forwards[id]; ok {
 		r.fail(r.endForward(id), command.CodeNoLeader, "there is no connection to the leader")
 	}
 }
 
-// IsLeader tells whether this member leads and takes proposals.
+// IsLeader reports whether this member is the leader.
 func (r *Replica) IsLeader() bool { return r.raft.State() == raft.Leader }
 
-// Committed is the newest configuration that is committed. The one in force, which
-// Configuration returns, may not be yet. Output.Changed tells of both.
+// Committed returns the latest committed configuration, whereas Configuration may return an
+// uncommitted one. Output.Changed reports changes to either.
 func (r *Replica) Committed() raft.Configuration { return r.config }
 
-// Behind tells whether this member lacks entries that the leader has applied.
+// Behind reports whether this member lacks entries that the leader has applied.
 func (r *Replica) Behind() bool { return !r.IsLeader() && r.emitted < r.leaderAt }
 
-// Applying tells whether the machine lacks committed entries, or may lack those from
-// before this member's term.
+// Applying reports whether committed entries, including any from earlier terms, may still
+// be unapplied.
 func (r *Replica) Applying() bool {
 	return r.emittedTerm != r.Term() || r.applied.Index < r.emitted
 }
 
-// Clock is the replica's own time, which deadlines of tickets are measured by: ms
-// of ticks.
+// Clock returns the time since the start in ms, counted in ticks. Ticket deadlines use it.
 func (r *Replica) Clock() int64 { return r.ran }
 
-// Applied is how far the machine is.
+// Applied returns the applier's latest report of the state machine.
 func (r *Replica) Applied() Applied { return r.applied }
 
-// Snapshot is the newest snapshot on disk.
+// Snapshot returns the newest snapshot on disk.
 func (r *Replica) Snapshot() raft.SnapshotMeta { return r.snapshot }
 
-// tell sends a message other than raft's to a peer.
+// tell queues a non-raft message for a peer.
 func (r *Replica) tell(to raft.ID, m wire.PeerMessage) {
 	r.out.peer = append(r.out.peer, peerSend{to, m})
 }
 
-// reply puts an answer out.
 func (r *Replica) reply(t Ticket, result []byte) {
 	r.out.answers = append(r.out.answers, answer{t, result})
 }
 
-// fail answers with an error that no log entry stands behind.
+// fail responds with an error that has no log index.
 func (r *Replica) fail(t Ticket, code command.Code, message string) {
 	if t.To == nil {
 		return

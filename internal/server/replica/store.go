@@ -9,49 +9,48 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Durability says what Saved stands for.
+// Durability defines what a completed save guarantees.
 type Durability uint8
 
 const (
 	Fsync  Durability = iota + 1 // on disk
-	Async                        // handed to the operating system; Driver.Tick makes it durable now and then
-	Memory                       // nowhere: only snapshots are kept, in a file system in memory
+	Async                        // written to the operating system; Driver.Tick syncs periodically
+	Memory                       // nothing; only snapshots are kept, in an in-memory file system
 )
 
-// Forgets tells whether the end of the process loses all that a member knew, its
-// vote and what it acknowledged included. Such a member must not come back as the
-// voter that it was: it draws a new id at each start, is let in as a learner, and
-// the old id counts until an operator removes it.
+// Forgets reports whether a member loses all its state, including its vote and acknowledged
+// entries, when its process exits. Such a member must not return as the same voter. It
+// picks a new id at each start and joins as a learner; the old id counts until it is
+// removed.
 func (d Durability) Forgets() bool { return d == Memory }
 
-// Store carries out what a replica wants stored, on a data directory. Save,
-// receive, compact and Sync belong to the goroutine of the replica; Dump,
-// Install and Fill may run on others.
+// A Store persists a replica's log and snapshots in a data directory. Save, receive,
+// compact and Sync run on the replica's goroutine; Dump, Install and Fill may run on
+// others.
 type Store struct {
 	dir        *persist.Dir
 	durability Durability
-	machine    luafsm.Options // of machines that are restored
+	machine    luafsm.Options // options for restored state machines
 	durable    raft.LSN
-	taken      raft.LSN // written to the log; above durable while it has no space
+	taken      raft.LSN // last save appended; ahead of durable while the disk is full
 	unflushed  bool
-	term       raft.Term // as given to Save last
+	term       raft.Term // as last passed to Save
 	vote       raft.ID
-	keptBytes  uint64 // see makeRoom; 0: any
+	keptBytes  uint64 // see makeRoom; 0 means no limit
 
-	mu       sync.Mutex // of what follows
+	mu       sync.Mutex // guards the fields below
 	receiver *persist.SnapshotReceiver
 	meta     raft.SnapshotMeta
 }
 
-// NewStore returns a store on a directory that was loaded. Machines that it
-// restores get the options.
+// NewStore returns a store for a loaded directory. Restored state machines use the options.
 func NewStore(dir *persist.Dir, d Durability, machine luafsm.Options) *Store {
 	return &Store{dir: dir, durability: d, machine: machine}
 }
 
-// Found writes the first entry of a log, which is the same at every founder, and
-// puts it into what was loaded. With data it does nothing: a crash came after it
-// and before the member stored its cluster.
+// Found bootstraps the log: it writes the first entry, which is identical on all initial
+// members, and adds it to rec. It does nothing if rec has data, as after a crash between
+// Found and storing the cluster id.
 func (s *Store) Found(rec *persist.Recovered, config raft.Configuration) error {
 	if rec.HasData() {
 		return nil
@@ -61,20 +60,19 @@ func (s *Store) Found(rec *persist.Recovered, config raft.Configuration) error {
 	return s.Save(raft.Save{HardState: &rec.HardState, Entries: rec.Entries})
 }
 
-// Durable is the last LSN that messages may rely on: with Fsync it is on disk, with Async the
-// operating system has it, but for terms, votes and configurations, which are on disk always.
+// Durable returns the last LSN that messages may rely on. With Fsync it is on disk. With
+// Async the operating system has it, and only terms, votes and configurations are on disk.
 func (s *Store) Durable() raft.LSN { return s.durable }
 
-// Save writes one save and, as the durability says, syncs. After
-// persist.ErrNoSpace the save is kept and not durable: messages that depend on it
-// do not leave, and Driver.Tick tells when it is. Any other error is final: the
-// member stops.
+// Save writes a save, and syncs it if the durability requires. After persist.ErrNoSpace the
+// save is retained but not durable; messages that depend on it are not sent, and
+// Driver.Tick reports when it becomes durable. Any other error is fatal.
 func (s *Store) Save(save raft.Save) error {
 	if s.durability == Memory {
 		s.taken, s.durable = save.LSN, save.LSN
 		return nil
 	}
-	// What found no space before may have been written since, and not synced.
+	// Saves that did not fit earlier may have been written since, but not synced.
 	sync := s.durability == Fsync || s.mustSync(save) || s.taken != s.durable
 	err := s.dir.Append(save)
 	if err == nil {
@@ -93,9 +91,9 @@ func (s *Store) Save(save raft.Save) error {
 	return nil
 }
 
-// reserve returns persist.ErrNoSpace while the disk has no space for more log
-// than fits the present segment. It is to be called now and then: it stores
-// what Save could not once there is space, and Durable then says so.
+// reserve returns persist.ErrNoSpace while the disk has no room for another log segment. It
+// must be called periodically: once there is room, it stores what Save could not, and
+// advances Durable.
 func (s *Store) reserve() error {
 	if s.durability == Memory {
 		return nil
@@ -113,9 +111,8 @@ func (s *Store) reserve() error {
 	return nil
 }
 
-// mustSync tells whether a save is synced in every mode that has a disk: a
-// member that may have lost its vote could give it twice, and one that lost a
-// configuration could count the wrong quorum.
+// mustSync reports whether a save must be synced even with Async. A member that lost its
+// vote could vote twice, and one that lost a configuration could count the wrong quorum.
 func (s *Store) mustSync(save raft.Save) bool {
 	sync := save.Reset != nil
 	if hs := save.HardState; hs != nil {
@@ -128,13 +125,11 @@ func (s *Store) mustSync(save raft.Save) bool {
 	return sync
 }
 
-// space is what is known of the space for the log without looking again: nil or
-// persist.ErrNoSpace.
+// space returns the result of the last space check: nil or persist.ErrNoSpace.
 func (s *Store) space() error { return s.dir.Space() }
 
-// Sync makes durable what an asynchronous store has written. After
-// persist.ErrNoSpace that holds for all that was acknowledged: what found no space
-// never was.
+// Sync makes the writes of an Async store durable. Even after persist.ErrNoSpace, all
+// acknowledged entries are durable, since those that did not fit were never acknowledged.
 func (s *Store) Sync() error {
 	if !s.unflushed {
 		return nil
@@ -144,7 +139,7 @@ func (s *Store) Sync() error {
 	return err
 }
 
-// compact gives up log records up to an index that a snapshot covers.
+// compact discards log records up to an index that a snapshot covers.
 func (s *Store) compact(upTo raft.Index) error {
 	if s.durability == Memory {
 		return nil
@@ -152,7 +147,7 @@ func (s *Store) compact(upTo raft.Index) error {
 	return s.dir.Compact(upTo)
 }
 
-// makeRoom drops the snapshots in memory before another one begins, unless they are small.
+// makeRoom drops the in-memory snapshots before a new one starts, unless they are small.
 func (s *Store) makeRoom() error {
 	if s.keptBytes == 0 || s.dir.SnapshotBytes() <= s.keptBytes {
 		return nil
@@ -160,9 +155,9 @@ func (s *Store) makeRoom() error {
 	return s.dir.DropSnapshots()
 }
 
-// receive stores parts of a snapshot that is on its way. drop comes before the
-// chunks: the transfer they begin is another one. A chunk that can't be stored
-// ends the receipt; the core sees no progress and the leader starts again.
+// receive stores chunks of an incoming snapshot. If drop is set, it first aborts the
+// previous transfer. If a chunk can't be stored, the transfer stalls and the leader
+// restarts it.
 func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 	if len(chunks) == 0 && !drop {
 		return nil
@@ -195,14 +190,14 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 	return nil
 }
 
-// Install restores a machine from the snapshot that arrived and finishes its receipt. In
-// this order: a member does not start on a snapshot that makes no machine.
+// Install restores a state machine from the received snapshot and only then commits the
+// file, so that a member never restarts from a snapshot that can't be restored.
 func (s *Store) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return s.InstallOver(meta, nil)
 }
 
-// InstallOver is Install for a member that has no memory for two machines. Unless discard is
-// nil, it calls that once the snapshot is known to be intact, before it restores.
+// InstallOver is like Install, for a member without the memory for two state machines. It
+// calls discard, if not nil, after verifying the snapshot and before restoring it.
 func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Machine, error) {
 	s.mu.Lock()
 	r, got := s.receiver, s.meta
@@ -232,7 +227,7 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 	return m, r.Finish()
 }
 
-// Restore reads a machine from a snapshot.
+// Restore reads a state machine from a snapshot.
 func (s *Store) Restore(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	r, err := s.dir.OpenSnapshot(meta)
 	if err != nil {
@@ -262,11 +257,11 @@ func (s *Store) Dump(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMe
 	return w.Finish()
 }
 
-// Fill reads the bytes of a chunk that is to be sent.
+// Fill loads the data of an outgoing snapshot chunk.
 func (s *Store) Fill(c *raft.SnapshotChunk) error {
 	c.Data = make([]byte, c.Length)
 	if c.Length == 0 {
-		return nil // asks whether all that arrived was installed
+		return nil // an empty chunk asks whether the snapshot was installed
 	}
 	n, err := s.dir.ReadRaw(c.Meta, c.Offset, c.Data)
 	if err != nil {

@@ -12,17 +12,16 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// inflight is an entry that this replica proposed as leader and whose outcome is not
-// known yet.
+// An inflight is an entry that this replica proposed as leader, with an unknown outcome.
 type inflight struct {
 	first, last raft.Index
 	term        raft.Term
 	tickets     []Ticket
 	runs        []Run
-	proposedAt  uint64 // ms of the monotonic clock
+	proposedAt  uint64 // on the monotonic clock, in ms
 }
 
-// forwarded is a request that waits for the leader's answer.
+// forwarded is a request that is waiting for the leader's response.
 type forwarded struct {
 	ticket Ticket
 	to     raft.ID
@@ -30,13 +29,14 @@ type forwarded struct {
 	bytes  int
 }
 
-// Submit takes a client's request. The answer comes out of Output, of the
-// Applier, or of the read pool, exactly once, at the latest around the deadline.
+// Submit accepts a client's request. Exactly one response follows, from the Driver, the
+// Applier or the reader pool, no later than about the deadline.
 func (r *Replica) Submit(to Replier, req wire.Request) {
 	r.submit(r.ticket(to, req), req, false)
 }
 
-// Ticket is for a request that the host answers itself: it has the deadline that Submit would set.
+// Ticket returns the ticket that Submit would use, for a request that the host serves
+// itself.
 func (r *Replica) Ticket(to Replier, req wire.Request) Ticket { return r.ticket(to, req) }
 
 func (r *Replica) ticket(to Replier, req wire.Request) Ticket {
@@ -47,8 +47,8 @@ func (r *Replica) ticket(to Replier, req wire.Request) Ticket {
 	return Ticket{To: to, ID: req.ID, Deadline: r.ran + min(wait, TimeoutMaxMs)}
 }
 
-// submit handles a request. One that was forwarded here is never forwarded
-// again (scenario 25: a proxy loop kept RedisRaft busy for ever).
+// submit handles a request. A forwarded request is never forwarded again, to rule out
+// loops.
 func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 	if r.refuses(t, req.Op, wasForwarded) {
 		return
@@ -102,8 +102,8 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 		r.fail(t, command.CodeNoLeader, "no leader is known; an election may be in progress")
 		return
 	case len(req.Payload) > OpenBytesMax:
-		// Around the limit of frames it would be too long as the leader's, under a
-		// longer id: the leader would break the connection, and all that is on it.
+		// With the longer forwarding id, the frame could exceed the size limit. The leader
+		// would then close the connection, failing every request on it.
 		r.fail(t, command.CodeBadArgument, commandTooLarge(len(req.Payload)))
 		return
 	case len(r.forwards) >= ForwardedMax:
@@ -125,7 +125,7 @@ func (r *Replica) sendForward(t Ticket, req wire.Request) {
 	r.tell(leader, wire.PeerMessage{Forward: &req})
 }
 
-// logged is a request's command as the log has it: with the login of its sender.
+// logged returns a request's command in its log form, which includes the sender's login.
 func logged(req wire.Request) []byte {
 	if req.Login == "" {
 		return req.Payload
@@ -133,8 +133,7 @@ func logged(req wire.Request) []byte {
 	return command.AppendBy(nil, req.Login, req.Payload)
 }
 
-// submitCommand proposes a command, a deploy after it was tried out: dryRunDone goes
-// on with it.
+// submitCommand proposes a command. A deploy gets a dry run first; see dryRunDone.
 func (r *Replica) submitCommand(t Ticket, req wire.Request) {
 	r.considerUpgrade()
 	head, err := req.ReadHead()
@@ -148,8 +147,8 @@ func (r *Replica) submitCommand(t Ticket, req wire.Request) {
 	case head.Command.Since() > max(r.applied.Version, 1):
 		r.fail(t, command.CodeBadArgument, fmt.Sprintf("%s requires machine version %d: upgrade all members first (see 'syncsh status')", head.Command, head.Command.Since()))
 	case deploy && r.emittedTerm != r.Term():
-		// An earlier try may be among what the old leader committed and this one has not
-		// applied: what a dry run or lint finds would say that nothing happened.
+		// An earlier attempt may be committed but not yet applied here. An error from the
+		// dry run or lint would then wrongly imply that nothing happened.
 		r.fail(t, command.CodeOverloaded, "the new leader is still applying its log; safe to retry")
 	case deploy:
 		r.tryOut(DryRun{Ticket: t, Payload: logged(req), Propose: true})
@@ -158,16 +157,16 @@ func (r *Replica) submitCommand(t Ticket, req wire.Request) {
 	}
 }
 
-// propose puts a command into the open batch, now or when it is admitted.
+// propose adds a command to the open batch, now or when it is admitted.
 func (r *Replica) propose(p proposal) {
 	switch {
 	case r.consistency.diverged:
 		r.refuse(p, command.CodeNoLeader, r.outOfService())
 		return
-	case len(p.payload) > OpenBytesMax: // there will never be room
+	case len(p.payload) > OpenBytesMax: // can never fit
 		r.refuse(p, command.CodeBadArgument, commandTooLarge(len(p.payload)))
 		return
-	case r.Refusal() != "": // a deploy whose dry run was under way
+	case r.Refusal() != "": // the disk filled up during a deploy's dry run
 		r.fail(p.ticket, command.CodeOverloaded, r.Refusal())
 		return
 	case r.openBytes+len(p.payload) > OpenBytesMax:
@@ -184,8 +183,8 @@ func commandTooLarge(n int) string {
 	return fmt.Sprintf("command of %d bytes, at most %d are possible", n, OpenBytesMax)
 }
 
-// refuse ends a proposal that does not enter the log. If it is a tick, the next
-// one may be proposed: timers would wait for ever for one that is nowhere.
+// refuse rejects a proposal that will not enter the log. If it is a Tick, refuse allows
+// another to be proposed; otherwise timers would wait for it forever.
 func (r *Replica) refuse(p proposal, code command.Code, message string) {
 	if p.tick {
 		r.tickPending = false
@@ -193,7 +192,7 @@ func (r *Replica) refuse(p proposal, code command.Code, message string) {
 	r.fail(p.ticket, code, message)
 }
 
-// tryOut has the applier try a command out.
+// tryOut queues a dry run for the applier.
 func (r *Replica) tryOut(d DryRun) {
 	if !r.dryRuns.Takes(len(d.Payload), DryRunsMax, r.budget.Queue()) {
 		r.fail(d.Ticket, command.CodeOverloaded, "too many deploys and checks wait for a dry run")
@@ -203,8 +202,7 @@ func (r *Replica) tryOut(d DryRun) {
 	r.out.Work = append(r.out.Work, Work{Kind: WorkDryRun, DryRun: d, Clock: r.logClock()})
 }
 
-// dryRunDone answers a dry run, or proposes what was tried. Leadership may have
-// gone in between.
+// dryRunDone responds to a dry run, or proposes its command if this member is still leader.
 func (r *Replica) dryRunDone(d DryRun) {
 	dec := codec.NewDecoder(d.Result)
 	res, err := command.DecodeResult(&dec)
@@ -223,8 +221,7 @@ func (r *Replica) dryRunDone(d DryRun) {
 	}
 }
 
-// withValues answers with values of an earlier dry run when the command itself
-// succeeded.
+// withValues is a Replier that adds the values of a dry run to a successful result.
 type withValues struct {
 	to     Replier
 	values []byte
@@ -251,7 +248,7 @@ func (r *Replica) submitTransfer(t Ticket, payload []byte) {
 	r.reply(t, command.AppendOK(nil, uint64(r.emitted), nil))
 }
 
-// codeOf is what a caller is told of an error of the core.
+// codeOf maps a raft error to a client error code.
 func codeOf(err error) command.Code {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
@@ -262,7 +259,7 @@ func codeOf(err error) command.Code {
 	return command.CodeBadArgument
 }
 
-// flush closes the open batch into log entries.
+// flush turns the open batch into log entries.
 func (r *Replica) flush() {
 	r.admitQueued()
 	for open := r.open; len(open) > 0; {
@@ -278,7 +275,7 @@ func (r *Replica) flush() {
 	r.open, r.openBytes = emptied(r.open), 0
 }
 
-// emptied is a list ready for its next use. The memory of an unusually long one is not kept.
+// emptied clears a list for reuse, or returns nil if it has grown unusually large.
 func emptied[T any](list []T) []T {
 	const keptMax = 4096
 	if cap(list) > keptMax {
@@ -288,8 +285,8 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
-// proposeEntry makes one entry of calls. The buffer belongs to the log from then
-// on: the same bytes are sent and written.
+// proposeEntry proposes calls as one entry. The log takes ownership of the buffer, which is
+// sent and written without copying.
 func (r *Replica) proposeEntry(calls []proposal, bytes int) {
 	data := command.AppendBatchHead(make([]byte, 0, bytes), command.BatchHead{Clock: r.logClock(), Seed: r.random(), Count: len(calls)})
 	for i := range calls {
@@ -313,9 +310,8 @@ func (r *Replica) proposeEntry(calls []proposal, bytes int) {
 	r.pending = append(r.pending, inflight{first, last, term, tickets, r.runsOf(calls), r.mono})
 }
 
-// leadChanged follows the term and whether this member leads. Entries that it
-// proposed in an earlier term may still be committed by another leader, so a caller that
-// waits for them goes on waiting: "failed" could be wrong (scenario 26).
+// leadChanged handles a change of term or raft state. Entries proposed in an earlier term
+// may still be committed by another leader, so their callers keep waiting.
 func (r *Replica) leadChanged() {
 	term, state := r.raft.Term(), r.raft.State()
 	if term == r.wasTerm && state == r.wasState {
@@ -331,8 +327,8 @@ func (r *Replica) leadChanged() {
 		r.takeOverClock()
 	}
 	if r.wasTerm != term {
-		// The old leader may never answer; with a session the caller asks again. A
-		// transfer makes it step down, and its answer is on the way.
+		// The old leader may never respond; callers with a session will retry. Transfer
+		// requests are kept, since they cause the change and their response is on its way.
 		r.dropForwards("the leader changed; outcome unknown", func(f *forwarded) bool { return f.to != r.Leader() && f.op != wire.OpTransfer })
 	}
 	if r.wasState == raft.Leader {
@@ -342,7 +338,7 @@ func (r *Replica) leadChanged() {
 	r.wasTerm, r.wasState = term, state
 }
 
-// stamped is the newest stamp in the log that is not applied yet, 0 if there is none.
+// stamped returns the newest timestamp among the unapplied entries, or 0 if there is none.
 func (r *Replica) stamped() int64 {
 	for _, e := range slices.Backward(r.raft.Behind(r.applied.Index)) {
 		if e.Kind != raft.EntryBatch {
@@ -356,7 +352,7 @@ func (r *Replica) stamped() int64 {
 	return 0
 }
 
-// claim finds who waits for a committed entry.
+// claim returns the tickets waiting for a committed entry, and fails those it overwrote.
 func (r *Replica) claim(e raft.Entry) (tickets []Ticket, runs []Run) {
 	is := func(f *inflight) bool { return f.first == e.First() && f.last == e.Index && f.term == e.Term }
 	for len(r.pending) > 0 && r.pending[0].first <= e.Index {
@@ -383,17 +379,15 @@ func (r *Replica) claim(e raft.Entry) (tickets []Ticket, runs []Run) {
 	return tickets, runs
 }
 
-// overwritten answers those whose entry lost its place to another one: it can
-// never be committed.
+// overwritten fails the calls of an entry that was replaced and can never be committed.
 func (r *Replica) overwritten(f inflight) {
 	for _, t := range f.tickets {
 		r.fail(t, command.CodeNoLeader, "a new leader overwrote the call's log entry; nothing happened")
 	}
 }
 
-// covered answers those whose entry, or another one in its place, is part of a
-// snapshot that was installed: which of the two nobody can tell (scenario 26;
-// seed 102 of internal/test/simulator was told that nothing had happened).
+// covered fails the calls whose indexes are covered by an installed snapshot. Their outcome
+// is unknown, since the snapshot may include either their entry or one that replaced it.
 func (r *Replica) covered(by raft.Index) {
 	for _, flights := range []*[]inflight{&r.pending, &r.fromEarlierTerms} {
 		*flights = slices.DeleteFunc(*flights, func(f inflight) bool {
@@ -408,7 +402,7 @@ func (r *Replica) covered(by raft.Index) {
 	}
 }
 
-// expire answers what has waited past its deadline.
+// expire fails the requests whose deadlines have passed.
 func (r *Replica) expire() {
 	const unknown = "no answer in time; outcome unknown"
 	r.dropForwards(unknown, func(f *forwarded) bool { return f.ticket.Deadline <= r.ran })
@@ -436,8 +430,8 @@ func (r *Replica) expire() {
 	r.expireReads()
 }
 
-// dropForwards answers some of the forwarded requests, in the order in which
-// they were forwarded: nothing may follow the order of a Go map.
+// dropForwards fails the selected forwarded requests. It does so in forwarding order, since
+// map order would break determinism.
 func (r *Replica) dropForwards(message string, drop func(*forwarded) bool) {
 	var ids []uint64
 	for id, f := range r.forwards {
