@@ -6,14 +6,15 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Admission control. Whatever enters the log must be applied, and every later call
-// waits for it. So the leader admits only as much work as the applier is estimated to
-// finish within a short budget (cost.go). The excess waits outside the log in one queue
-// per client, where it can still be reordered, rejected or dropped.
+// Admission control. Whatever enters the log must be applied, and every later call waits
+// for it. So the leader admits only as much work as the applier is estimated to finish
+// within a short budget (cost.go). The excess waits outside the log in one queue per
+// client, where it can still be reordered, rejected or dropped.
 //
-// The queues take turns of equal estimated time, on two paths: one for those whose next call
-// is cheap, one for the rest. So the latency of a cheap call does not depend on how many clients
-// wait with expensive ones. The paths have separate budgets: neither starves the other.
+// The queues take turns of equal estimated time, on two paths: an express path for queues
+// whose next call is cheap, and a regular one. So the latency of a cheap call does not
+// depend on how many expensive calls wait. The paths have separate budgets, so neither
+// starves.
 
 const (
 	// workBudgetNs bounds the estimated work that each path has admitted and the applier
@@ -25,8 +26,8 @@ const (
 	cheapNs = 1 * nsPerMs
 	// turnNs is the estimated work of one client's turn, and of one log entry.
 	turnNs = 10 * nsPerMs
-	// queuedCallsMax and OpenBytesMax bound the queues. A client with nothing queued may
-	// use twice as much, so that those who fill them do not lock it out.
+	// queuedCallsMax and OpenBytesMax bound the queues. A client with nothing queued gets
+	// twice the limit, so that clients who fill the queues can't lock it out.
 	queuedCallsMax = 1 << 17
 	// answerMarginMs plus two commit latencies is what a call needs from admission to its
 	// response. With less time left it is rejected: "nothing happened" is more useful than
@@ -38,7 +39,7 @@ const (
 	nsPerMs = 1_000_000
 )
 
-// path is how a call was admitted.
+// A path is one of the two admission classes.
 type path uint8
 
 const (
@@ -52,8 +53,8 @@ type admission struct {
 	costs    costs
 	work     [paths]int64 // ns, by path: admitted and not yet applied
 	commitMs int64        // smoothed time from proposal to commit
-	window   window       // of uncommitted bytes; see window.go
-	next     path         // whose queues go first: the paths share the window
+	window   window       // limits uncommitted bytes; see window.go
+	next     path         // the path to serve first, since both share the window
 
 	queues map[uint64]*clientQueue // none is empty
 	turns  [paths][]*clientQueue   // the same queues, in round-robin order
@@ -62,7 +63,7 @@ type admission struct {
 	applierBound bool // admission last stopped for the applier, rather than for the network
 }
 
-// clientQueue holds one client's waiting calls in the order in which it made them.
+// A clientQueue holds one client's waiting calls, in the order in which it made them.
 type clientQueue struct {
 	client uint64
 	calls  []queuedCall
@@ -73,12 +74,12 @@ type clientQueue struct {
 
 type queuedCall struct {
 	proposal
-	since   int64  // ms of ticks
-	serial  uint64 // in its session; 0: it has none
-	retryBy int64  // ms of ticks; not 0 after it was answered with a timeout
+	since   int64  // arrival time, on Replica.Clock
+	serial  uint64 // sequence number in its session; 0 without a session
+	retryBy int64  // once the call has timed out, how long its place is kept
 }
 
-// Abandoner is a Replier whose client can disconnect. Its queued calls are then dropped.
+// An Abandoner is a Replier whose client can disconnect, which drops its queued calls.
 type Abandoner interface{ Gone() bool }
 
 // mayAdmit reports whether more work may enter the log on a path now.
@@ -116,13 +117,13 @@ func (r *Replica) admit(p proposal) {
 	a.enqueue(q, queuedCall{proposal: p, since: r.ran, serial: serialOf(p.payload)})
 }
 
-// enqueue keeps a session's calls in the order of their serials. A retry takes the place of
-// the attempt that timed out.
+// enqueue keeps a session's calls in sequence order. A retry replaces the attempt that
+// timed out.
 func (a *admission) enqueue(q *clientQueue, c queuedCall) {
 	a.queued.Add(len(c.payload))
 	at := len(q.calls)
 	q.pipelined = at > 0
-	if c.serial != 0 && at <= 2*command.SessionWindow { // a longer queue is not worth moving
+	if c.serial != 0 && at <= 2*command.SessionWindow { // too costly to reorder a longer queue
 		for at > 0 && q.calls[at-1].serial > c.serial {
 			at--
 		}
@@ -194,7 +195,7 @@ func (r *Replica) admitQueued() {
 	a.applierBound = !r.hasBudget(express) || !r.hasBudget(regular)
 }
 
-// committedAfter takes the commit latency of one of this leader's entries.
+// committedAfter records the commit latency of one of this leader's entries.
 func (a *admission) committedAfter(ms int64) {
 	if a.commitMs == 0 {
 		a.commitMs = ms
@@ -202,18 +203,18 @@ func (a *admission) committedAfter(ms int64) {
 	a.commitMs = (3*a.commitMs + ms) / 4
 }
 
-// expireQueued rejects the queued calls whose time is running out or whose client left.
+// expireQueued rejects queued calls that are near their deadline or whose client is gone.
 //
-// A pipeline that waits for the applier is an exception. Its client gives each attempt only a
-// part of the call's time, and rejecting some calls would reorder them. So they time out as
-// they would in the log, and stay queued for the client's retry.
+// Pipelined calls that wait for the applier are an exception. Their client gives each
+// attempt only part of the call's timeout, and rejecting some calls would reorder them. So
+// they time out as they would in the log, and stay queued for the client's retry.
 func (r *Replica) expireQueued() {
 	margin := answerMarginMs + 2*r.admission.commitMs
-	hopeless := 3 * r.admission.commitMs / 2 // however short a time the call had
+	hopeless := 3 * r.admission.commitMs / 2 // minimum margin, however short the call's timeout
 	r.rejectQueued(command.CodeOverloaded, "the leader has more work than it can finish in time; nothing happened", func(q *clientQueue, c *queuedCall) bool {
 		t := &c.ticket
 		switch client, ok := t.To.(Abandoner); {
-		case t.To == nil: // the leader's own, or one that timed out
+		case t.To == nil: // the leader's own command, or a call that timed out
 			return c.retryBy != 0 && c.retryBy <= r.ran
 		case ok && client.Gone():
 			return true

@@ -17,7 +17,7 @@ import (
 
 const (
 	// replaceAfterMs is how long a voter must be down, and a learner of the same name
-	// healthy, for the learner to replace it. The name says that this is intended.
+	// healthy, before the learner replaces it. The shared name shows that this is intended.
 	replaceAfterMs = 500
 	// stableAfterMs is how long any other learner must be healthy to be promoted.
 	stableAfterMs = 3000
@@ -25,11 +25,11 @@ const (
 	removeAfterMs = 3 * 24 * 3600 * 1000
 )
 
-// roster is what the policy decides on.
+// A roster is the policy's input.
 type roster struct {
-	voters      int // the target
+	voters      int // target number of voters
 	deadAfterMs int64
-	upgrading   bool // the leader runs a newer machine version than the one in force
+	upgrading   bool // the leader supports a newer machine version than the active one
 	members     []standing
 }
 
@@ -70,20 +70,21 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 			return raft.ConfigChange{Demote: []raft.ID{dead.ID}, Promote: []raft.ID{best.ID}},
 				fmt.Sprintf("demoting %s, which has been down for %d s, and promoting %s", dead.Name, dead.downMs/1000, best.Name)
 		}
-		// An even number of voters tolerates no more failures than one voter fewer, and has one
-		// more that can fail. So it is only passed through, unless it is the target.
+		// An even number of voters tolerates no more failures than one fewer, and has one
+		// more that can fail. So it is only an intermediate step, unless it is the target.
 		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
 			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter %d of %d", best.Name, n, r.voters)
 		}
 	}
 
 	for _, l := range learners {
-		// It was demoted while its replacement was still catching up.
+		// The learner may be a voter that was demoted while its replacement was catching
+		// up.
 		replaces := func(m standing) bool { return m.Name == l.Name && m.Name != "" && m.healthyMs >= replaceAfterMs }
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v), whose name a new node has taken", l.Name, l.ID)
 		}
-		// After an outage of the whole cluster it gets as long to respond as a voter does.
+		// After a full cluster outage, a demoted member gets as long to respond as a voter.
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}

@@ -18,37 +18,37 @@ import (
 //     but only to a time that a majority of the voters has reached.
 
 const (
-	// slewPart: the log clock runs a twentieth faster or slower until it agrees with the
-	// wall clocks.
+	// slewPart sets the slew rate: the log clock runs 1/20 faster or slower until it agrees
+	// with the wall clocks.
 	slewPart = 20
 	// agreeMs is how far apart two clocks may be and still agree. It covers the time that a
 	// report takes to arrive.
 	agreeMs = 1000
 	// skewAlarmMs is the difference between clocks that is reported as a fault.
 	skewAlarmMs = 10_000
-	// quorumWaitMs is how long a new leader waits for more reports if those of a majority
-	// disagree. A call stamped before a jump would have its ttl cut short by it.
+	// quorumWaitMs is how long a new leader waits for more reports if the first majority
+	// disagrees. A call stamped just before a jump would have its TTL cut short.
 	quorumWaitMs = 1000
 )
 
 // clocks is the leader's view of the voters' wall clocks. They are kept as offsets from its
 // monotonic clock, in ms, so that they stay current between reports.
 type clocks struct {
-	// A majority of the voters has reached low, and a majority has not passed high. They are
-	// equal if an odd number of voters has reported. Valid if known.
+	// A majority of the voters has reached low, and a majority has not passed high. The two
+	// are equal if an odd number of voters has reported, and valid only if known is set.
 	low, high int64
 	known     bool
-	own       int64 // this member's wall clock when they were computed
+	own       int64 // this member's offset when they were computed
 
-	since   int64 // ms of ticks at the election
-	unsure  bool  // this leader's wall clock disagrees with the log clock: it stamps nothing yet
+	since   int64 // time of the election, on Replica.Clock
+	unsure  bool  // the leader's wall clock disagrees with the log clock; stamp nothing yet
 	mayJump bool  // until all voters have reported, or a majority has confirmed this leader's clock
 }
 
-// SetClocks tells what the clocks show, in ms; it is called after the inputs that
-// follow have arrived. The monotonic one runs since the start of the process
-// and is never late: leases and bounded reads rest on it, not on ticks, of which a
-// process that stood still sees one. The wall clock may jump.
+// SetClocks sets the wall and monotonic clocks, in ms. The host must read them after the
+// inputs that follow have arrived. The monotonic clock counts from process start and must
+// never lag. Leases and bounded reads rely on it rather than on ticks, which a paused
+// process misses. The wall clock may jump.
 func (r *Replica) SetClocks(wall int64, monotonic uint64) {
 	monotonic = max(r.mono, monotonic)
 	passed := 1000 * int64(monotonic-r.mono)
@@ -65,14 +65,14 @@ func (r *Replica) SetClocks(wall int64, monotonic uint64) {
 	r.raft.SetTime(r.mono)
 }
 
-// logClock is what this member would stamp, in ms.
+// logClock returns the timestamp that this member would give an entry, in ms.
 func (r *Replica) logClock() int64 { return r.now / 1000 }
 
 func agree(a, b int64) bool { return max(a-b, b-a) <= agreeMs }
 
-// trueTime is the leader's best estimate of the time: the log clock, unless a majority of
-// the voters is ahead of it or behind it. If its own wall clock agrees with that, it is used,
-// as it has no delay in it.
+// trueTime returns the leader's best estimate of the time: the log clock, unless a majority
+// of the voters is ahead of or behind it. If the leader's wall clock agrees with the
+// estimate, it is preferred, because it includes no network delay.
 func (r *Replica) trueTime() int64 {
 	t := r.logClock()
 	if c := &r.clocks; c.known {
@@ -86,7 +86,7 @@ func (r *Replica) trueTime() int64 {
 
 // takeOverClock starts a new leader's log clock.
 func (r *Replica) takeOverClock() {
-	r.now = max(r.now, 1000*r.stamped()) // stamps never fall
+	r.now = max(r.now, 1000*r.stamped()) // timestamps never decrease
 	r.clocks = clocks{since: r.ran, unsure: !agree(r.logClock(), r.wall), mayJump: true}
 	r.now = max(r.now, 1000*r.trueTime())
 	r.compareClocks()
@@ -146,7 +146,7 @@ func majorityRange(config raft.Configuration, values map[raft.ID]int64) (low, hi
 	return low, high, ok
 }
 
-// ClockSettled reports whether the leader's log clock is past the point at which it may jump.
+// ClockSettled reports whether the leader's log clock can no longer jump.
 func (r *Replica) ClockSettled() bool { return !r.clocks.mayJump }
 
 // ClockSkew describes the clocks that the leader finds wrong. It is empty if there are none,
@@ -176,7 +176,7 @@ func (r *Replica) ClockSkew() string {
 	return strings.Join(wrong, "; ")
 }
 
-// span formats a duration in its largest unit of which it has at least two.
+// span formats a duration in the largest unit that fits at least twice.
 func span(ms int64) string {
 	for _, unit := range []struct {
 		name string

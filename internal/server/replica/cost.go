@@ -9,12 +9,12 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// What a call costs is known only after it ran. The leader estimates it from the time
-// that its applier took for the same client's earlier calls of the same method.
+// A call's cost is known only after it has run. The leader estimates it from the time that
+// its applier took for the same client's earlier calls of the same method.
 //
-// A wrong estimate is multiplied by the number of calls admitted on it, so it is trusted
-// gradually, as in TCP's slow start: for windowGrowth times as many calls at once as were
-// in flight when it was last confirmed. Further calls are charged unknownNs.
+// The error in an estimate is multiplied by the number of calls admitted on it. So, as in
+// TCP slow start, an estimate is trusted only for windowGrowth times as many concurrent
+// calls as were in flight when it was last confirmed. Further calls are charged unknownNs.
 
 const (
 	// unknownNs is charged for a call without a trusted estimate. It is of the order of the
@@ -26,11 +26,11 @@ const (
 	// costsMax bounds the estimates. When it is reached all are forgotten, and those still in
 	// use are relearned within a few commits.
 	costsMax = 1 << 15
-	// targetBytesMax bounds the encoded names of an object and a method. Longer ones do not exist.
+	// targetBytesMax bounds the encoded object and method names; no valid pair is longer.
 	targetBytesMax = 160
 )
 
-// Clients are told apart by their session, which survives forwarding and reconnects.
+// Clients are identified by their session, which survives forwarding and reconnects.
 // Commands outside a session share these ids.
 const (
 	noSession      = 0
@@ -54,7 +54,7 @@ func (m *mean) add(ns int64, calls int) {
 type cost struct {
 	costKey
 	own      mean
-	method   *mean // of all calls of methods with this name; used until own has a measurement
+	method   *mean // across all methods with this name; used until own has a measurement
 	inFlight int   // admitted and not yet applied
 	window   int   // how many of those the estimate is trusted for
 }
@@ -64,11 +64,11 @@ type costKey struct {
 	target string
 }
 
-// costs are a leader's estimates.
+// costs holds a leader's estimates.
 type costs struct {
 	byKey    map[costKey]*cost
 	byMethod map[string]*mean
-	last     *cost // spares a pipelined client the lookup
+	last     *cost // saves the lookup for a pipelined client
 }
 
 // costOf returns the client of a command in the log's encoding, and its estimate.
@@ -96,8 +96,8 @@ func (r *Replica) costOf(cmd []byte) (client uint64, c *cost) {
 	return client, c
 }
 
-// classify returns who sent a command and the bytes that name its object and method. For
-// commands other than calls both names are the command's kind.
+// classify returns a command's client and the bytes that name its object and method. For
+// commands other than calls, both names are the command's kind.
 func classify(cmd []byte) (client uint64, target, method []byte) {
 	_, cmd = command.DecodeBy(cmd)
 	kind := cmd[min(len(cmd), 1):min(len(cmd), 2)]
@@ -106,7 +106,7 @@ func classify(cmd []byte) (client uint64, target, method []byte) {
 	switch {
 	case err != nil, h.Kind == command.Tick:
 		return leaderItself, kind, kind
-	case h.Kind == command.Open && h.Session != 0: // its first call must not overtake it
+	case h.Kind == command.Open && h.Session != 0: // the session's first call must not overtake its Open
 		client = h.Session
 	case h.Kind == command.Open:
 		return openingSession, kind, kind
@@ -139,8 +139,8 @@ func (c *cost) mean() int64 {
 	return max(int64(m.ns/m.calls), 1)
 }
 
-// path returns the path of the next call. Until it is measured to be expensive a call gets
-// the benefit of the doubt, which its higher charge keeps short.
+// path returns the path for the next call. A call is presumed cheap until measured; its
+// higher charge limits the harm if it is not.
 func (c *cost) path() path {
 	if c != nil && c.mean() > cheapNs {
 		return regular
@@ -161,7 +161,7 @@ func (c *cost) admit() int64 {
 	return ns
 }
 
-// charge is what admitted calls hold of a path's budget.
+// A charge is the part of a path's budget that admitted calls hold.
 type charge struct {
 	cost *cost
 	path path
@@ -206,7 +206,7 @@ func (r *Replica) runsOf(calls []proposal) (runs []Run) {
 func (r *Replica) measured(runs []Run) {
 	for _, run := range runs {
 		if run.term != r.wasTerm || r.wasState != raft.Leader {
-			continue // charged to an admission state that is gone
+			continue // charged in an earlier term of leadership
 		}
 		if c := run.cost; c != nil {
 			c.own.add(run.tookNs, run.calls)
@@ -221,12 +221,12 @@ func (r *Replica) measured(runs []Run) {
 // entry and after each run, with the number of calls since then and the machine's charges so far.
 type Stopwatch func(calls int, charged luafsm.Charges) int64
 
-// runTimer times the runs of the entry that the applier is at.
+// runTimer times the runs of the entry that is being applied.
 type runTimer struct {
 	stopwatch Stopwatch
 	machine   *luafsm.Machine
 	runs      []Run // not finished yet
-	done      int   // calls of runs[0]
+	done      int   // finished calls of runs[0]
 }
 
 func (t *runTimer) start(m *luafsm.Machine, runs []Run) {
@@ -235,7 +235,7 @@ func (t *runTimer) start(m *luafsm.Machine, runs []Run) {
 	}
 }
 
-// callEnded is told of each call of the entry, in order.
+// callEnded is called after each call of the entry.
 func (t *runTimer) callEnded() {
 	if t.done++; len(t.runs) > 0 && t.done == t.runs[0].calls {
 		t.runs[0].tookNs = t.stopwatch(t.done, t.machine.Charged())

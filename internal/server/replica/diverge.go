@@ -10,54 +10,50 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Replicas compare their states. About once a second the leader tells all the
-// digest at the index that it has applied; every voter answers all with its own
-// at that index, and at every multiple of digestEvery they do so unasked. Each
-// member judges itself only: when a majority of the voters has another digest
-// than this member, its state is wrong. It then stops serving and has raft fetch
-// a snapshot, which replaces the machine. docs/SAFETY.md says what that is
-// worth.
+// Divergence detection. About once a second the leader broadcasts the digest at its applied
+// index, and every voter broadcasts its own digest at that index. Voters also do so
+// unprompted at every multiple of digestEvery. Each member judges only itself: if a
+// majority of the voters has a different digest, it has diverged. It then stops serving and
+// has raft fetch a snapshot to replace its state. docs/SAFETY.md describes the guarantees.
 
 const (
-	// digestTicks is how often the leader asks; less than a second of the
-	// drivers' 20 ms.
+	// digestTicks is how often the leader starts a comparison: 0.8 s.
 	digestTicks = 40
-	// checksMax bounds the indexes under comparison. A replica that is behind
-	// keeps them until it gets there.
+	// checksMax bounds the indexes under comparison. A lagging replica keeps them until it
+	// has caught up.
 	checksMax = 128
 )
 
-// Divergence says where the state of this member was found to be another than
-// that of a majority of the voters.
+// A Divergence records where this member's state differed from the majority's.
 type Divergence struct {
-	After    raft.Index // the last index at which it agreed, or was restored
-	At       raft.Index // where it was found: it happened after After, not after At
-	Own      [16]byte   // digest at At
+	After    raft.Index // the last index at which the state agreed, or was restored
+	At       raft.Index // where it was detected; it arose in (After, At]
+	Own      [16]byte   // this member's digest at At
 	Majority [16]byte
-	Healed   raft.Index // of the snapshot that replaced the state; 0: not yet
+	Healed   raft.Index // index of the snapshot that replaced the state, or 0
 }
 
-// Consistency says how the state of this member compares with the others'.
+// Consistency describes how this member's state compares with the others'.
 type Consistency struct {
 	Agreed raft.Index // the last index at which a majority had the same digest
-	// Diverged: this member is out of service, and Last says why.
+	// Diverged means that this member is out of service; Last has the details.
 	Diverged bool
-	// Undecided: voters have different digests, and none is that of a majority.
-	// Nobody can tell who is right: all go on serving.
+	// Undecided means that the voters' digests differ and none has a majority. There is no
+	// way to know who is right, so all keep serving.
 	Undecided bool
-	Count     uint64     // of divergences since the start
-	Last      Divergence // if Count is not 0
+	Count     uint64     // divergences since the start
+	Last      Divergence // valid if Count is not 0
 }
 
 // digestCheck compares the digests at an index.
 type digestCheck struct {
 	index raft.Index
 	own   [16]byte
-	known bool // own is
-	asked bool // the applier was asked for it
-	tell  bool // the leader wants to know it
+	known bool // own is valid
+	asked bool // own was requested from the applier
+	tell  bool // the leader requested own
 	heard []digestVote
-	age   int // rounds of digestTicks
+	age   int // in rounds of digestTicks
 }
 
 type digestVote struct {
@@ -65,29 +61,30 @@ type digestVote struct {
 	sum  [16]byte
 }
 
-// consistency is the part of a replica that compares.
+// consistency holds a replica's state for divergence detection.
 type consistency struct {
-	checks     []digestCheck // by index
-	floor      raft.Index    // checks up to here were given up
+	checks     []digestCheck // in index order
+	floor      raft.Index    // checks up to this index were discarded
 	agreed     raft.Index
-	restored   raft.Index // the machine is of a snapshot of this index
-	split      raft.Index // where the voters were found undecided; 0: nowhere
+	restored   raft.Index // index of the snapshot that the state was restored from
+	split      raft.Index // index at which the voters were undecided, or 0
 	diverged   bool
 	last       Divergence
 	count      uint64
 	agreeing   []raft.ID // voters that had the majority's digest
-	askIn      int       // ticks
-	transferIn int       // ticks until the next attempt to hand over
-	transfers  int       // attempts
+	askIn      int       // ticks until the next comparison
+	transferIn int       // ticks until the next leadership transfer attempt
+	transfers  int       // transfer attempts so far
 }
 
-// Consistency of this member's state with the others'.
+// Consistency returns how this member's state compares with the others'.
 func (r *Replica) Consistency() Consistency {
 	c := &r.consistency
 	return Consistency{Agreed: c.agreed, Diverged: c.diverged, Undecided: c.split != 0, Count: c.count, Last: c.last}
 }
 
-// check finds or makes the comparison at an index. nil if that is too old.
+// check finds or creates the comparison at index i. It returns nil if i is too old, or too
+// far ahead for a full list.
 func (r *Replica) check(i raft.Index) *digestCheck {
 	c := &r.consistency
 	k, found := slices.BinarySearchFunc(c.checks, i, func(x digestCheck, i raft.Index) int { return cmp.Compare(x.index, i) })
@@ -99,7 +96,7 @@ func (r *Replica) check(i raft.Index) *digestCheck {
 	}
 	c.checks = slices.Insert(c.checks, k, digestCheck{index: i})
 	if last := len(c.checks) - 1; last == checksMax && c.checks[last].index > r.applied.Index {
-		c.checks = c.checks[:last] // it comes again; no member may fill all places with what will never be
+		c.checks = c.checks[:last] // it will be repeated; bogus future indexes must not fill the list
 		if k == last {
 			return nil
 		}
@@ -113,7 +110,7 @@ func (r *Replica) check(i raft.Index) *digestCheck {
 	return &c.checks[k]
 }
 
-// tickDigests lets the leader ask, and does what a wrong state needs.
+// tickDigests starts the leader's comparisons and drives recovery from a divergence.
 func (r *Replica) tickDigests() {
 	c := &r.consistency
 	if c.diverged {
@@ -125,7 +122,7 @@ func (r *Replica) tickDigests() {
 	c.askIn = digestTicks
 	for i := range c.checks {
 		x := &c.checks[i]
-		if x.age++; x.age >= 2 { // a member that has not answered by now is not there
+		if x.age++; x.age >= 2 { // members that have not responded by now are presumed down
 			r.undecided(x)
 		}
 	}
@@ -139,14 +136,14 @@ func (r *Replica) tickDigests() {
 	}
 }
 
-// stepDigest takes what another member says.
+// stepDigest handles another member's digest.
 func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 	fromLeader := from == r.Leader()
 	if fromLeader {
 		r.leaderAt = d.Index
 	}
 	if d.Index+digestsKept < r.applied.Index {
-		return // of a member that is far behind
+		return // the sender is lagging too far
 	}
 	x := r.check(d.Index)
 	if x == nil {
@@ -168,8 +165,7 @@ func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 	r.judge(x)
 }
 
-// lookUp asks the applier for its digest, once the stream of work has passed the
-// index.
+// lookUp requests the local digest, once the applier has been given the entry at x.index.
 func (r *Replica) lookUp(x *digestCheck) {
 	if x.tell && !x.known && !x.asked && x.index <= r.emitted {
 		x.asked = true
@@ -183,7 +179,7 @@ func (r *Replica) lookUpDigests() {
 	}
 }
 
-// digestsDone takes the applier's digests.
+// digestsDone handles the applier's digests.
 func (r *Replica) digestsDone(own []Digest) {
 	for _, d := range own {
 		x := r.check(d.Index)
@@ -201,7 +197,7 @@ func (r *Replica) digestsDone(own []Digest) {
 	}
 }
 
-// tellDigest tells all members, if this one's word counts.
+// tellDigest broadcasts this member's digest, if it is a voter.
 func (r *Replica) tellDigest(x *digestCheck) {
 	config := r.raft.Configuration()
 	if !votes(config, r.cfg.Self.ID) {
@@ -219,7 +215,7 @@ func votes(c raft.Configuration, id raft.ID) bool {
 	return ok && m.Role == raft.Voter || slices.Contains(c.Outgoing, id)
 }
 
-// has tells whether a voter has a digest.
+// has reports whether voter id has the digest sum in x.
 func (r *Replica) has(x *digestCheck, id raft.ID, sum [16]byte) bool {
 	if id == r.cfg.Self.ID {
 		return x.known && x.own == sum
@@ -227,7 +223,7 @@ func (r *Replica) has(x *digestCheck, id raft.ID, sum [16]byte) bool {
 	return slices.Contains(x.heard, digestVote{id, sum})
 }
 
-// majority finds the digest that a majority of the voters has.
+// majority returns the digest shared by a majority of the voters, if any.
 func (r *Replica) majority(x *digestCheck) (sum [16]byte, ok bool) {
 	config := r.raft.Configuration()
 	for _, v := range append([]digestVote{{r.cfg.Self.ID, x.own}}, x.heard...) {
@@ -238,7 +234,7 @@ func (r *Replica) majority(x *digestCheck) (sum [16]byte, ok bool) {
 	return sum, false
 }
 
-// judge compares this member with the majority.
+// judge compares this member's digest with the majority's.
 func (r *Replica) judge(x *digestCheck) {
 	c := &r.consistency
 	if !x.known || c.diverged {
@@ -258,8 +254,7 @@ func (r *Replica) judge(x *digestCheck) {
 	}
 }
 
-// undecided looks at a comparison that had its time: when voters differ and no
-// digest has a majority, nobody can tell who is wrong.
+// undecided records an expired comparison in which the voters differ without a majority.
 func (r *Replica) undecided(x *digestCheck) {
 	c := &r.consistency
 	if _, ok := r.majority(x); ok || !x.known || c.diverged || x.index <= c.agreed {
@@ -279,7 +274,7 @@ func (r *Replica) undecided(x *digestCheck) {
 	}
 }
 
-// diverge takes this member out of service: a majority has another digest.
+// diverge takes this member out of service, because a majority has a different digest.
 func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 	c := &r.consistency
 	c.diverged, c.split, c.transferIn = true, 0, 0
@@ -307,8 +302,8 @@ func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 	r.tickDiverged()
 }
 
-// tickDiverged asks for the snapshot as soon as no dump of the wrong state is
-// under way, and hands over if this member leads.
+// tickDiverged transfers leadership if this member is the leader, and requests a snapshot
+// once no snapshot of the diverged state is being written.
 func (r *Replica) tickDiverged() {
 	c := &r.consistency
 	if r.IsLeader() {
@@ -327,8 +322,8 @@ func (r *Replica) tickDiverged() {
 	}
 }
 
-// handOver makes another one lead, each time from another one on: first those
-// with the majority's digest.
+// handOver attempts a leadership transfer. Successive attempts rotate through the members,
+// starting with those that have the majority's digest.
 func (r *Replica) handOver() {
 	c := &r.consistency
 	to := slices.Clone(c.agreeing)
@@ -346,28 +341,28 @@ func (r *Replica) handOver() {
 	r.note("diverged, and no other voter can lead")
 }
 
-// outOfService is the answer of a diverged member.
+// outOfService returns the error message of a diverged member.
 func (r *Replica) outOfService() string {
 	d := &r.consistency.last
 	return fmt.Sprintf("this replica is out of service: its state differs from that of a majority since index %d to %d; nothing happened", d.After+1, d.At)
 }
 
-// refuses answers a request that a diverged member must not serve. What only
-// changes who is a member or leads does not depend on the state.
+// refuses rejects a request if this member has diverged, and reports whether it did.
+// Membership changes and leadership transfers don't depend on the state, and are allowed.
 func (r *Replica) refuses(t Ticket, op wire.Op, wasForwarded bool) bool {
 	if !r.consistency.diverged || op == wire.OpMember || op == wire.OpTransfer {
 		return false
 	}
 	code := command.CodeDiverged
-	if wasForwarded { // the member that was asked is in order; another leader will be too
+	if wasForwarded { // the client's own node is healthy, and so will the next leader be
 		code = command.CodeNoLeader
 	}
 	r.fail(t, code, r.outOfService())
 	return true
 }
 
-// withhold answers those whose call is committed, but whose result this member
-// would make from a wrong state.
+// withhold fails committed calls whose results would be computed from a diverged state.
+// Otherwise it returns the tickets unchanged.
 func (r *Replica) withhold(tickets []Ticket) []Ticket {
 	if !r.consistency.diverged {
 		return tickets
@@ -378,11 +373,11 @@ func (r *Replica) withhold(tickets []Ticket) []Ticket {
 	return nil
 }
 
-// replaced begins anew with a machine of a snapshot.
+// replaced resets the comparisons after a snapshot at index i was installed.
 func (r *Replica) replaced(i raft.Index) {
 	c := &r.consistency
 	c.checks, c.floor, c.restored = nil, 0, i
-	if c.agreed > i { // these entries are applied once more
+	if c.agreed > i { // the later entries will be applied again
 		c.agreed = i
 	}
 	if !c.diverged || r.raft.Refetching() {
@@ -393,24 +388,22 @@ func (r *Replica) replaced(i raft.Index) {
 }
 
 const (
-	// digestEvery: where the log passes a multiple of it, every voter tells its
-	// digest unasked.
+	// Every voter broadcasts its digest when the log passes a multiple of digestEvery.
 	digestEvery = 4096
-	// digestsKept is for how many entries an applier remembers the digest: for as
-	// many it may be ahead of the leader when that asks.
+	// digestsKept is how many entries' digests the applier retains, and so how far it may
+	// be ahead of the index that the leader asks about.
 	digestsKept = 8192
 )
 
-// Digest is that of the state after the entry that ends at Index.
+// A Digest is the state's digest after the entry that ends at Index.
 type Digest struct {
 	Index raft.Index
 	Sum   [16]byte
-	Found bool // false: Index is none of the last entries
+	Found bool // false if Index is not the end of a recent entry
 }
 
-// digests are the last ones, by rising index: digestsKept, and up to as many more.
-// Entries end at the same indexes on every replica, so digests of the same index can
-// be compared.
+// digests holds between digestsKept and twice as many recent digests, in index order.
+// Entries end at the same indexes on every replica, so their digests are comparable.
 type digests []Digest
 
 func (d *digests) add(i raft.Index, sum [16]byte) {
@@ -427,7 +420,7 @@ func (d digests) find(i raft.Index) Digest {
 	return Digest{Index: i}
 }
 
-// remember keeps the digest after an entry and reports it where all do.
+// remember records the digest after an entry, and reports it at multiples of digestEvery.
 func (a *Applier) remember(e raft.Entry, done *Done) {
 	sum := a.machine.Digest()
 	a.digests.add(e.Index, sum)

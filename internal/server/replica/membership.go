@@ -9,23 +9,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Membership changes: those that operators request, and those of the autopilot, whose policy
-// is in autopilot.go. The autopilot's settings and its record of demotions are replicated
-// state (luafsm.Autopilot), so it is off until machine version 2 is in force.
+// This file handles membership changes by operators and by the autopilot, whose policy is
+// in autopilot.go. The autopilot's settings and its record of demotions are replicated
+// state (luafsm.Autopilot), so it is off until machine version 2 is active.
 
-// pilot is the leader's part of the autopilot.
+// pilot is the leader's local autopilot state.
 type pilot struct {
-	// awaited must be applied before the autopilot's replicated state is current: the first
-	// entry of this term, or the leader's last change of that state.
+	// awaited is the index that must be applied before the autopilot's replicated state is
+	// current: the first entry of this term, or the leader's last change to that state.
 	awaited raft.Index
-	voters  int // the target that the leader proposed last, until awaited is applied
+	voters  int // the last proposed target; valid until awaited is applied
 }
 
 // ErrClusterFull is returned when a node asks to join, and no member can make room for it.
 var ErrClusterFull = fmt.Errorf("%w: the cluster has 128 members, and no observer is down; remove one with 'syncsh member remove'", raft.ErrBadConfig)
 
-// makeRoom extends the change that adds a member to a full cluster: the observer that has been down
-// longest expires, even if the autopilot is off.
+// makeRoom extends a change that adds a member to a full cluster, so that it expires the
+// observer that has been down longest. It does so even if the autopilot is off.
 func (r *Replica) makeRoom(change *raft.ConfigChange) bool {
 	o, ok := longestDown(r.roster().members, r.ElectionTimeoutMs())
 	if ok {
@@ -34,8 +34,8 @@ func (r *Replica) makeRoom(change *raft.ConfigChange) bool {
 	return ok
 }
 
-// submitMember proposes an operator's change. Parts that are done already are left out, as
-// the autopilot or an earlier attempt may have been faster.
+// submitMember proposes an operator's change. It omits parts that the autopilot or an
+// earlier attempt has already done.
 func (r *Replica) submitMember(t Ticket, payload []byte) {
 	change, err := wire.DecodeMemberChange(payload)
 	if err != nil {
@@ -59,7 +59,7 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 	}
 	r.pending = append(r.pending, inflight{first: index, last: index, term: term, tickets: []Ticket{t}})
 
-	// The target follows, or the autopilot would undo the change.
+	// Update the target number of voters, or the autopilot would undo the change.
 	target := r.applied.Autopilot.Voters
 	if r.applied.Index < r.pilot.awaited && r.pilot.voters != 0 {
 		target = r.pilot.voters
@@ -70,8 +70,9 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 	}
 }
 
-// remaining returns the parts of an operator's change that a configuration still lacks.
-// Replacing a voter with another voter stays an error: it would remove one for nothing.
+// remaining returns the parts of an operator's change that c does not yet reflect.
+// Replacing a voter with an existing voter stays an error, since it would only remove a
+// voter.
 func remaining(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange {
 	isVoter := func(id raft.ID) bool { return slices.Contains(c.Voters(), id) }
 	change.Remove = slices.DeleteFunc(slices.Clone(change.Remove), func(id raft.ID) bool { return slices.Contains(c.Removed, id) })
@@ -115,7 +116,8 @@ func (r *Replica) steer() {
 		}
 	}
 	if change, what := nextChange(roster); what != "" {
-		// An error means "not now": another change is in progress, or raft disagrees on who is ready.
+		// Errors are temporary: another change is pending, or raft does not consider the
+		// learner ready.
 		if _, _, err := r.raft.ProposeConfig(change); err == nil {
 			r.act("%s", what)
 			for _, id := range change.Demote {
@@ -156,7 +158,7 @@ func (r *Replica) roster() roster {
 	return out
 }
 
-// votersTarget is the setting voters, which until it is set is the present number.
+// votersTarget returns the voters setting, or the current number of voters if it is unset.
 func (r *Replica) votersTarget() int {
 	if n := r.applied.Autopilot.Voters; n != 0 {
 		return n
@@ -164,8 +166,8 @@ func (r *Replica) votersTarget() int {
 	return len(r.Configuration().Voters())
 }
 
-// expects is the number of voters that this member asks the leader for. A new member asks
-// only until its request is met, so that it does not override an operator later.
+// expects returns the number of voters that this member requests. A new member stops once
+// its request is met, so that it does not override an operator later.
 func (r *Replica) expects() int {
 	if _, joined := r.config.Member(r.cfg.Self.ID); joined && r.applied.Index >= r.configured && r.votersTarget() >= r.cfg.Expect {
 		r.cfg.Expect = 0
@@ -173,9 +175,9 @@ func (r *Replica) expects() int {
 	return r.cfg.Expect
 }
 
-// AwaitsVote reports whether this member is to take over a vote and does not have it yet:
-// it is a learner with the name of a voter, or its promotion is incomplete. Until then the
-// cluster tolerates one failure less than the number of running nodes suggests.
+// AwaitsVote reports whether this member is due to become a voter: it is a learner with the
+// name of a voter, or its promotion is incomplete. Until then the cluster tolerates one
+// failure fewer than the number of running nodes suggests.
 func (r *Replica) AwaitsVote() bool {
 	c := r.config
 	me, _ := c.Member(r.cfg.Self.ID)

@@ -19,7 +19,7 @@ const (
 	placeAfterMs = 2000
 	// placeDoublingsMax caps the backoff at 256 s.
 	placeDoublingsMax = 7
-	// lossesKeptMs is how long after its last loss of leadership a member's losses count.
+	// lossesKeptMs is how long a member's losses of leadership count after its latest one.
 	lossesKeptMs = 600_000
 	// placeSoonMs is how long the leader waits for a better candidate, to save an election.
 	placeSoonMs = 1000
@@ -27,16 +27,16 @@ const (
 
 // placement is what every member remembers about past leaders.
 type placement struct {
-	leader raft.ID // the last one known
+	leader raft.ID // the last known leader
 	losses map[raft.ID]losses
 }
 
 type losses struct {
 	count int
-	at    int64 // ms of ticks
+	at    int64 // time of the latest loss, on Replica.Clock
 }
 
-// noteLeader counts a change of leader against the previous one.
+// noteLeader counts a change of leader as a loss for the previous leader.
 func (r *Replica) noteLeader() {
 	p, leader := &r.placement, r.Leader()
 	if leader == 0 || leader == p.leader {
@@ -81,7 +81,7 @@ func (r *Replica) placeLeader() {
 	r.act("transferring leadership to %s, whose priority %d is above %d", best.Name, priority, r.cfg.Priority)
 }
 
-// act records for the log what a policy has started.
+// act records a policy's action for the host to log.
 func (r *Replica) act(format string, args ...any) {
 	r.out.Actions = append(r.out.Actions, fmt.Sprintf(format, args...))
 }

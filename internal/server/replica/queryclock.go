@@ -2,18 +2,18 @@ package replica
 
 import "github.com/syncsh/syncsh/internal/wire"
 
-// Entries carry the log clock, so on a cluster without writes a query's now() would stand
-// still. Instead of logging the time, a leader whose log is fully committed announces it: "the
-// log ends at this index, and the clock shows this". No entry after that index can have an
-// earlier stamp, so a query sees what it would see had an empty entry been committed. A member
-// that hears from no leader keeps its old time along with its old state.
+// Entries carry the log clock, so without writes a query's now() would stand still. Instead
+// of logging the time, a leader whose log is fully committed announces its last index and
+// its clock. No later entry can have an earlier timestamp, so a query sees what it would if
+// an empty entry had been committed. A member without a leader keeps its old time along
+// with its old state.
 
 // queryClockEveryMs is how far the query clock falls behind before it is advanced.
 const queryClockEveryMs = 200
 
-// queryClock is the part of a replica that advances the time of queries between entries.
+// queryClock advances the time that queries see between entries.
 type queryClock struct {
-	announced wire.Clock // waits until the applier has been given its index; zero if none does
+	announced wire.Clock // pending until the applier has its index; zero if none
 	emittedMs int64      // the last time given to the applier
 }
 
@@ -37,8 +37,8 @@ func (r *Replica) advanceQueryClock() {
 	*q = queryClock{emittedMs: q.announced.Ms}
 }
 
-// stepClock takes the leader's announcement. As after an entry, this member would continue
-// from that time if it were elected.
+// stepClock handles the leader's announcement. As after an entry, this member would
+// continue from that time if it were elected.
 func (r *Replica) stepClock(m wire.PeerMessage) {
 	if m.From == r.Leader() && !r.IsLeader() {
 		r.queryClock.announced, r.now = *m.Clock, 1000*m.Clock.Ms

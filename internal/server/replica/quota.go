@@ -3,8 +3,7 @@ package replica
 import "github.com/syncsh/syncsh/internal/command"
 
 const (
-	// quotaShare: the default quota is this part of the smallest voter's memory. Budget
-	// divides the rest.
+	// The default quota is 1/quotaShare of the smallest voter's memory.
 	quotaShare = 4
 	// quotaStep rounds the quota, as a host's RAM differs a little between boots.
 	quotaStep = 1 << 20
@@ -14,9 +13,8 @@ const (
 	quotaSince = 2
 )
 
-// deriveQuota has the leader keep the default of state_bytes in line with the voters'
-// memory. It raises the default only once all voters have reported: the one that is down
-// may be the smallest.
+// deriveQuota keeps the default of state_bytes in line with the voters' memory. The leader
+// raises it only once all voters have reported, since one that is down may be the smallest.
 func (r *Replica) deriveQuota() {
 	if r.applied.Version < quotaSince || r.ran < r.reports.quotaRetryAt {
 		return

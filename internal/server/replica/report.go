@@ -12,34 +12,34 @@ import (
 const (
 	// reportEveryMs is how often a member reports. It also reports at once to a new leader.
 	reportEveryMs = 200
-	// reportFreshMs is how long a report counts.
+	// reportFreshMs is how long a report stays valid.
 	reportFreshMs = 2000
 	// watchedSince is the machine version from which every leader can read Report.Watched.
 	watchedSince = 3
 	// observeTicks is how often the leader reviews the members and runs its policies.
 	observeTicks = 5
-	// lagMs: a member is caught up if it has applied what was committed one to two times
-	// this long ago. Under load no member is ever level with the leader.
+	// A member is caught up if it has applied everything that was committed between lagMs
+	// and twice lagMs ago. Under load, no member is ever level with the leader.
 	lagMs = 1000
 )
 
-// reports is the part of a replica that sends reports or, as the leader, collects them.
+// reports holds the state for sending reports or, on the leader, collecting them.
 type reports struct {
-	sentAt  int64     // ms of ticks
-	sentIn  raft.Term // the term whose leader has been sent one
+	sentAt  int64     // on Replica.Clock
+	sentIn  raft.Term // the term in which the last report was sent
 	slow    bool      // see SetSlow
 	watched bool      // see SetWatched
 
-	quotaRetryAt int64 // ms of ticks; see deriveQuota
+	quotaRetryAt int64 // on Replica.Clock; see deriveQuota
 
-	// Since this member leads:
+	// Only on the leader, for its current term:
 	members  map[raft.ID]*observed
 	marks    [2]raft.Index // the commit index, sampled every lagMs; the older one first
-	markedAt int64         // ms of ticks
+	markedAt int64         // on Replica.Clock
 }
 
-// observed is what the leader knows about another member. Times are ms of ticks, so that
-// a leader that was paused does not count the pause against anyone.
+// observed is the leader's view of another member. Times are on Replica.Clock, which counts
+// ticks, so that a leader that was paused does not count the pause against anyone.
 type observed struct {
 	wire.Report
 	reported   bool
@@ -49,15 +49,15 @@ type observed struct {
 	aliveAt   int64 // when it last responded
 	healthy   bool  // responds, is caught up and reports no fault
 	healthyAt int64 // when healthy last changed
-	offers    int   // of leadership, in this term
+	offers    int   // leadership transfers attempted in this term
 }
 
-// SetSlow tells the replica whether its disk is much slower than those of the others.
-// Leader placement skips it meanwhile.
+// SetSlow sets whether this member's disk is much slower than the others'. If it is, leader
+// placement skips the member.
 func (r *Replica) SetSlow(slow bool) { r.reports.slow = slow }
 
-// SetWatched tells the replica whether its node serves watches. The leader then announces each
-// commit to it at once, which costs a message.
+// SetWatched sets whether the node serves watches. If it does, the leader announces each
+// commit to it immediately, at the cost of a message.
 func (r *Replica) SetWatched(watched bool) { r.reports.watched, r.reports.sentIn = watched, 0 }
 
 // report sends this member's report to the leader if one is due.
@@ -74,7 +74,7 @@ func (r *Replica) report() {
 	}})
 }
 
-// stepReport takes a member's report, and responds with the time: see queryclock.go.
+// stepReport handles a member's report, and responds with the time; see queryclock.go.
 func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	r.leadChanged()
 	if _, member := r.Configuration().Member(from); !member || !r.IsLeader() {
@@ -108,7 +108,7 @@ func (r *Replica) tickPolicies() {
 	r.leadChanged()
 	r.report()
 	r.noteLeader()
-	// Until an entry of its term is committed, a leader does not know what "caught up" is.
+	// Until it has committed an entry in its term, a leader can't tell who is caught up.
 	if !r.IsLeader() || r.emittedTerm != r.Term() || r.ran/r.cfg.TickMs%observeTicks != 0 {
 		return
 	}

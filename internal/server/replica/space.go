@@ -11,22 +11,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// spaceEveryMs is how often the driver looks whether the disk has space for the log.
+// spaceEveryMs is how often the driver checks for disk space.
 const spaceEveryMs = 1000
 
-// Full is why the local disk has no space for more log than the present segment
-// takes; nil while it has. What is left is kept for votes and what little else must
-// be stored: entries of a leader are not taken, as if they were lost on the way, but
-// for the one that begins its term. Reads, votes and changes of members and
-// leadership go on.
+// Full returns an error while the disk has no room for another log segment. The rest of the
+// current segment is reserved for votes and other small records, so the leader's entries
+// are dropped, except the first of its term. Reads, elections, membership changes and
+// leadership transfers continue.
 func (r *Replica) Full() error { return r.full }
 
-// Refuse has callers told this, if the member leads, instead of their calls being
-// taken: the disks of others are full. Empty: they are taken again.
+// Refuse makes a leader reject calls with the given message, because other members' disks
+// are full. An empty message lifts the restriction.
 func (r *Replica) Refuse(why string) { r.othersFull = why }
 
-// Refusal is what callers are told instead of their calls being taken; empty while
-// they are.
+// Refusal returns the reason why calls are rejected, or "" if they are accepted.
 func (r *Replica) Refusal() string {
 	if r.full == nil {
 		return r.othersFull
@@ -50,18 +48,17 @@ func (d *Driver) CheckFiles() error {
 	return err
 }
 
-// noSpaceFor tells whether a peer's message is not taken for want of space, on disk
-// or in memory. The leader goes on probing, and sends a snapshot if its log no longer reaches back.
-// The first entry of a term is as small as the vote for its leader, which answers
-// no read until it is committed (§6.4): a leader elected while the disks of a
-// majority are full would answer none until one has space.
+// noSpaceFor reports whether a peer's message must be dropped for lack of disk space or
+// memory. The leader keeps probing, and sends a snapshot if it has compacted its log. The
+// no-op that starts a term is always accepted: it is as small as a vote, and a new leader
+// can't serve reads until it is committed (Raft dissertation, §6.4).
 func (r *Replica) noSpaceFor(m *raft.Message) bool {
 	return (r.full != nil || r.logFull()) && m.Kind == raft.MsgAppend && slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoop })
 }
 
-// refusedForSpace answers a call that the disks have no space for. The code is
-// overloaded: nothing happened, and the same call may work later, at the same
-// leader; another node would pass it on to that one.
+// refusedForSpace rejects a call if the disks are full, and reports whether it did. The
+// code is overloaded, because nothing happened and a later retry may succeed. Trying
+// another node would not help, since it would forward to the same leader.
 func (r *Replica) refusedForSpace(t Ticket, op wire.Op) bool {
 	if r.Refusal() == "" || op != wire.OpPropose && op != wire.OpDeploy {
 		return false

@@ -2,16 +2,15 @@ package replica
 
 import "github.com/syncsh/syncsh/raft"
 
-// inflightAppendsMax lets a leader keep sending during a long round trip: with raft's
-// default, calls at more than a thousand per second would wait for the window at 250 ms.
+// inflightAppendsMax lets a leader keep sending during a long round trip. At 250 ms, raft's
+// default window would stall above about a thousand calls per second.
 const inflightAppendsMax = 4096
 
 // RaftConfig returns the consensus settings of a real node, without ID and Seed. An
-// election timeout of 0 follows the network: see SetRoundTrip.
+// election timeout of 0 adapts to the network; see SetRoundTrip.
 //
-// The durations of promises and leases never depend on the election timeout. A leader
-// relies on its own idea of how long others promise, so all members of all releases
-// must have the same.
+// Promise and lease durations never depend on the election timeout. A leader assumes that
+// others promise for as long as it does, so all members of all releases must agree on them.
 func RaftConfig(electionMs int64, leases bool) raft.Config {
 	c := raft.Config{ElectionTicks: ElectionTicks, HeartbeatTicks: HeartbeatTicks, InflightMessagesMax: inflightAppendsMax}
 	if electionMs != 0 {
@@ -24,14 +23,14 @@ func RaftConfig(electionMs int64, leases bool) raft.Config {
 	return c
 }
 
-// SetRoundTrip reports the round-trip time to the farthest voter, which lengthens the
-// timeouts. Less than a tick changes nothing.
+// SetRoundTrip sets the round-trip time to the most distant voter, which lengthens the
+// timeouts. Less than a tick has no effect.
 func (r *Replica) SetRoundTrip(ms int64) {
 	r.roundTripMs = ms
 	r.raft.SetRoundTrip(int(ms / r.cfg.TickMs))
 }
 
-// ElectionTimeoutMs is the election timeout in force.
+// ElectionTimeoutMs returns the current election timeout.
 func (r *Replica) ElectionTimeoutMs() int64 { return int64(r.raft.ElectionTicks()) * r.cfg.TickMs }
 
 // Backlogged reports whether the host should stop reading the leader's entries until the

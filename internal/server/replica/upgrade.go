@@ -6,35 +6,34 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The version of the machine's semantics is raised by an entry of the log, so
-// that all replicas change at one index. A program that doesn't run the version
-// has to stop there. So every member, voter or not, tells the leader once a
-// second what its program runs, and the leader proposes a version once each of
-// them has said lately that it runs it.
+// The machine version is raised by a log entry, so that all replicas switch at the same
+// index. A binary that does not support the version must stop there. So every member, voter
+// or not, reports its highest supported version to the leader once a second, and the leader
+// proposes a version only when all of them have recently reported support for it.
 //
-// A new leader holds deploys and settings until it knows whether the version can be
-// raised, so that those of a new cluster are never applied under version 1.
+// A new leader holds deploys and settings until it knows whether the version can be raised,
+// so that a new cluster never applies them under version 1.
 
 const (
-	// runsTicks is how often members tell: each second of the drivers' 20 ms.
+	// runsTicks is how often members report their version: 1 s.
 	runsTicks = 50
-	// runsFreshTicks is for how long a word counts. A member that was restarted
-	// with an older program, or is down, is not upgraded over on its old word.
+	// runsFreshTicks is how long a version report stays valid, so that an old report from a
+	// member that is down or was downgraded can't trigger an upgrade.
 	runsFreshTicks = 3 * runsTicks
 	// heldMax bounds the requests that wait for the version.
 	heldMax = 256
 )
 
-// upgrades is the part of a replica that raises the machine's version.
+// upgrades holds a replica's state for raising the machine version.
 type upgrades struct {
-	tellIn int                         // ticks
-	heard  map[raft.ID]reportedVersion // since this member leads
-	leader raft.ID                     // to which this member reports
+	tellIn int                         // ticks until the next report
+	heard  map[raft.ID]reportedVersion // reports received in this term of leadership
+	leader raft.ID                     // the leader that was last reported to
 
-	led     int // ticks since this member leads
+	led     int // ticks since this member became leader
 	retryIn int // ticks until the leader may propose another upgrade
 	held    []heldRequest
-	bytes   Backlog // of held
+	bytes   Backlog // size of held
 	refusal string  // why the state machine refused the last upgrade
 }
 
@@ -46,11 +45,10 @@ type heldRequest struct {
 
 type reportedVersion struct {
 	version int
-	age     int // ticks
+	age     int // in ticks
 }
 
-// tickUpgrades tells the leader what this program runs, or as the leader
-// proposes what all run.
+// tickUpgrades reports this member's version or, on the leader, considers an upgrade.
 func (r *Replica) tickUpgrades() {
 	u := &r.upgrades
 	for id, w := range u.heard {
@@ -69,21 +67,21 @@ func (r *Replica) tickUpgrades() {
 	r.releaseHeld()
 }
 
-// restartUpgrades forgets what a leader has heard, when this member gains or loses the lead.
+// restartUpgrades forgets the version reports when this member gains or loses leadership.
 func (r *Replica) restartUpgrades() {
 	u := &r.upgrades
 	u.heard, u.leader, u.led, u.retryIn, u.refusal = nil, 0, 0, 0, ""
 }
 
-// considerUpgrade has the leader propose the version that all members run. Unless the
-// log has no commands yet, a dry run comes first: the log may hold that upgrade already,
-// and a deployed script may not load under the new version.
+// considerUpgrade proposes the highest version that all members support. Unless the log has
+// no commands yet, a dry run comes first: the log may already contain that upgrade, or a
+// deployed script may not load under the new version.
 func (r *Replica) considerUpgrade() {
 	u := &r.upgrades
 	if u.retryIn > 0 || r.applied.Version == 0 || r.applied.Version >= r.cfg.Runs || r.consistency.diverged {
 		return
 	}
-	r.leadChanged() // the election may have ended within this turn
+	r.leadChanged() // the election may have ended since the last output
 	to := r.allRun()
 	switch cmd := command.AppendUpgrade(nil, to); {
 	case to <= r.applied.Version:
@@ -98,7 +96,7 @@ func (r *Replica) considerUpgrade() {
 	u.retryIn = runsTicks
 }
 
-// upgradeTried takes the result of an upgrade's dry run.
+// upgradeTried handles the result of an upgrade's dry run.
 func (r *Replica) upgradeTried(cmd []byte, res command.Result) {
 	to, _ := command.DecodeUpgrade(cmd)
 	r.upgrades.refusal = ""
@@ -110,8 +108,8 @@ func (r *Replica) upgradeTried(cmd []byte, res command.Result) {
 	}
 }
 
-// UpgradeRefusal is why the leader can't raise the machine version although all members
-// run a newer one; empty otherwise.
+// UpgradeRefusal returns the reason why the leader can't raise the machine version even
+// though all members support a newer one, or "".
 func (r *Replica) UpgradeRefusal() string { return r.upgrades.refusal }
 
 // versionPending reports whether a new leader may be about to raise the version.
@@ -137,7 +135,7 @@ func (r *Replica) hold(t Ticket, req wire.Request) {
 	u.held = append(u.held, heldRequest{t, req})
 }
 
-// releaseHeld submits the held requests again: they are held anew, proposed or refused.
+// releaseHeld resubmits the held requests, which are then held again, proposed or rejected.
 func (r *Replica) releaseHeld() {
 	held := r.upgrades.held
 	r.upgrades.held, r.upgrades.bytes = nil, Backlog{}
@@ -150,7 +148,7 @@ func (r *Replica) releaseHeld() {
 	}
 }
 
-// stepRuns takes a member's word.
+// stepRuns handles a member's version report.
 func (r *Replica) stepRuns(from raft.ID, w *wire.Runs) {
 	if _, member := r.raft.Configuration().Member(from); !member || !r.IsLeader() {
 		return
@@ -162,8 +160,8 @@ func (r *Replica) stepRuns(from raft.ID, w *wire.Runs) {
 	r.considerUpgrade()
 }
 
-// allRun is the highest version that every member runs, 0 while not all have
-// said so. A member that is on its way in or out counts.
+// allRun returns the highest version that every member supports, or 0 if any report is
+// missing or stale. Members that are joining or leaving count too.
 func (r *Replica) allRun() int {
 	least := r.cfg.Runs
 	for _, m := range r.raft.Configuration().Members {

@@ -6,17 +6,16 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Watcher is a Replier that wants, behind the answer to its query, what changes.
-// Watch is called at the query's place in the stream of work: what entries before
-// it did is in the version that the query reads, what those after it do is in
-// Effects.Changed.
+// A Watcher is a Replier that subscribes to the changes after its query. Watch is called at
+// the query's position in the applier's work: earlier entries are reflected in the version
+// that the query reads, and later ones are reported to Effects.Changed.
 type Watcher interface {
 	Replier
 	Watch(m *luafsm.Machine)
 }
 
-// NextChange splits what Effects.Changed was given: first is what one call did to one
-// place, or one event.
+// NextChange splits the argument of Effects.Changed. The first part is one event, or one
+// call's changes to one watched path.
 func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 	c, n := &changes[0], 1
 	for c.Event.Seq == 0 && n < len(changes) && changes[n].Watch == c.Watch && changes[n].Index == c.Index {
@@ -25,14 +24,14 @@ func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 	return changes[:n], changes[n:]
 }
 
-// Picture appends the result with which a watch of a place begins: the value there,
-// nil while the object, or a table on the way, is not there. False: it is an error,
-// as when the object must exist.
+// Picture appends the initial result of a path watch to buf. The value is nil if the object
+// or a table on the path does not exist. Picture reports false if the result is an error,
+// as when mustExist is set and the value is missing.
 func Picture(q *luafsm.Querier, v *luafsm.Version, object string, keys []byte, mustExist bool, buf []byte) ([]byte, bool) {
 	return InitialValue(q, v, command.AppendGet(nil, object, keys), mustExist, buf)
 }
 
-// InitialValue is Picture for a Get or a Page query.
+// InitialValue is like Picture, but takes an encoded Get or Page query.
 func InitialValue(q *luafsm.Querier, v *luafsm.Version, query []byte, mustExist bool, buf []byte) ([]byte, bool) {
 	buf = q.Query(v, query, buf)
 	d := codec.NewDecoder(buf)

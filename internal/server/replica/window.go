@@ -7,17 +7,17 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A call that is queued on a slow link can't be taken back: when its time runs out, its
-// outcome is unknown and the retry lengthens the queue. So a leader has only as many bytes
-// uncommitted, and a follower as many forwarded, as were confirmed lately. The excess waits
-// in the replica, where it can still be rejected with overloaded.
+// A call that is queued on a slow link can't be withdrawn: when it times out, its outcome
+// is unknown and the retry lengthens the queue. So a leader limits its uncommitted bytes,
+// and a follower its forwarded bytes, to the amount confirmed recently. The excess waits in
+// the replica, where it can still be rejected as overloaded.
 
 const (
-	// windowMs, plus two round trips, is how much of the link's time may be in flight.
+	// windowMs, plus two round trips, is how many ms worth of data may be in flight.
 	windowMs = 300
 	// windowBytesMin is the window of an idle link. It doubles with every round trip.
 	windowBytesMin = 1 << 20
-	// heldBytesMin is the size from which on a forwarded request waits for the window.
+	// heldBytesMin is the smallest forwarded request that has to wait for the window.
 	heldBytesMin = 1 << 10
 	// turnBytes is how much one client sends in its turn.
 	turnBytes = 64 << 10
@@ -31,7 +31,7 @@ func (w window) admits(inFlight int) bool { return int64(inFlight) < max(int64(w
 // windowMs is about how long a call is in flight while a link is saturated.
 func (r *Replica) windowMs() int64 { return windowMs + 2*r.roundTripMs }
 
-// tickWindows lets the windows forget.
+// tickWindows decays the windows.
 func (r *Replica) tickWindows() {
 	for _, w := range []*window{&r.admission.window, &r.forwarding.window} {
 		*w -= *w * window(r.cfg.TickMs) / window(max(r.windowMs(), r.cfg.TickMs))
@@ -41,21 +41,22 @@ func (r *Replica) tickWindows() {
 // forwarding is a follower's flow control towards the leader.
 type forwarding struct {
 	window window
-	bytes  int // of the requests that wait for the leader's response
+	bytes  int // size of the requests awaiting the leader's response
 
 	queues map[uint64][]unforwarded // by client; none is empty
 	turns  []uint64                 // the same clients, in round-robin order
 	held   Backlog
 }
 
-// unforwarded waits to be forwarded.
+// unforwarded is a request that is waiting to be forwarded.
 type unforwarded struct {
 	ticket Ticket
 	req    wire.Request
-	until  int64 // ms of ticks; the rest of its time is for the link and the leader
+	until  int64 // expiry on Replica.Clock, leaving time for the link and the leader
 }
 
-// holdBack reports whether a request is not to be forwarded now: it was queued, or rejected.
+// holdBack queues or rejects a request that can't be forwarded now, and reports whether it
+// did.
 func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	f := &r.forwarding
 	free := len(req.Payload) < heldBytesMin || len(f.turns) == 0 && f.window.admits(f.bytes)
@@ -129,7 +130,7 @@ func (r *Replica) expireUnforwarded() {
 	})
 }
 
-// endForward forgets a forwarded request and returns who waits for it.
+// endForward removes a forwarded request and returns its ticket.
 func (r *Replica) endForward(id uint64) Ticket {
 	f := r.forwards[id]
 	delete(r.forwards, id)
