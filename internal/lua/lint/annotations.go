@@ -8,14 +8,14 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Annotations reports what is wrong with the annotations of scripts, for editors and
-// typed clients. Only those of strict objects can fail a deploy.
+// Annotations reports problems in the scripts' type annotations, which editors and typed
+// clients use. Only a strict object's annotations can fail a deploy.
 func Annotations(scripts []command.Script) (out []luafsm.Finding) {
 	types := signature.ReadTypes(scripts)
 	for _, s := range scripts {
 		src, f := luafsm.Parse(s)
 		if f != nil {
-			continue // Check says so
+			continue // Check reports this
 		}
 		methods := map[int][]string{}
 		for _, stmt := range src.Chunk {

@@ -11,17 +11,16 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// helperCall is a call of a method, or of a function with an effect, in a function
-// that is no method. What is wrong with it depends on the methods that use that.
+// A helperCall is a call to a method, or to emit, after or cancel, from a helper function.
+// Whether it is valid depends on which methods use the helper.
 type helperCall struct {
 	fn     *checkedFunc
 	object *checked
 	method string
-	at     luafsm.Finding // without a text
+	at     luafsm.Finding // Text is not set yet
 }
 
-// methodCall checks self:m() and object:m() against what the method may call,
-// and that there is such a method.
+// methodCall checks that self:m() or object:m() exists and may be called from here.
 func (c *checker) methodCall(e *ast.FuncCallExpr) {
 	if o, _ := c.receiver(e.Receiver); o != nil {
 		c.understood(o)
@@ -35,18 +34,19 @@ func (c *checker) methodCall(e *ast.FuncCallExpr) {
 	}
 }
 
-// inMachine says whether the code stands in a method that runs in the machine.
+// inMachine reports whether the current code is inside a method that the state machine
+// runs.
 func (c *checker) inMachine() bool {
 	kind, _ := c.fn.context()
 	return kind != 0 && kind != command.Local
 }
 
-// loadMissing are functions that a chunk can't call: it runs again on every
-// machine that restores, at another time.
+// loadMissing lists the functions that a script's top level cannot call, because it runs
+// again, at a different time, on every restore.
 var loadMissing = map[string]bool{"now": true, "index": true, "random": true, "caller": true, "emit": true, "after": true, "cancel": true}
 
-// functionCall checks X.replicated.m(...), what a chunk calls, and functions that
-// change the state or have an effect.
+// functionCall checks X.replicated.m(...), calls at the top level, and calls to functions
+// that change the state or have side effects.
 func (c *checker) functionCall(e *ast.FuncCallExpr) {
 	switch f := e.Func.(type) {
 	case *ast.AttrGetExpr:
@@ -69,7 +69,7 @@ func (c *checker) functionCall(e *ast.FuncCallExpr) {
 	}
 }
 
-// dotted reports self.m(5): the method's self would be 5.
+// dotted reports a call such as self.m(5), in which the method's self would be 5.
 func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.StringExpr) {
 	p := c.placeOf(receiver)
 	o := c.class(p.object)
@@ -80,7 +80,7 @@ func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.Str
 	c.reportAtClients(method.Value, method.Line(), "write %s:%s(...), with a colon: %s.%s(...) does not pass %s", path, method.Value, path, method.Value, path)
 }
 
-// makesIterator says whether a call returns a function that keeps its place.
+// makesIterator reports whether a call returns a stateful iterator.
 func (c *checker) makesIterator(e *ast.FuncCallExpr) bool {
 	if e.Func == nil {
 		return e.Method == "gmatch"
@@ -93,8 +93,8 @@ func (c *checker) makesIterator(e *ast.FuncCallExpr) bool {
 	return k != nil && k.Value == "gmatch"
 }
 
-// reaches checks the call of a method where it stands, or later, if it stands in
-// a helper. It says whether it has reported something.
+// reaches checks a method call and reports whether it added a finding. A call in a helper
+// is deferred to checkHelpers.
 func (c *checker) reaches(o *checked, method string, line int) bool {
 	if o = c.class(o); o == nil || c.dry {
 		return false
@@ -113,7 +113,7 @@ func (c *checker) reaches(o *checked, method string, line int) bool {
 	return false
 }
 
-// spot is where report would report something.
+// spot returns the position that report would use, without reporting anything.
 func (c *checker) spot(name string, line int) luafsm.Finding {
 	n := len(c.pending)
 	c.report(name, line, "")
@@ -122,7 +122,7 @@ func (c *checker) spot(name string, line int) luafsm.Finding {
 	return f
 }
 
-// wrongCall says why code of a kind can't call a method; empty if it can.
+// wrongCall returns why a method of kind from cannot call the method, or "" if it can.
 func wrongCall(from command.MethodKind, o *checked, method string) string {
 	switch kind := o.methods[method]; {
 	case from == command.Local:
@@ -134,8 +134,8 @@ func wrongCall(from command.MethodKind, o *checked, method string) string {
 	return ""
 }
 
-// checkHelpers reports calls in helpers that a method which uses the helper,
-// itself or through others, could not make.
+// checkHelpers reports calls in helpers that are invalid for a method that uses the helper,
+// directly or indirectly.
 func (c *checker) checkHelpers(used methodUse) {
 	for _, call := range c.calls {
 		if text := wrongUse(call, used); text != "" {
@@ -146,8 +146,8 @@ func (c *checker) checkHelpers(used methodUse) {
 	c.checkEffects(used)
 }
 
-// wrongUse looks for a method that may not make the call. The one with the first
-// name is named, so that the text does not depend on the order of a map.
+// wrongUse returns a message if any method that uses the helper may not make the call. It
+// names the alphabetically first, so that the message does not depend on map order.
 func wrongUse(call helperCall, used methodUse) (text string) {
 	best := ""
 	for kind, name := range used[call.fn] {
@@ -159,12 +159,12 @@ func wrongUse(call helperCall, used methodUse) (text string) {
 	return text
 }
 
-// methodUse is the methods that use a function, themselves or through others: of
-// each kind the one with the first name.
+// methodUse maps a function to the alphabetically first method of each kind that uses it,
+// directly or indirectly.
 type methodUse map[*checkedFunc]map[command.MethodKind]string
 
-// methodUse goes from each method to what it uses, and no way twice for a kind: a
-// script may have thousands of functions.
+// methodUse walks the call graph from each method. It visits a function once per method
+// kind, since a script may have thousands of functions.
 func (c *checker) methodUse() methodUse {
 	out := methodUse{}
 	slices.SortFunc(c.methods, func(a, b *checkedFunc) int { return strings.Compare(a.title(), b.title()) })

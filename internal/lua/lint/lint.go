@@ -1,11 +1,9 @@
-// Package lint gives advice on scripts before they run: for syncsh check, for the
-// leader's dry run of a deploy, for editors. It follows names, self, objects, and
-// variables made of them that are never assigned to; what it can't follow it lets
-// pass.
+// Package lint finds likely mistakes in scripts before they run, for syncsh check, the
+// leader's dry run of a deploy, and editors. It tracks names, self, objects, and variables
+// derived from them that are never reassigned; it accepts whatever it cannot track.
 //
-// Nothing rests on it. Replicas run scripts without asking it, so that better advice
-// changes no state: all that replicated code must not do fails when the script is
-// loaded or when it runs.
+// Correctness does not depend on it. Replicas never run it, so improving it cannot change
+// the state, and everything forbidden in replicated code also fails at load or run time.
 package lint
 
 import (
@@ -24,8 +22,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Check reports what looks wrong in scripts that are deployed together. known says
-// whether the cluster has an object already that they don't define; nil: none.
+// Check reports likely mistakes in scripts that are deployed together. known, which may be
+// nil, reports whether the cluster already has an object that they do not define.
 func Check(scripts []command.Script, known func(object string) bool) (out []luafsm.Finding) {
 	if known == nil {
 		known = func(string) bool { return false }
@@ -44,7 +42,7 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	}
 	for _, c := range all {
 		c.run()
-		if len(c.findings) == 0 { // what only the compiler finds
+		if len(c.findings) == 0 { // look for errors that only the compiler finds
 			if f := c.src.Compile(); f != nil {
 				c.findings = append(c.findings, *f)
 			}
@@ -65,7 +63,7 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	return out[:min(len(out), findingsMax)]
 }
 
-// parse is luafsm.Parse, preceded by the checks of the file's name and encoding.
+// parse checks the file's name and encoding, then calls luafsm.Parse.
 func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
 	if why := luafsm.BadScriptName(s.Name); why != "" {
 		return nil, &luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: "the script name " + why + "; rename the file"}
@@ -81,49 +79,49 @@ type checked struct {
 	name      string
 	prototype string
 	methods   map[string]command.MethodKind
-	fields    map[string]bool // of self that are assigned
-	// made counts the calls that define it, held those whose definition a variable
-	// holds, and other the uses of those variables that no rule here knows: it may
-	// get methods there.
+	fields    map[string]bool // fields of self that are assigned
+	// made counts the object() calls that define it, and held those whose result is stored
+	// in a variable. other counts unrecognised uses of those variables, which may add
+	// methods.
 	made, held, other int
 }
 
-// complete says whether all methods of o are known.
+// complete reports whether all of o's methods are known.
 func (o *checked) complete() bool { return o.made == o.held && o.other == 0 }
 
-// local is a variable.
+// local is a local variable.
 type local struct {
 	name   string
-	n      int          // its number among all variables of the script
-	fn     *checkedFunc // that declares it
-	object *checked     // when it holds a definition
-	body   *checkedFunc // when it holds a local function
-	holds  statePlace   // of the state: self, or a variable that was made of it
-	// keeps says that the chunk put an iterator into it, which keeps its place.
+	n      int          // unique within the script
+	fn     *checkedFunc // the declaring function
+	object *checked     // set if it holds an object definition
+	body   *checkedFunc // set if it holds a local function
+	holds  statePlace   // set if it is self or derived from the state
+	// keeps is true if the script's top level stored a stateful iterator in it.
 	keeps bool
 }
 
-// checkedFunc is a function of the script; the chunk is the first.
+// A checkedFunc is a function in the script, or the top-level chunk.
 type checkedFunc struct {
 	outer  *checkedFunc
-	method command.MethodKind // 0: a helper or the chunk
-	name   string             // of a method
-	of     string             // the variable that a method is defined with
+	method command.MethodKind // 0 for a helper or the chunk
+	name   string             // the method's name
+	of     string             // the variable that the method is defined on
 	object *checked
 	chunk  bool
-	inner  []*checkedFunc // functions that stand in it
+	inner  []*checkedFunc // nested functions
 }
 
-// title is how findings name a method.
+// title returns a method's name as it appears in findings.
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }
 
-// context is the method that a function belongs to.
+// context returns the kind and object of the enclosing method.
 func (f *checkedFunc) context() (command.MethodKind, *checked) {
 	m := f.within()
 	return m.method, m.object
 }
 
-// within is the method that a function is or stands in; empty if there is none.
+// within returns f or its enclosing method, or an empty checkedFunc if there is none.
 func (f *checkedFunc) within() *checkedFunc {
 	for ; f != nil; f = f.outer {
 		if f.method != 0 {
@@ -133,13 +131,12 @@ func (f *checkedFunc) within() *checkedFunc {
 	return &checkedFunc{}
 }
 
-// finding that counts only if its function runs in the machine.
+// A pending finding is reported only if its function runs in the state machine.
 type pending struct {
 	fn *checkedFunc
 	f  luafsm.Finding
-	// loading: it does not count in a function that runs only while the script is
-	// loaded. client: it counts at clients, too. runs: it counts where the code
-	// surely runs only.
+	// loading suppresses the finding in functions that run only at load time. client keeps
+	// it in client code too. runs limits it to the chunk and functions that a method uses.
 	loading, client, runs bool
 }
 
@@ -150,31 +147,31 @@ type checker struct {
 	fn       *checkedFunc
 	vars     []*local // in scope, innermost last
 	declared int
-	assigned map[int]bool    // variables, by number, that are assigned to after they were declared
-	fields   map[string]bool // names of fields that some script assigns to
+	assigned map[int]bool    // numbers of the variables that are reassigned
+	fields   map[string]bool // field names that any script assigns
 	pending  []pending
 	calls    []helperCall
-	effects  []helperCall                     // of functions that only replicated code may call
-	refs     map[*checkedFunc]map[*local]bool // local functions that a function names
+	effects  []helperCall                     // calls to emit, after and cancel
+	refs     map[*checkedFunc]map[*local]bool // the local functions that each function refers to
 	methods  []*checkedFunc
-	helpers  []*checkedFunc // local functions, in the order in which they end
+	helpers  []*checkedFunc // local functions, ordered by where they end
 	findings []luafsm.Finding
 	requires []Require
 	seen     map[string]int  // identifiers per line, to find their columns
-	dry      bool            // collect: definitions only
-	applied  ast.Expr        // the function of the innermost call
-	looked   map[string]bool // what is said of absent names that the script has looked for
+	dry      bool            // first pass: only collect definitions
+	applied  ast.Expr        // the callee of the innermost call
+	looked   map[string]bool // hints for unavailable names that the script has tested for
 }
 
-const findingsMax = 100 // findings that are reported
+const findingsMax = 100 // limit on reported findings
 
-// Kinds of methods beside those of command.
+// These method kinds supplement those in package command.
 const (
 	kindInit    = command.MethodKind(100)
 	kindMigrate = command.MethodKind(101)
 )
 
-// collect learns which objects and methods the script defines.
+// collect records the objects and methods that the script defines.
 func (c *checker) collect() {
 	c.dry = true
 	c.walk()
@@ -200,14 +197,14 @@ func (c *checker) run() {
 	}
 }
 
-// chunkOnly is the helpers that only the chunk, and other such helpers, name.
-// One that gets into a method in another way is found when the script is loaded.
+// chunkOnly returns the helpers referenced only by the chunk and by other such helpers. If
+// one reaches a method in another way, that is detected when the script is loaded.
 func (c *checker) chunkOnly() map[*checkedFunc]bool {
 	return c.namedBy(func(f, h *checkedFunc, out map[*checkedFunc]bool) bool { return f.chunk || f == h || out[f] })
 }
 
-// clientOnly is the helpers that only local methods, and other such helpers,
-// use: they never run in the machine.
+// clientOnly returns the helpers used only by local methods and by other such helpers. They
+// never run in the state machine.
 func (c *checker) clientOnly() map[*checkedFunc]bool {
 	out := c.namedBy(c.atClient)
 	for _, p := range c.pending {
@@ -218,14 +215,14 @@ func (c *checker) clientOnly() map[*checkedFunc]bool {
 	return out
 }
 
-// namedBy is the helpers h that no function f names but those for which allowed
-// says so, given the helpers found so far.
+// namedBy computes, as a fixed point, the helpers h for which allowed accepts every
+// function f that refers to h.
 func (c *checker) namedBy(allowed func(f, h *checkedFunc, out map[*checkedFunc]bool) bool) map[*checkedFunc]bool {
 	out := map[*checkedFunc]bool{}
 	used := c.users()
 	for changed := true; changed; {
 		changed = false
-		for _, h := range slices.Backward(c.helpers) { // what names a helper mostly ends behind it
+		for _, h := range slices.Backward(c.helpers) { // a helper's users usually come after it
 			by := used[h]
 			if out[h] || by == nil || slices.ContainsFunc(by, func(f *checkedFunc) bool { return !allowed(f, h, out) }) {
 				continue
@@ -236,7 +233,7 @@ func (c *checker) namedBy(allowed func(f, h *checkedFunc, out map[*checkedFunc]b
 	return out
 }
 
-// users are the functions that name each helper.
+// users maps each helper to the functions that refer to it.
 func (c *checker) users() map[*checkedFunc][]*checkedFunc {
 	used := map[*checkedFunc][]*checkedFunc{}
 	for by, names := range c.refs {
@@ -247,8 +244,8 @@ func (c *checker) users() map[*checkedFunc][]*checkedFunc {
 	return used
 }
 
-// atClient says whether f, or a function around it, runs at clients only. A
-// helper's use of itself says nothing.
+// atClient reports whether f, or an enclosing function, runs only on clients. A recursive
+// reference from the helper self is ignored.
 func (c *checker) atClient(f, self *checkedFunc, out map[*checkedFunc]bool) bool {
 	for ; f != nil; f = f.outer {
 		if f.method == command.Local || out[f] || f == self {
@@ -258,7 +255,7 @@ func (c *checker) atClient(f, self *checkedFunc, out map[*checkedFunc]bool) bool
 	return false
 }
 
-// report adds a finding at the next identifier name of the line.
+// report adds a finding at the most recently noted occurrence of name on the line.
 func (c *checker) report(name string, line int, format string, args ...any) {
 	if c.dry {
 		return
@@ -268,7 +265,7 @@ func (c *checker) report(name string, line int, format string, args ...any) {
 	c.pending = append(c.pending, pending{fn: c.fn, f: luafsm.Finding{File: c.src.Name, Line: line, Col: col, Text: fmt.Sprintf(format, args...)}})
 }
 
-// reportAtClients is report for what is wrong at clients, too.
+// reportAtClients is like report, for a finding that also applies to client code.
 func (c *checker) reportAtClients(name string, line int, format string, args ...any) {
 	n := len(c.pending)
 	c.report(name, line, format, args...)
@@ -277,7 +274,7 @@ func (c *checker) reportAtClients(name string, line int, format string, args ...
 	}
 }
 
-// note counts an identifier of the text.
+// note counts an occurrence of an identifier, so that report can find its column.
 func (c *checker) note(name string, line int) { c.seen[fmt.Sprintf("%d %s", line, name)]++ }
 
 func (c *checker) find(name string) *local {
@@ -382,7 +379,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		c.note(n, s.Line())
 	}
 	c.exprs(s.Exprs)
-	held := make([]statePlace, len(s.Names)) // before the first name is declared, as it may be one that they use
+	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	for i := range min(len(s.Names), len(s.Exprs)) {
 		held[i] = c.placeOf(s.Exprs[i])
 	}
@@ -392,7 +389,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		if i < len(s.Exprs) {
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
 				dry := c.dry
-				c.dry = true // what is wrong with it was reported with the call
+				c.dry = true // any problems were already reported with the call
 				l.object = c.definition(call)
 				c.dry = dry
 				if l.object != nil && dry {
@@ -404,7 +401,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	}
 }
 
-// definition is the object that a call of object() defines.
+// definition returns the object that a call to object() defines, or nil.
 func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	f, ok := call.Func.(*ast.IdentExpr)
 	if !ok || f.Value != "object" || c.find("object") != nil {
@@ -460,7 +457,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	return o
 }
 
-// wholeVersion says whether e may be the version of an object.
+// wholeVersion reports whether e could be a valid object version.
 func wholeVersion(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.NumberExpr:
@@ -470,10 +467,10 @@ func wholeVersion(e ast.Expr) bool {
 	case *ast.StringExpr, *ast.TableExpr, *ast.FunctionExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr:
 		return false
 	}
-	return true // known when the script is loaded
+	return true // not known until the script is loaded
 }
 
-// funcDef is function X:m(), function X.query:m() and their like.
+// funcDef checks a function statement, such as function X:m() or function X.query:m().
 func (c *checker) funcDef(s *ast.FuncDefStmt) {
 	if s.Name.Func != nil {
 		if id, ok := s.Name.Func.(*ast.IdentExpr); ok {
@@ -526,8 +523,8 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 	c.function(s.Func, &checkedFunc{method: kind, object: o, name: name, of: of}, true)
 }
 
-// ofObject reports the definition of a method that names the object itself, stock, for
-// the variable that has its definition.
+// ofObject reports a method that is defined on the object's name (stock) instead of on the
+// variable that holds its definition (Stock).
 func (c *checker) ofObject(receiver ast.Expr, method string) {
 	name := rootName(receiver)
 	o := c.class(c.objects[name])
@@ -544,8 +541,7 @@ func (c *checker) ofObject(receiver ast.Expr, method string) {
 	c.report(name, receiver.Line(), "%s has no definition here that could get methods: write local X = object \"%s\" and function X:%s(...)", name, o.name, method)
 }
 
-// receiver is the object and kind of methods that X, X.replicated or X.query
-// stands for.
+// receiver returns the object and method kind denoted by X, X.replicated or X.query.
 func (c *checker) receiver(e ast.Expr) (*checked, command.MethodKind) {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -573,8 +569,8 @@ func (c *checker) receiver(e ast.Expr) (*checked, command.MethodKind) {
 	return nil, 0
 }
 
-// function checks the body of a function. inner is what is known of it, self whether it
-// is written with a colon.
+// function checks the body of f, which inner describes. self is true if f is defined with a
+// colon.
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	inner.outer = c.fn
 	c.fn.inner = append(c.fn.inner, inner)
@@ -596,7 +592,7 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	c.fn = inner.outer
 }
 
-// assign checks what is assigned to. The value is nil if it is not one expression.
+// assign checks an assignment's target. value is nil if it has no expression of its own.
 func (c *checker) assign(e, value ast.Expr) {
 	id, ok := e.(*ast.IdentExpr)
 	if !ok {
@@ -669,7 +665,7 @@ func (c *checker) expr(e ast.Expr) {
 	}
 }
 
-// use is a variable that is read.
+// use checks a read of a variable.
 func (c *checker) use(e *ast.IdentExpr) {
 	c.note(e.Value, e.Line())
 	if l := c.find(e.Value); l != nil {
@@ -697,7 +693,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 	c.report(e.Value, e.Line(), "unknown name '%s'%s", e.Value, cmp.Or(c.ownHint(e.Value), luacode.NameHint(e.Value)))
 }
 
-// ownHint says how a method names what its object has of a name; empty if it has none.
+// ownHint suggests self.name or self:name() if the method's object has such a member.
 func (c *checker) ownHint(name string) string {
 	o := c.class(c.fn.within().object)
 	switch {
@@ -711,7 +707,7 @@ func (c *checker) ownHint(name string) string {
 	return ""
 }
 
-// attr is a.b; names of libraries are known.
+// attr checks a.b, including that b exists if a is a library.
 func (c *checker) attr(e *ast.AttrGetExpr) {
 	id, isName := e.Object.(*ast.IdentExpr)
 	k, isField := e.Key.(*ast.StringExpr)
@@ -731,7 +727,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	isLib, has := luafsm.IsLibrary(id.Value, k.Value)
 	has = has || id.Value == "_G" && luafsm.IsGlobal(k.Value)
 	hint := luafsm.Missing(full)
-	if hint == "" && !isLib { // of a table that is not there
+	if hint == "" && !isLib { // the whole table may be unavailable
 		hint = missing(id.Value)
 	}
 	if !isLib && hint == "" || has {
@@ -748,8 +744,9 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	}
 }
 
-// absent is a name of Lua that replicated code has not: nil, which a library may
-// find out. Using it without a look is reported where the code surely runs.
+// absent handles a standard Lua name that is nil in replicated code. A library may test for
+// it, so a call is reported only if there was no such test and the code is known to be
+// used.
 func (c *checker) absent(e ast.Expr, name string, line int, hint string) {
 	if c.applied != e {
 		c.looked[hint] = true

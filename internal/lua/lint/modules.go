@@ -11,15 +11,14 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Require is a script's call of require, outside of its functions, for a module that is
-// not built in.
+// A Require is a top-level call to require for a module that is not built in.
 type Require struct {
 	Module    string
 	Line, Col int
 }
 
-// Requires returns the modules that have to be deployed with a script. What local
-// methods require when they run is not among them: it is the client's to find.
+// Requires returns the modules that must be deployed with a script. It excludes those that
+// local methods require at run time, which the client resolves.
 func Requires(s command.Script) []Require {
 	src, f := luafsm.Parse(s)
 	if f != nil {
@@ -65,13 +64,13 @@ func returnsValue(chunk []ast.Stmt) bool {
 	return !isCall || call.Receiver == nil // a client script may end in `return counter:get()`
 }
 
-// forLocalMethods reports whether a name is one that only client code has, in a function
-// of a module: which methods call that is not known here.
+// forLocalMethods reports whether name is a client-only global used in a module's function,
+// where the calling methods are unknown.
 func (c *checker) forLocalMethods(name string) bool {
 	return (name == "watch" || name == "await") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
 }
 
-// require checks a call if it is one of require, and reports whether it is.
+// require reports whether e is a call to require and, if so, checks it.
 func (c *checker) require(e *ast.FuncCallExpr) bool {
 	f, ok := e.Func.(*ast.IdentExpr)
 	if !ok || f.Value != "require" || c.find(f.Value) != nil {
@@ -96,8 +95,8 @@ func (c *checker) require(e *ast.FuncCallExpr) bool {
 	return true
 }
 
-// missing is luafsm.Missing, which can't mention modules: its texts are results of
-// machine version 1.
+// missing is like luafsm.Missing, but also suggests built-in modules. luafsm.Missing
+// cannot, because its messages are results under machine version 1.
 func missing(name string) string {
 	if luafsm.IsModule(name) {
 		return fmt.Sprintf("%s: not a global; write local %s = require(%q)", name, name, name)

@@ -10,21 +10,20 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// What the checker knows of state: self, objects by their names, and variables
-// that were made of them and never assigned to. What it can't follow it lets
-// pass; the machine finds it when it runs.
+// The checker tracks state through self, object names, and variables derived from them that
+// are never reassigned. It accepts whatever it cannot track; the state machine catches
+// those mistakes at run time.
 
-// statePlace is a table of the state, or something in it.
+// A statePlace describes an expression that refers to an object's state or part of it.
 type statePlace struct {
-	object *checked // whose state it is; nil if no script of this check defines it
-	root   bool     // all of the state: self
-	part   bool     // of the state
+	object *checked // the owning object; nil if no checked script defines it
+	root   bool     // the whole state, such as self
+	part   bool     // a value inside the state
 }
 
 func (p statePlace) known() bool { return p.root || p.part }
 
-// placeOf is the place that an expression surely stands for; none if it may be
-// something else.
+// placeOf returns the state that e certainly refers to, or the zero value if unknown.
 func (c *checker) placeOf(e ast.Expr) statePlace {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -45,7 +44,7 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 	return statePlace{}
 }
 
-// visits is the place of the values that a loop over exprs goes through.
+// visits returns the state that the values of a pairs or ipairs loop belong to.
 func (c *checker) visits(exprs []ast.Expr) statePlace {
 	call, ok := exprs[0].(*ast.FuncCallExpr)
 	if !ok || len(exprs) != 1 || len(call.Args) != 1 {
@@ -61,7 +60,7 @@ func (c *checker) visits(exprs []ast.Expr) statePlace {
 	return statePlace{}
 }
 
-// class is what defines the methods of o; nil if no script of this check does.
+// class returns the object that defines o's methods, or nil if no checked script does.
 func (c *checker) class(o *checked) *checked {
 	if o != nil && o.prototype != "" {
 		return c.objects[o.prototype]
@@ -69,16 +68,16 @@ func (c *checker) class(o *checked) *checked {
 	return o
 }
 
-// understood takes back that the use of a variable with the definition of o, which
-// was counted just now, is one that no rule knows.
+// understood marks the latest use of o's definition as recognised, undoing its count in
+// other.
 func (c *checker) understood(o *checked) {
 	if c.dry {
 		o.other--
 	}
 }
 
-// missing reports the call of a method that o hasn't. A field may hold a function
-// during a call, so names of fields are let pass.
+// missing reports a call to a method that o does not have. Field names are accepted,
+// because a field may hold a function during a call.
 func (c *checker) missing(o *checked, method string, line int) {
 	d := c.class(o)
 	if d == nil || c.dry || c.fn.chunk || c.fields[method] || !d.complete() {
@@ -97,8 +96,8 @@ func (c *checker) change(e, value ast.Expr) {
 	}
 	k, isField := a.Key.(*ast.StringExpr)
 	if o, kind := c.receiver(a.Object); o != nil && kind != 0 {
-		// X.replicated.m = f defines a method, too. X.replicated[name] = f does it
-		// out of sight.
+		// X.replicated.m = f also defines a method. X.replicated[name] = f cannot be
+		// tracked.
 		if isField && c.dry {
 			o.methods[k.Value] = kind
 		}
@@ -131,8 +130,8 @@ func (c *checker) change(e, value ast.Expr) {
 	}
 }
 
-// direct says whether a path begins with an object. Local methods get copies of what is
-// in it, and may change one that they keep in a variable.
+// direct reports whether a path starts at an object. Local methods receive copies of the
+// state, so they may modify a value that they have stored in a variable.
 func (c *checker) direct(e ast.Expr) bool {
 	for {
 		a, ok := e.(*ast.AttrGetExpr)
@@ -143,13 +142,13 @@ func (c *checker) direct(e ast.Expr) bool {
 	}
 }
 
-// replicatedHint is what to do in a local method that needs a replicated one.
+// replicatedHint returns the advice for a local method that needs to be replicated.
 func (c *checker) replicatedHint() string {
 	m := c.fn.within()
 	return "write function " + m.of + ".replicated:" + m.name + "(...), or call a replicated method"
 }
 
-// rootName is the variable that a path begins with.
+// rootName returns the variable at the start of a path.
 func rootName(e ast.Expr) string {
 	for {
 		switch x := e.(type) {
@@ -163,7 +162,7 @@ func rootName(e ast.Expr) string {
 	}
 }
 
-// writes checks the call of a function that changes its first argument.
+// writes checks a call to a function that modifies its first argument.
 func (c *checker) writes(e *ast.FuncCallExpr) {
 	name := luacode.Path(e.Func)
 	if !luacode.Writers[name] && name != "setmetatable" || len(e.Args) == 0 || c.find(rootName(e.Func)) != nil {
@@ -190,7 +189,7 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 // effects are functions that only replicated code may call.
 var effects = map[string]bool{"emit": true, "after": true, "cancel": true}
 
-// effect checks the call of emit, after and cancel.
+// effect checks a call to emit, after or cancel.
 func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	if !effects[f.Value] || c.dry || c.fn.chunk {
 		return
@@ -200,7 +199,7 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	case kind == command.QueryOnly:
 		c.report(f.Value, f.Line(), "%s: not available in query methods", f.Value)
 	case kind == command.Local:
-		method := false // client code has an after of its own, which takes a function
+		method := false // client code has its own after, which takes a function
 		if len(e.Args) > 1 {
 			_, method = e.Args[1].(*ast.StringExpr)
 		}
@@ -210,7 +209,7 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	case kind == 0:
 		c.effects = append(c.effects, helperCall{fn: c.fn, method: f.Value, at: c.spot(f.Value, f.Line())})
 	case f.Value == "after" && c.fn.method != 0 && len(e.Args) > 1:
-		// In a function within the method another object's method may run it.
+		// Nested functions are skipped, since another object's method may run them.
 		_, written := e.Args[1].(*ast.FunctionExpr)
 		if field, ok := e.Args[1].(*ast.AttrGetExpr); ok && c.placeOf(field.Object).root { // self.expire
 			k, _ := field.Key.(*ast.StringExpr)
@@ -227,8 +226,8 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	}
 }
 
-// checkEffects reports emit, after and cancel in helpers that none but queries
-// use. One that others use, too, may have been told by whom.
+// checkEffects reports emit, after and cancel in helpers that only queries use. A helper
+// shared with other methods may skip the call depending on its arguments.
 func (c *checker) checkEffects(used methodUse) {
 	for _, e := range c.effects {
 		methods := used[e.fn]

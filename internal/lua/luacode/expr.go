@@ -10,15 +10,14 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// literal is a value of the dialect among expressions.
+// A literal is an expression node for a value supplied by the dialect.
 type literal struct {
 	ast.ExprBase
 	value lua.LValue
 }
 
-// value puts the one value of e into a register: that of a variable, or the first
-// that is not in use, which stays so. It is written last, when all that e reads
-// was read.
+// value compiles e to a single value in register to, which is either a variable's or the
+// first free one (and stays free). to is written only after all of e's operands are read.
 func (f *function) value(e ast.Expr, to int) {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -89,14 +88,14 @@ func (f *function) value(e ast.Expr, to int) {
 
 var arithmetic = map[string]int{"+": lua.OP_ADD, "-": lua.OP_SUB, "*": lua.OP_MUL, "/": lua.OP_DIV, "%": lua.OP_MOD, "^": lua.OP_POW}
 
-// next puts the one value of e into the next register.
+// next compiles e into the next free register and reserves it.
 func (f *function) next(e ast.Expr) int {
 	f.value(e, f.free)
 	return f.take(1, e.Line())
 }
 
-// register is where the value of e lies: a variable's own register, which is read
-// when the expression around e has all its operands, as in Lua 5.1, or the next.
+// register returns a register with e's value: a local variable's own, or the next free one.
+// As in Lua 5.1, a variable is thus read only after the other operands are evaluated.
 func (f *function) register(e ast.Expr) int {
 	if id, ok := e.(*ast.IdentExpr); ok {
 		if p, i := f.find(id.Value, e.Line()); p == local {
@@ -106,7 +105,7 @@ func (f *function) register(e ast.Expr) int {
 	return f.next(e)
 }
 
-// operand is register, or a constant.
+// operand is like register, but returns a constant operand if possible.
 func (f *function) operand(e ast.Expr) int {
 	if v := f.constantOf(e); v != nil {
 		if i := f.constant(v, e.Line()); i < constantBit {
@@ -116,7 +115,7 @@ func (f *function) operand(e ast.Expr) int {
 	return f.register(e)
 }
 
-// constantOf is the value of e if it is known; nil else.
+// constantOf returns e's value if it is a compile-time constant, and otherwise nil.
 func (f *function) constantOf(e ast.Expr) lua.LValue {
 	switch e := e.(type) {
 	case *literal:
@@ -156,7 +155,7 @@ func (f *function) constantOf(e ast.Expr) lua.LValue {
 	return nil
 }
 
-// knownAs is a value of the dialect that no variable hides.
+// knownAs returns the dialect's constant for a global name, unless a variable shadows it.
 func (f *function) knownAs(table, name string, line int) lua.LValue {
 	if f.d.Known == nil {
 		return nil
@@ -174,12 +173,12 @@ func (f *function) knownAs(table, name string, line int) lua.LValue {
 	return v
 }
 
-// fold calculates with constants what the machine would calculate the same.
+// fold evaluates constant arithmetic, if the VM would compute the same result.
 func (f *function) fold(e *ast.ArithmeticOpExpr) lua.LValue {
 	if f.d.Operators[e.Operator] != nil {
 		return nil
 	}
-	b, ok := f.constantOf(e.Rhs).(lua.LNumber) // first, as it is the short one in a + b + c
+	b, ok := f.constantOf(e.Rhs).(lua.LNumber) // first, since it is the short operand in a + b + c
 	if !ok {
 		return nil
 	}
@@ -200,13 +199,13 @@ func (f *function) fold(e *ast.ArithmeticOpExpr) lua.LValue {
 	default:
 		return nil
 	}
-	if n != n || n == 0 && math.Signbit(float64(n)) { // the sign of a NaN is the machine's, and it makes 0 of -0
+	if n != n || n == 0 && math.Signbit(float64(n)) { // a NaN's sign depends on the CPU, and the VM turns -0 into 0
 		return nil
 	}
 	return n
 }
 
-// operator calls a function of the dialect for the value of an expression.
+// operator compiles a call to the dialect's function fn, with the result in to.
 func (f *function) operator(fn lua.LValue, to, line int, operands ...ast.Expr) {
 	base := f.take(1, line)
 	f.load(fn, base, line)
@@ -219,8 +218,8 @@ func (f *function) operator(fn lua.LValue, to, line int, operands ...ast.Expr) {
 	f.move(to, base, line)
 }
 
-// pair puts two values into the next registers. A variable on the left is read
-// last, as by an instruction that has both as operands.
+// pair compiles two values into the next registers. A variable on the left is read last, as
+// it would be by an instruction with both as operands.
 func (f *function) pair(left, right ast.Expr, line int) {
 	first := f.free
 	a := f.register(left)
@@ -233,13 +232,13 @@ func (f *function) pair(left, right ast.Expr, line int) {
 	}
 }
 
-// binary is operator for two operands.
+// binary is like operator, for two operands.
 func (f *function) binary(fn lua.LValue, operator string, to, line int, left, right ast.Expr) {
 	base := f.take(1, line)
 	f.load(fn, base, line)
 	f.pair(left, right, line)
 	f.emit(lua.OP_CALL, base, 3, 2, line)
-	if comparison[operator].swapped { // a > b is b < a, also for errors
+	if comparison[operator].swapped { // a > b is b < a, in error messages too
 		left, right = right, left
 	}
 	f.works(1, left, right)
@@ -261,8 +260,8 @@ func (f *function) concat(e *ast.StringConcatOpExpr, to int) {
 	f.operator(f.d.Concat, to, e.Line(), append(operands, right)...)
 }
 
-// comparison is the instruction of a comparison, with its operands in their order
-// or swapped, and whether it holds when the instruction says so.
+// comparison maps each comparison operator to its opcode, whether the operands are swapped,
+// and the opcode's result that makes the comparison true.
 var comparison = map[string]struct {
 	op      int
 	swapped bool
@@ -273,7 +272,7 @@ var comparison = map[string]struct {
 	">": {lua.OP_LT, true, true}, ">=": {lua.OP_LE, true, true},
 }
 
-// compared is the function that compares for e; nil: an instruction does.
+// compared returns the dialect's function for comparison e, or nil to use an instruction.
 func (f *function) compared(e *ast.RelationalOpExpr) lua.LValue {
 	if short(e.Lhs) || short(e.Rhs) {
 		return nil
@@ -284,7 +283,7 @@ func (f *function) compared(e *ast.RelationalOpExpr) lua.LValue {
 	return f.d.Operators[e.Operator]
 }
 
-// short says whether e is surely no long text.
+// short reports whether e is certain not to be a long string.
 func short(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.NumberExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr, *ast.UnaryLenOpExpr, *ast.UnaryNotOpExpr, *ast.RelationalOpExpr:
@@ -295,7 +294,7 @@ func short(e ast.Expr) bool {
 	return false
 }
 
-// relation puts true or false into a register.
+// relation compiles a comparison to a boolean in register to.
 func (f *function) relation(e *ast.RelationalOpExpr, to int) {
 	line := e.Line()
 	if fn := f.compared(e); fn != nil {
@@ -318,7 +317,7 @@ func flag(b bool) int {
 	return 0
 }
 
-// when jumps if e counts as true, or as false, and returns the jumps.
+// when compiles e as a condition and returns the jumps taken if its truth value equals is.
 func (f *function) when(e ast.Expr, is bool) []int {
 	free := f.free
 	defer func() { f.free = free }()
@@ -333,7 +332,7 @@ func (f *function) when(e ast.Expr, is bool) []int {
 	case *ast.UnaryNotOpExpr:
 		return f.when(e.Expr, !is)
 	case *ast.LogicalOpExpr:
-		decides := e.Operator == "or" // what the left side has to be for the right one not to matter
+		decides := e.Operator == "or" // the left value that short-circuits
 		if is == decides {
 			return append(f.when(e.Lhs, is), f.when(e.Rhs, is)...)
 		}
@@ -359,7 +358,7 @@ func (f *function) when(e ast.Expr, is bool) []int {
 	return []int{f.jump(line)}
 }
 
-// keep is when, but puts the value of e into a register where it jumps.
+// keep is like when, but also stores e's value in register to if it jumps.
 func (f *function) keep(e ast.Expr, to int, is bool) []int {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -400,7 +399,7 @@ func (f *function) keep(e ast.Expr, to int, is bool) []int {
 	return []int{f.jump(line)}
 }
 
-// many says whether e, at the end of a list, gives all its values.
+// many reports whether e expands to multiple values at the end of a list.
 func many(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
@@ -411,10 +410,10 @@ func many(e ast.Expr) bool {
 	return false
 }
 
-// all is the number of values for those that a call or ... has.
+// all is the value count that selects every result of a call or of "...".
 const all = -1
 
-// some puts n values of a call or ... into the first registers that are not in use.
+// some compiles n values of a call or "..." into the first free registers.
 func (f *function) some(e ast.Expr, n int) {
 	if c, ok := e.(*ast.FuncCallExpr); ok {
 		f.call(c, n)
@@ -432,10 +431,9 @@ func (f *function) varargs(e ast.Expr, n int) {
 	f.emit(lua.OP_VARARG, f.free, n+1, 0, e.Line())
 }
 
-// list puts the values of expressions into the next registers; open is whether the
-// last one gives as many as it has. Those of ... are given to the dialect, as
-// copying them is one instruction however many they are. With copied those of a
-// call are copied too.
+// list compiles expressions into the next registers; open reports whether the last one
+// yields a variable number of values. The values of "..." pass through Dialect.Rest, since
+// one instruction would copy any number of them. If copied is set, so do a call's results.
 func (f *function) list(l []ast.Expr, copied bool) (open bool) {
 	for i, e := range l {
 		if i < len(l)-1 || !many(e) {
@@ -461,7 +459,7 @@ func (f *function) rest(e ast.Expr) {
 	f.free = base
 }
 
-// call puts n results of a call into the first registers that are not in use.
+// call compiles a call with n results, which are left in the first free registers.
 func (f *function) call(e *ast.FuncCallExpr, n int) {
 	line := e.Line()
 	base := f.free
@@ -508,8 +506,8 @@ func (f *function) call(e *ast.FuncCallExpr, n int) {
 	f.free = base
 }
 
-// written are the arguments of a call. The first one of Writers is guarded as what is
-// assigned to.
+// written returns a call's arguments. For Writers, the first is guarded like an assignment
+// target.
 func (f *function) written(e *ast.FuncCallExpr) []ast.Expr {
 	if f.d.Target == nil || e.Func == nil || len(e.Args) == 0 || !Writers[Path(e.Func)] {
 		return e.Args
@@ -527,7 +525,7 @@ func text(s string, line int) ast.Expr {
 	return e
 }
 
-// passed is e as a function of the dialect returns it, which is given what, too.
+// passed wraps e in the call fn(e, what).
 func passed(fn lua.LValue, e ast.Expr, what string) ast.Expr {
 	c := &ast.FuncCallExpr{Func: &literal{value: fn}, Args: []ast.Expr{e, text(what, e.Line())}, AdjustRet: true}
 	c.SetLine(e.Line())
@@ -553,7 +551,7 @@ func (f *function) closure(e *ast.FunctionExpr, to int) {
 	child.body(e.Stmts, p.LastLineDefined)
 	f.proto.FunctionPrototypes = append(f.proto.FunctionPrototypes, p)
 	f.emitBx(lua.OP_CLOSURE, to, len(f.proto.FunctionPrototypes)-1, line)
-	for _, u := range child.upvalues { // no instructions: they say what is captured
+	for _, u := range child.upvalues { // pseudo-instructions that list the captured variables
 		op := lua.OP_GETUPVAL
 		if u.local {
 			op = lua.OP_MOVE
@@ -572,8 +570,7 @@ func (f *function) closure(e *ast.FunctionExpr, to int) {
 	f.free = free
 }
 
-// table puts the table of a constructor into the first register that is not in
-// use.
+// table compiles a table constructor into the first free register.
 func (f *function) table(e *ast.TableExpr) {
 	line := e.Line()
 	result, items := f.free, 0
@@ -612,7 +609,7 @@ func (f *function) table(e *ast.TableExpr) {
 	}
 }
 
-// layoutOf has a letter for each field; last is whether they end the constructor.
+// layoutOf returns one letter per field; last is true if the fields end the constructor.
 func layoutOf(fields []*ast.Field, last bool) string {
 	layout := make([]byte, len(fields))
 	for i, field := range fields {

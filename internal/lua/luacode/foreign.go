@@ -10,15 +10,15 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Signs of other languages, and what Lua has.
+// foreignSigns lists operators from other languages and their Lua equivalents.
 var foreignSigns = []struct{ sign, use string }{
 	{"!=", "write ~= for it"}, {"&&", "write and"}, {"||", "write or"}, {"!", "write not"}, {"//", "write math.floor(a / b), and -- for a comment"},
 	{"++", "write x = x + 1"}, {"+=", "write x = x + y"}, {"-=", "write x = x - y"}, {"*=", "write x = x * y"}, {"/=", "write x = x / y"}, {".=", "write x = x .. y"},
 	{"**", "write ^"},
 }
 
-// foreignForms are forms of other languages, and what to write in Lua. Where the parser
-// stopped is within the form or next to it.
+// foreignForms lists constructs from other languages and their Lua equivalents. One applies
+// if the parser stopped inside it or next to it.
 var foreignForms = []struct {
 	form *regexp.Regexp
 	use  string
@@ -34,23 +34,23 @@ var foreignForms = []struct {
 }
 
 var (
-	// foreignField is a field of a table in other languages.
+	// foreignField matches a JSON-style table field.
 	foreignField = regexp.MustCompile(`[{,]\s*["']?\w+["']?\s*:\s*["']?\w*["']?`)
-	// foreignBlock is how Python begins a block. Two colons end a label: ::top::
+	// foreignBlock matches a Python block header, but not the end of a label (::top::).
 	foreignBlock = regexp.MustCompile(`\b(if|elif|elseif|else|while|for|try)\b(?:[^;]*?[^:;])??:(?:\s|$)`)
-	// luaBlock ends the head of a block.
+	// luaBlock matches the end of a Lua block header.
 	luaBlock = regexp.MustCompile(`\b(?:then|do)\b`)
-	// firstWord may begin a block.
+	// firstWord matches the keyword that may start a block.
 	firstWord = regexp.MustCompile(`^\w+`)
-	// notCode is what is no code: texts and comments. A long one may lack its end.
+	// notCode matches strings and comments, including unterminated long ones.
 	notCode = regexp.MustCompile(`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|(?:--)?\[(?:\[(?s:.*?)(?:\]\]|\z)|=+\[(?s:.*?)(?:\]=+\]|\z))|--[^\n]*`)
 )
 
-// hintBytesMax is how much of a source is looked at for a hint.
+// hintBytesMax limits how much source is examined for a hint.
 const hintBytesMax = 4 << 10
 
-// lastLines are the last of some lines as one text, with texts and comments made
-// unreadable; empty if the last one is too long.
+// lastLines joins the last lines, up to hintBytesMax, with strings and comments masked. It
+// returns "" if the last line is too long.
 func lastLines(lines []string) string {
 	first, size := len(lines), 0
 	for first > 0 && size+len(lines[first-1]) < hintBytesMax {
@@ -68,7 +68,7 @@ func lastLines(lines []string) string {
 	})
 }
 
-// cover puts a sign in the place of each byte that ends no line.
+// cover replaces every byte of s except newlines.
 func cover(s string, with byte) string {
 	b := []byte(s)
 	for i := range b {
@@ -79,16 +79,16 @@ func cover(s string, with byte) string {
 	return string(b)
 }
 
-// SignHint is what to write for a sign or a form of another language at a place that the
-// parser can't go on with; empty if there is none.
+// SignHint suggests the Lua equivalent of another language's operator or construct at the
+// position of a syntax error. It returns "" if it recognises none.
 func SignHint(source string, line, column int) string {
 	lines := strings.Split(source, "\n")
 	if line < 1 || line > len(lines) || column < 1 || column > len(lines[line-1]) || len(lines[line-1]) >= hintBytesMax {
 		return ""
 	}
 	code := lastLines(lines[:line])
-	begin := len(code) - len(lines[line-1]) // of the line
-	first := begin + column - 1             // of the token
+	begin := len(code) - len(lines[line-1]) // start of the line
+	first := begin + column - 1             // start of the token
 	last := first
 	for first > begin && isWord(code[first]) && isWord(code[first-1]) {
 		first--
@@ -101,7 +101,7 @@ func SignHint(source string, line, column int) string {
 			return m[0] <= last && first <= m[1] && !luaBlock.MatchString(code[m[0]:m[1]])
 		})
 	}
-	sign := code[max(begin+column-2, begin):min(begin+column+1, len(code))] // one of two characters begins or ends there
+	sign := code[max(begin+column-2, begin):min(begin+column+1, len(code))] // a two-character operator may start or end there
 	for _, f := range foreignSigns {
 		if strings.Contains(sign, f.sign) {
 			return fmt.Sprintf("; Lua has no %s: %s", f.sign, f.use)
@@ -136,7 +136,7 @@ func SignHint(source string, line, column int) string {
 	return ""
 }
 
-// blocks are how Lua writes what begins with a word in other languages.
+// blocks maps keywords that start a block in other languages to the Lua syntax.
 var blocks = map[string]string{
 	"if": ifBlock, "elif": ifBlock, "elseif": ifBlock, "else": ifBlock, "while": "while x do ... end", "for": "for k, v in pairs(t) do ... end",
 	"function": "function f(x) ... end", "try": "do ... end, and pcall(f) catches errors",
@@ -144,8 +144,8 @@ var blocks = map[string]string{
 
 const ifBlock = "if x then ... end"
 
-// BlockHint is how the block is written that begins last in a code, if it begins with a
-// colon as in Python. line is the code's last one.
+// BlockHint returns the Lua syntax for the last block opened in code, if it was opened with
+// a colon as in Python. line is the number of code's last line.
 func BlockHint(code string, line int) string {
 	code = lastLines(strings.Split(code, "\n"))
 	if heads := luaBlock.FindAllStringIndex(code, -1); heads != nil {
@@ -162,8 +162,8 @@ func BlockHint(code string, line int) string {
 	return place + "a block is written " + blocks[code[m[2]:m[3]]]
 }
 
-// UnfinishedHint explains why a source ends too early, if a block begins as in Python or an
-// else if has no end of its own.
+// UnfinishedHint explains an unexpected end of source that is caused by a Python-style
+// block or by an "else if" without its own end.
 func UnfinishedHint(source string, tokens []ast.Token) string {
 	source = strings.TrimRight(source, " \n")
 	if hint := BlockHint(source, strings.Count(source, "\n")+1); hint != "" {
@@ -172,8 +172,7 @@ func UnfinishedHint(source string, tokens []ast.Token) string {
 	return elseIfHint(tokens)
 }
 
-// foreignWords are words that begin a statement or join two values in other languages, and
-// what to write in Lua.
+// foreignWords maps other languages' keywords to their Lua equivalents.
 var foreignWords = map[string]string{
 	"elif": "write elseif", "elsif": "write elseif", "def": "write function f(x) ... end", "let": "write local", "const": "write local", "var": "write local",
 	"del": "write t[k] = nil", "delete": "write t[k] = nil", "try": "pcall(f) catches errors", "continue": "put what is left out into if ... end",
@@ -182,8 +181,7 @@ var foreignWords = map[string]string{
 	"switch": "write if a == 1 then ... elseif a == 2 then ... end", "class": "an object begins with local Stock = object \"stock\"", "new": "a table is written {name = 1}",
 }
 
-// wordHint is the hint for the word of another language with which the lines end, or for
-// that before it.
+// wordHint returns the hint for a foreign keyword among the last two words of lines.
 func wordHint(lines []string) string {
 	words := strings.Fields(lines[len(lines)-1])
 	if len(words) == 0 {
@@ -193,7 +191,7 @@ func wordHint(lines []string) string {
 	if len(words) > 1 {
 		before = words[len(words)-2]
 	} else if len(lines) > 1 {
-		before = strings.TrimSpace(lines[len(lines)-2]) // a line with nothing but continue
+		before = strings.TrimSpace(lines[len(lines)-2]) // such as continue on a line of its own
 	}
 	if use := foreignWords[at]; use != "" && (len(words) > 1 || at != "if") { // a statement may begin with if
 		return "; " + use
@@ -208,8 +206,7 @@ func isWord(c byte) bool {
 	return c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// elseIfHint explains why a source ends too early if an else if has no end of its
-// own.
+// elseIfHint explains an unexpected end of source caused by "else if" for elseif.
 func elseIfHint(tokens []ast.Token) string {
 	for i := 1; i < len(tokens); i++ {
 		if a, b := tokens[i-1], tokens[i]; a.Type == parse.TElse && b.Type == parse.TIf && a.Pos.Line == b.Pos.Line {
@@ -219,7 +216,7 @@ func elseIfHint(tokens []ast.Token) string {
 	return ""
 }
 
-// foreignNames are names of other languages, and what to write in Lua.
+// foreignNames maps other languages' built-in names to their Lua equivalents.
 var foreignNames = map[string]string{
 	"null": "nil", "None": "nil, and ~= nil for is not None", "undefined": "nil", "True": "true", "False": "false", "this": "self",
 	"len": "#t for the length of a list or a text", "str": "tostring(v)", "int": "math.floor(tonumber(v))", "float": "tonumber(v)",
@@ -229,7 +226,7 @@ var foreignNames = map[string]string{
 	"f": `"a " .. x for f"a {x}"`,
 }
 
-// NameHint is what Lua has for a name of another language; empty if it is not known.
+// NameHint suggests the Lua equivalent of another language's name, or returns "".
 func NameHint(name string) string {
 	if n := foreignNames[name]; n != "" {
 		return "; write " + n

@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Frame is a function in progress. gopher-lua's GetStack can't stand in for it: after a tail
-// call it answers with the outermost frame.
+// A Frame is an active call frame. gopher-lua's GetStack is no substitute: after a tail
+// call it returns the outermost frame.
 type Frame struct {
 	l  *lua.LState
 	at unsafe.Pointer // nil above the outermost frame
@@ -22,8 +22,8 @@ var (
 	currentAt, functionAt, parentAt = framePointers()
 )
 
-// framePointers are the offsets of a Lua state's current frame, and of a frame's function
-// and parent.
+// framePointers returns the offsets of a Lua state's current frame, and of a frame's
+// function and parent.
 func framePointers() (current, function, parent uintptr) {
 	if c, ok := reflect.TypeFor[lua.LState]().FieldByName("currentFrame"); ok && c.Type.Kind() == reflect.Pointer {
 		f, hasFunction := c.Type.Elem().FieldByName("Fn")
@@ -35,25 +35,25 @@ func framePointers() (current, function, parent uintptr) {
 	return lacks("chain of frames"), 0, 0
 }
 
-// Caller is the frame that called the Go function now running.
+// Caller returns the frame that called the running Go function.
 func Caller(L *lua.LState) Frame { return Frame{L, *field[unsafe.Pointer](L, currentAt)}.Parent() }
 
-// Exists is false for the parent of the outermost frame, which has no other use.
+// Exists reports whether f is a valid frame, rather than the outermost frame's parent.
 func (f Frame) Exists() bool { return f.at != nil }
 
-// Parent is the frame that called f.
+// Parent returns the frame that called f.
 func (f Frame) Parent() Frame { return Frame{f.l, *(*unsafe.Pointer)(unsafe.Add(f.at, parentAt))} }
 
-// Function is what runs in the frame.
+// Function returns the function that is running in f.
 func (f Frame) Function() *lua.LFunction { return *(**lua.LFunction)(unsafe.Add(f.at, functionAt)) }
 
-// Depth is the number of frames outside of f.
+// Depth returns the number of frames that enclose f.
 func (f Frame) Depth() int { return *(*int)(unsafe.Add(f.at, depthAt)) }
 
-// Reused reports whether the function came into the frame by a tail call.
+// Reused reports whether f's function was entered by a tail call.
 func (f Frame) Reused() bool { return *(*int)(unsafe.Add(f.at, tailCallsAt)) > 0 }
 
-// Self is the first parameter of a Lua function, nil if it has none.
+// Self returns the first parameter of a Lua function, or LNil if it has none.
 func (f Frame) Self() lua.LValue {
 	if fn := f.Function(); fn.IsG || fn.Proto.NumParameters == 0 {
 		return lua.LNil

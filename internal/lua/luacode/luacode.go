@@ -1,27 +1,26 @@
-// Package luacode compiles Lua 5.1 with the goto of 5.2 for the virtual machine
-// of gopher-lua, whose parser makes the syntax tree.
+// Package luacode compiles Lua 5.1, plus the goto of 5.2, from gopher-lua's syntax tree to
+// gopher-lua's bytecode.
 //
-// gopher-lua's own compiler gives wrong results for legal programs, on every
-// node equally, so that no digest shows it: see docs/ARCHITECTURE.md.
+// gopher-lua's own compiler miscompiles valid programs. It does so identically on every
+// node, so no digest would reveal it: see docs/ARCHITECTURE.md.
 //
-// # What it promises
+// # Guarantees
 //
-// Code does what Lua 5.1 does with the same source: each variable has one
-// register, expressions and assignments are evaluated in the order of Lua 5.1,
-// and a closure sees the variables that it was made with. Equal sources give
-// equal code on every machine. What can't be compiled is an *Error with a line.
+// Compiled code behaves as in Lua 5.1: each variable has one register, expressions and
+// assignments are evaluated in the same order, and a closure sees the variables that it
+// captured. The same source compiles to the same code on every platform. Compile errors are
+// of type *Error and have a line number.
 //
-// # What it asks of the caller
+// # Caller's obligations
 //
-// A Dialect says what operators mean where the code will run: replicated methods
-// must have bounded, charged ones, client code those of its tables.
-//
-// Errors are caught with PCall of this package, for closures to stay right.
+// A Dialect defines the operators for the environment in which the code runs: replicated
+// methods need bounded, metered ones, and client code needs ones for its own tables. Errors
+// must be caught with this package's PCall, to keep closures correct.
 //
 // # Where to start reading
 //
-// Compile; then function.go, which has registers and variables, expr.go and
-// stmt.go. private.go has what gopher-lua doesn't export.
+// Start with Compile, then function.go (registers and variables), expr.go and stmt.go.
+// private.go accesses gopher-lua's unexported fields.
 package luacode
 
 import (
@@ -31,72 +30,68 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// Dialect is what a place that runs Lua has of its own. Its functions are called
-// by the code, as constants of it, where gopher-lua's machine has an instruction
-// or nothing.
+// A Dialect supplies the environment-specific parts of the language. Its functions are
+// embedded in the code as constants, and called instead of or in addition to instructions.
 type Dialect struct {
-	// Table makes a table of the values of a constructor: (layout, values...). The
-	// layout has a letter for each field: see Item.
+	// Table builds a table from a constructor: (layout, values...). The layout has one
+	// letter per field; see Item.
 	Table lua.LValue
-	// More adds the values of a constructor that is longer: (table, items that it has, layout, values...). It returns nothing.
+	// More continues a long constructor: (table, items so far, layout, values...). It
+	// returns nothing.
 	More lua.LValue
-	// Concat is the operator .. for two and more operands.
+	// Concat implements the .. operator for two or more operands.
 	Concat lua.LValue
-	// Bound makes a number of what a numeric for is given: (value, what it is).
+	// Bound converts a bound of a numeric for to a number: (value, description).
 	Bound lua.LValue
 
-	// Operators are functions for other operators, by their names: + - * / % ^ #
-	// == < <= > >=. Where there is none, the instruction is used. A comparison with
-	// an operand that is no long text is always one.
+	// Operators optionally overrides + - * / % ^ # == < <= > >=. A comparison with an
+	// operand that cannot be a long string always uses the instruction.
 	Operators map[string]lua.LValue
 
-	// Closure is given each function that is made. Rest is given the values of
-	// ... and of calls where they are copied, however many they are, and returns
-	// them. nil: not called.
+	// Closure is called with each new function. Rest is called with the values of "..." or
+	// of a call wherever an unbounded number is copied, and returns them. Both may be nil.
 	Closure, Rest lua.LValue
 
-	// Tail is called, without arguments, by a function that is about to make a tail
-	// call. nil: not called.
+	// Tail, if not nil, is called without arguments before each tail call.
 	Tail lua.LValue
 
-	// Receiver is given what a method is called of, and the method's name: it
-	// returns the value, or raises an error that is better than the call's. Target
-	// is the same for the variable a of an assignment to a.b.c, and of a call of
-	// Writers for a or a.b, given the path. nil: not called.
+	// Receiver is called with a method call's receiver and the method's name. It returns
+	// the receiver, or raises a better error than the call would. Target does the same,
+	// with the path, for a in an assignment to a.b.c or in a Writers call on a or a.b. Both
+	// may be nil.
 	Receiver, Target lua.LValue
 
-	// Known is the value of a global, or of a field of a global table, that no
-	// script can change; nil if there is none. The global's table is "".
+	// Known returns the constant value of table.name, or of the global name if table is "".
+	// It returns nil unless scripts cannot change the value.
 	Known func(table, name string) lua.LValue
 
-	// Arg is whether functions that have ... and don't use it get the table arg.
+	// Arg gives the table arg to vararg functions that do not use "...".
 	Arg bool
 
-	// Uses is whether the code records what UseOf reports.
+	// Uses makes the code record the information that UseOf reports.
 	Uses bool
 }
 
-// Writers are the functions that change their first argument, and that are called for
-// nothing else.
+// Writers are the functions whose only purpose is to modify their first argument.
 var Writers = map[string]bool{"rawset": true, "table.insert": true, "table.remove": true, "table.sort": true}
 
-// Letters of a constructor's layout.
+// These letters make up a constructor's layout.
 const (
 	Item = 'i' // a value for the next index
 	Pair = 'p' // a key and its value
-	Rest = 'r' // all values that are left, for the next indexes
+	Rest = 'r' // all remaining values, for the next indexes
 )
 
-// Limits of one function. The machine has 8 bits for a register.
+// These limits apply per function. An instruction has 8 bits for a register.
 const (
 	RegistersMax = 200
 	UpvaluesMax  = 60
 	jumpMax      = 1<<17 - 1
-	tableMax     = 20  // fields of a constructor that are given at once
-	shortText    = 256 // bytes of a text that an instruction compares at most
+	tableMax     = 20  // constructor fields passed in one call
+	shortText    = 256 // strings shorter than this may be compared by an instruction
 )
 
-// Error is a fault in the source that the parser lets pass.
+// An Error is an error in the source that the parser does not detect.
 type Error struct {
 	Line int
 	Text string
@@ -104,8 +99,8 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Text) }
 
-// Compile makes a function of the statements of a chunk. It doesn't change them.
-// With the tokens that they were made of errors at run time have columns.
+// Compile compiles a chunk to a function, without modifying the syntax tree. If the chunk's
+// tokens are given, run-time errors include column numbers.
 func Compile(chunk []ast.Stmt, tokens []ast.Token, name string, d *Dialect) (proto *lua.FunctionProto, err error) {
 	defer func() {
 		if e, ok := recover().(*Error); ok {
@@ -126,8 +121,8 @@ func Compile(chunk []ast.Stmt, tokens []ast.Token, name string, d *Dialect) (pro
 	return f.proto, nil
 }
 
-// IsLocalFunction tells local function f, in whose body f is known, from
-// local f = function. The parser makes the same of both, but for a last line.
+// IsLocalFunction reports whether s is "local function f", where f is in scope in the body,
+// rather than "local f = function". Their syntax trees differ only in LastLine.
 func IsLocalFunction(s *ast.LocalAssignStmt) bool {
 	if len(s.Names) != 1 || len(s.Exprs) != 1 || s.LastLine() == 0 {
 		return false

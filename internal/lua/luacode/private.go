@@ -9,8 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// What gopher-lua keeps to itself, found when the program starts: a version that
-// keeps it elsewhere is reported by Incompatible.
+// These offsets of gopher-lua's unexported fields are found by reflection at startup.
+// Incompatible reports any that are missing.
 var (
 	namesAt   = fieldOffset[lua.FunctionProto, []string]("stringConstants")
 	openAt    = fieldOffset[lua.LState, *lua.Upvalue]("uvcache")
@@ -26,7 +26,7 @@ var (
 	stackAt, registersAt = stackOffsets()
 )
 
-// lacking names what was not found. It is written only while the package is initialized.
+// lacking lists the missing fields. It is written only during package initialisation.
 var lacking []string
 
 func lacks(what string) uintptr {
@@ -34,8 +34,8 @@ func lacks(what string) uintptr {
 	return 0
 }
 
-// Incompatible returns an error if the program was built with a gopher-lua that this package
-// can't work with, as when another module requires a newer one. Nothing else may be used then.
+// Incompatible returns an error if the program was built with an unsupported gopher-lua,
+// for example because another module requires a newer one. The package is then unusable.
 func Incompatible() error {
 	if len(lacking) == 0 {
 		return nil
@@ -44,7 +44,7 @@ func Incompatible() error {
 		strings.Join(lacking, ", "))
 }
 
-// fieldOffset is the offset of a field of T, whose type is F.
+// fieldOffset returns the offset of T's named field, which must have type F.
 func fieldOffset[T, F any](name string) uintptr {
 	f, ok := reflect.TypeFor[T]().FieldByName(name)
 	if !ok || f.Type != reflect.TypeFor[F]() {
@@ -53,7 +53,7 @@ func fieldOffset[T, F any](name string) uintptr {
 	return f.Offset
 }
 
-// frameOffset is the offset of an int of a frame, whose type has no name outside.
+// frameOffset returns the offset of an int field in gopher-lua's unexported frame type.
 func frameOffset(name string) uintptr {
 	if frame, ok := reflect.TypeFor[lua.Debug]().FieldByName("frame"); ok && frame.Offset == 0 && frame.Type.Kind() == reflect.Pointer {
 		if f, ok := frame.Type.Elem().FieldByName(name); ok && f.Type.Kind() == reflect.Int {
@@ -63,8 +63,7 @@ func frameOffset(name string) uintptr {
 	return lacks("frame with " + name)
 }
 
-// stackOffsets are the offset of the pointer to a Lua state's registers, and there that
-// of their slice.
+// stackOffsets returns the offsets of a Lua state's registry and of the slice within it.
 func stackOffsets() (stack, registers uintptr) {
 	if reg, ok := reflect.TypeFor[lua.LState]().FieldByName("reg"); ok && reg.Type.Kind() == reflect.Pointer {
 		if f, ok := reg.Type.Elem().FieldByName("array"); ok && f.Type == reflect.TypeFor[[]lua.LValue]() {
@@ -74,29 +73,29 @@ func stackOffsets() (stack, registers uintptr) {
 	return lacks("registers"), 0
 }
 
-// Registers is how many values the stack of a Lua state has room for. An error that is
-// raised when it is full makes room for itself, for good.
+// Registers returns the capacity of a Lua state's value stack. Raising an error on a full
+// stack grows it permanently.
 func Registers(L *lua.LState) int {
 	stack := *field[unsafe.Pointer](L, stackAt)
 	return len(*(*[]lua.LValue)(unsafe.Add(stack, registersAt)))
 }
 
-// pcOf is the instruction behind the one that the function of a frame is at.
+// pcOf returns the index of the instruction after a frame's current one.
 func pcOf(d *lua.Debug) int {
 	return *(*int)(unsafe.Add(*(*unsafe.Pointer)(unsafe.Pointer(d)), pcAt))
 }
 
-// field is the field of v at an offset.
+// field returns a pointer to v's field at the given offset.
 func field[F, T any](v *T, at uintptr) *F { return (*F)(unsafe.Add(unsafe.Pointer(v), at)) }
 
-// Array is the array part of a table, with LNil in its holes. It is read-only.
+// Array returns a table's array part, with LNil in the holes. It must not be modified.
 func Array(t *lua.LTable) []lua.LValue { return *field[[]lua.LValue](t, arrayAt) }
 
-// HashKeys are the keys that the hash part of a table has ever had, in the order
-// of their first insertion. The list is read-only and only grows.
+// HashKeys returns every key that a table's hash part has ever had, in order of first
+// insertion. The slice only grows, and must not be modified.
 func HashKeys(t *lua.LTable) []lua.LValue { return *field[[]lua.LValue](t, keysAt) }
 
-// Entries is the number of entries of a table.
+// Entries returns the number of entries in a table.
 func Entries(t *lua.LTable) int {
 	n := len(*field[map[lua.LValue]lua.LValue](t, dictAt)) + len(*field[map[string]lua.LValue](t, strdictAt))
 	for _, v := range Array(t) {
@@ -107,8 +106,7 @@ func Entries(t *lua.LTable) int {
 	return n
 }
 
-// setNames gives a function its constants once more, as the instructions for
-// globals want them: as Go strings.
+// setNames stores a function's constants as Go strings, for the instructions on globals.
 func setNames(p *lua.FunctionProto) {
 	names := make([]string, len(p.Constants))
 	for i, c := range p.Constants {
@@ -119,16 +117,14 @@ func setNames(p *lua.FunctionProto) {
 	*field[[]string](p, namesAt) = names
 }
 
-// open is where a Lua state keeps the variables that closures share with running
-// functions.
+// open returns the head of a Lua state's list of open upvalues: the variables that closures
+// share with running functions.
 func open(L *lua.LState) **lua.Upvalue { return field[*lua.Upvalue](L, openAt) }
 
-// Forget has a Lua state whose stack is empty forget the variables that closures
-// shared with functions that were cut off.
+// Forget discards the open upvalues left by aborted functions. L's stack must be empty.
 func Forget(L *lua.LState) { *open(L) = nil }
 
-// Shared is how many variables closures share with running functions, most at the
-// most.
+// Shared returns the number of open upvalues, up to most.
 func Shared(L *lua.LState, most int) (n int) {
 	for uv := *open(L); uv != nil && n < most; uv = *field[*lua.Upvalue](uv, nextAt) {
 		n++
@@ -136,11 +132,10 @@ func Shared(L *lua.LState, most int) (n int) {
 	return n
 }
 
-// closeShared separates closures from the running functions: they keep what the
-// variables are now.
+// closeShared closes all open upvalues, so that closures keep their current values.
 func closeShared(L *lua.LState) {
 	for uv := *open(L); uv != nil; uv = *field[*lua.Upvalue](uv, nextAt) {
-		if uv.Value() == nil { // the stack that it was on is gone
+		if uv.Value() == nil { // its stack slot is gone
 			uv.SetValue(lua.LNil)
 		}
 		uv.Close()
@@ -148,10 +143,9 @@ func closeShared(L *lua.LState) {
 	*open(L) = nil
 }
 
-// PCall is that of L, which has two faults: an error separates the closures of all
-// functions that are running from their variables, also in those that called pcall
-// and go on; and with a handler it separates none, so that those which remain read
-// what lies on the stack later.
+// PCall is like L.PCall, but works around two bugs. Without a handler, an error closes the
+// upvalues of all running functions, including pcall's callers, which continue. With a
+// handler it closes none, so surviving closures read whatever occupies the stack later.
 func PCall(L *lua.LState, nargs, nret int, handler lua.LValue) error {
 	shared, handled := open(L), field[bool](L, handledAt)
 	outer, was := *shared, *handled

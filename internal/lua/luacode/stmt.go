@@ -5,10 +5,10 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// statements compiles those of a block. In that of repeat the variables are in
-// scope behind the last one.
+// statements compiles a block's statements. In the body of a repeat, variables stay in
+// scope after the last statement.
 func (f *function) statements(list []ast.Stmt, repeat bool) {
-	end := len(list) // from where on there are labels only
+	end := len(list) // start of the trailing labels
 	for label := !repeat; label && end > 0; {
 		if _, label = list[end-1].(*ast.LabelStmt); label {
 			end--
@@ -24,8 +24,8 @@ func (f *function) statements(list []ast.Stmt, repeat bool) {
 	}
 }
 
-// label declares a label. At the end of a block no variable of it is in scope any
-// more, so that a goto may skip their declarations.
+// label declares a label. At the end of a block, its variables are already out of scope, so
+// a goto may skip their declarations.
 func (f *function) label(s *ast.LabelStmt, atEnd bool) {
 	b := &f.blocks[len(f.blocks)-1]
 	for _, l := range b.labels {
@@ -40,7 +40,7 @@ func (f *function) label(s *ast.LabelStmt, atEnd bool) {
 	b.labels = append(b.labels, l)
 }
 
-// block compiles the statements of a block.
+// block compiles statements in a new scope.
 func (f *function) block(list []ast.Stmt, line int) {
 	f.open()
 	f.statements(list, false)
@@ -100,7 +100,7 @@ func (f *function) statement(s ast.Stmt) {
 	}
 }
 
-// breaks has the breaks of a loop that has ended go on here.
+// breaks patches the break statements of the loop just compiled to jump here.
 func (f *function) breaks(gotos int) {
 	f.land(gotos, label{name: breakName, pc: f.here(), vars: len(f.vars)})
 }
@@ -141,8 +141,7 @@ func (f *function) numberFor(s *ast.NumberForStmt, last int) {
 	f.breaks(gotos)
 }
 
-// bound is a value of a numeric for. Lua takes strings that are numbers for it, the
-// machine doesn't.
+// bound compiles a bound of a numeric for. Lua accepts numeric strings; the VM does not.
 func (f *function) bound(e ast.Expr, what string) {
 	_, number := f.constantOf(e).(lua.LNumber)
 	if _, length := e.(*ast.UnaryLenOpExpr); number || length {
@@ -167,7 +166,7 @@ func (f *function) genericFor(s *ast.GenericForStmt, last int) {
 	f.statements(s.Stmts, false)
 	f.close(last)
 	f.link(enter)
-	f.reach(base+6, line) // the iterator is called there
+	f.reach(base+6, line) // room for calling the iterator
 	f.emit(lua.OP_TFORLOOP, base, 0, len(s.Names), line)
 	f.works(Called, s.Exprs[0])
 	f.jumpAt(f.jump(line), body)
@@ -175,7 +174,7 @@ func (f *function) genericFor(s *ast.GenericForStmt, last int) {
 	f.breaks(gotos)
 }
 
-// adjust puts n values of a list of expressions into the next registers.
+// adjust compiles a list of expressions to exactly n values in the next registers.
 func (f *function) adjust(l []ast.Expr, n, line int) {
 	end := f.free + n
 	for i, e := range l {
@@ -186,7 +185,7 @@ func (f *function) adjust(l []ast.Expr, n, line int) {
 			f.free = end
 		case left > 0:
 			f.next(e)
-		default: // one too many
+		default: // surplus: evaluate and discard
 			f.value(e, f.free)
 		}
 	}
@@ -226,19 +225,19 @@ func (f *function) ret(s *ast.ReturnStmt) {
 	f.emit(lua.OP_RETURN, base, b, 0, line)
 }
 
-// target is what is assigned to.
+// A target is the left-hand side of an assignment.
 type target struct {
 	place place
-	at    int // register, upvalue, constant with the name, or the register of a table
+	at    int // register, upvalue, constant with a global's name, or the table's register
 	field bool
 	key   int
 	line  int
-	table ast.Expr // whose field it is
-	index ast.Expr // what names the field
+	table ast.Expr // the table, if field is set
+	index ast.Expr // the key, if field is set
 }
 
-// target readies an assignment. What names a field is read now, but for variables,
-// which are read at the assignment, as in Lua 5.1.
+// target prepares an assignment to e. A field's table and key are evaluated now, except for
+// local variables, which are read at the assignment as in Lua 5.1.
 func (f *function) target(e ast.Expr) target {
 	line := e.Line()
 	switch e := e.(type) {
@@ -260,8 +259,8 @@ func (f *function) target(e ast.Expr) target {
 	return target{}
 }
 
-// guarded is the object of a field that is assigned to, its first variable given
-// to the dialect; that of a.b is a, and needs no guard.
+// guarded rewrites the table of an assigned field so that its root variable passes through
+// Dialect.Target. In a.b the table is the variable itself, which needs no guard.
 func (f *function) guarded(object ast.Expr, whole ast.Expr) ast.Expr {
 	a, ok := object.(*ast.AttrGetExpr)
 	if !ok {
@@ -276,7 +275,7 @@ func (f *function) guarded(object ast.Expr, whole ast.Expr) ast.Expr {
 	return &out
 }
 
-// Path is how a script writes an access.
+// Path returns the source form of a variable or field access, such as a.b[...].
 func Path(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -290,7 +289,7 @@ func Path(e ast.Expr) string {
 	return "?"
 }
 
-// set assigns a register, or a constant where that is an operand.
+// set assigns a register to t. For a field, from may also be a constant operand.
 func (f *function) set(t target, from int) {
 	switch {
 	case t.field:
@@ -317,7 +316,7 @@ func (f *function) setValue(t target, e ast.Expr) {
 	}
 }
 
-// assign evaluates all that is on both sides, then assigns from right to left.
+// assign evaluates both sides completely, then assigns from right to left.
 func (f *function) assign(s *ast.AssignStmt) {
 	targets := make([]target, len(s.Lhs))
 	for i, e := range s.Lhs {
@@ -343,8 +342,8 @@ func (f *function) assign(s *ast.AssignStmt) {
 	}
 }
 
-// spare copies v, a variable that is assigned before the fields that it names in
-// targets.
+// spare saves a copy of the variable v if earlier targets use it as their table or key,
+// since v is assigned before them.
 func (f *function) spare(targets []target, v target) {
 	if v.field || v.place != local {
 		return
@@ -368,7 +367,7 @@ func (f *function) spare(targets []target, v target) {
 	}
 }
 
-// define is function a.b() and function a:b().
+// define compiles function a.b() and function a:b().
 func (f *function) define(s *ast.FuncDefStmt) {
 	fn, name := *s.Func, s.Name.Func
 	if name == nil {

@@ -5,12 +5,12 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// Use is the only thing that code does with the result of t[k]. An __index
-// metamethod that knows it may return a placeholder instead of a costly value.
+// A Use describes what the code does with the result of t[k]. An __index metamethod can use
+// it to return a placeholder instead of an expensive value.
 type Use uint8
 
 const (
-	Kept     Use = iota // anything: the code gets to see the value
+	Kept     Use = iota // any other use: the code sees the value
 	Indexed             // t[k][j]
 	Measured            // #t[k]
 	Passed              // f(t[k], ...)
@@ -30,15 +30,15 @@ func (f *function) willUse(e ast.Expr, use Use) {
 	}
 }
 
-// recordUse attaches that to the last instruction, which has read e.
+// recordUse attaches e's use to the last instruction, which read e.
 func (f *function) recordUse(e *ast.AttrGetExpr) {
 	if use := f.uses[e]; use != Kept {
 		f.operands = append(f.operands, operand{pc: f.here() - 1, n: useOperand, use: use})
 	}
 }
 
-// UseOf tells a running __index metamethod what becomes of its result. by is the
-// function that it is Passed to, or that it is Returned from.
+// UseOf reports how the result of the running __index metamethod will be used. by is the
+// function that it is Passed to or Returned from.
 func UseOf(L *lua.LState) (use Use, by lua.LValue) {
 	dbg, ok := L.GetStack(1)
 	if !ok {

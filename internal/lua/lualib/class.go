@@ -1,7 +1,6 @@
 package lualib
 
-// itemEnd returns the end of the single item at p. A set is compiled on the
-// way, so that one can look it up.
+// itemEnd returns the end of the single-character item at p, compiling it if it is a set.
 func (w *matcher) itemEnd(p int) (int, error) {
 	switch w.p[p] {
 	case '%':
@@ -21,13 +20,11 @@ func (w *matcher) itemEnd(p int) (int, error) {
 	return p + 1, nil
 }
 
-// slot returns where the set at p is kept.
+// slot returns the cache slot for the set at p.
 func (w *matcher) slot(p int) *set { return &w.sets[p%setSlots] }
 
-// one reports whether the byte at s matches the single item [p, end).
-//
-// A set that a lazy or greedy frame returns to may have lost its slot to
-// another; it is compiled again, by a walk that was paid for before.
+// one reports whether the byte at s matches the single-character item [p, end). After
+// backtracking, a set may have been evicted from its slot and is then recompiled.
 func (w *matcher) one(s, p, end int) bool {
 	if s >= len(w.s) {
 		return false
@@ -50,7 +47,7 @@ func (w *matcher) one(s, p, end int) bool {
 	return w.p[p] == c
 }
 
-// setSteps is charged for filling a set, with a step for each of its characters.
+// setSteps is the charge for filling a set, plus one step per character.
 const setSteps = 16
 
 // compile finds the end of the set at p as Lua 5.1 does (the first character,
@@ -77,7 +74,7 @@ func (w *matcher) compile(b *set, p int) error {
 	return w.steps.step(setSteps)
 }
 
-// fill sets the bits of a set whose place is known.
+// fill computes the bitmap of a set whose bounds are known.
 func (w *matcher) fill(b *set) {
 	p, last := b.p+1, b.end-1
 	complement := w.p[p] == '^'
@@ -128,8 +125,7 @@ func hasClass(c byte) bool {
 	return false
 }
 
-// classes has the bytes of the classes %a to %z; a letter without a class has
-// none.
+// classes holds the bitmaps of %a to %z, empty for letters that are not classes.
 var classes = func() (t [26][4]uint64) {
 	for c := range 256 {
 		for class := range byte(26) {

@@ -2,16 +2,15 @@ package lualib
 
 import "math"
 
-// dd is a number of about 106 bits, the unrounded sum hi+lo with |lo| at most
-// half a unit in the last place of hi. The functions of math.go compute in dd,
-// with an error near 2^-65, and round once; so they are within 0.51 units of the
-// true value, and equal wherever float64 is IEEE 754.
+// dd is a double-double number with about 106 bits: the unrounded sum hi+lo, where |lo| is
+// at most half an ulp of hi. The functions in math.go compute in dd, with an error near
+// 2^-65, and round once. Their results are thus within 0.51 ulp of the true value, and
+// identical wherever float64 is IEEE 754.
 //
-// Every product that is added to something, or returned, is written
-// float64(a*b): without the conversion the compiler may fuse the two on arm64,
-// s390x, ppc64 and riscv64, also after inlining. math.FMA is used where the
-// exact rounding error of a product is wanted; it is defined to the bit and
-// emulated where the processor lacks it.
+// Every product that is added or returned is written float64(a*b). Without the conversion,
+// the compiler may fuse the operations on arm64, s390x, ppc64 and riscv64, even across
+// inlined calls. math.FMA is used to obtain a product's exact rounding error; it is
+// specified bit for bit, and emulated where the CPU lacks it.
 type dd struct{ hi, lo float64 }
 
 // twoSum returns a+b exactly.
@@ -27,7 +26,7 @@ func quickTwoSum(a, b float64) dd {
 	return dd{s, b - (s - a)}
 }
 
-// twoProd returns a*b exactly, unless it is near the ends of the range.
+// twoProd returns a*b exactly, unless it is close to overflow or underflow.
 func twoProd(a, b float64) dd {
 	p := float64(a * b)
 	return dd{p, math.FMA(a, b, -p)}
@@ -64,18 +63,17 @@ func (x dd) div(y dd) dd {
 	return quickTwoSum(q, q2).addFloat(r.hi / y.hi)
 }
 
-// sqrt of a number above 0.
+// sqrt returns the square root of x > 0.
 func (x dd) sqrt() dd {
 	s := math.Sqrt(x.hi)
 	r := x.add(twoProd(s, s).neg())
 	return quickTwoSum(s, r.hi/float64(2*s))
 }
 
-// half is exact.
+// half returns x/2 exactly.
 func (x dd) half() dd { return dd{float64(x.hi * 0.5), float64(x.lo * 0.5)} }
 
 func (x dd) round() float64 { return x.hi + x.lo }
 
-// scaled returns x times 2^k, rounded once, also where the result is subnormal
-// or an infinity.
+// scaled returns x times 2^k, rounded once, even if the result is subnormal or infinite.
 func (x dd) scaled(k int) float64 { return math.Ldexp(x.round(), k) }

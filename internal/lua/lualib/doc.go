@@ -1,28 +1,26 @@
-// Package lualib holds the pure functions under the standard library that scripts
-// see: numbers, patterns, formatting, strings, math, JSON, sorting.
+// Package lualib implements the pure functions underlying the Lua standard library:
+// numbers, patterns, formatting, strings, math, JSON and sorting.
 //
-// # What it promises
+// # Guarantees
 //
-// A function's result, its error and what it charges depend on its arguments
-// alone: not on the architecture, the locale, the process or the time. Floating
-// point is written so that the compiler can't fuse a multiplication with an
-// addition, and no function of Go's math package is used that has versions of
-// different precision.
+// A function's result, error and charges depend only on its arguments, not on the
+// architecture, locale, process or time. Floating-point code is written to prevent fused
+// multiply-add, and avoids the functions of package math whose precision varies by
+// platform.
 //
-// No argument makes a function panic, recurse by the length of its input, or
-// work without charging. Work that grows is charged to a Meter before it is
-// done, or at the latest after meterBatch further steps.
+// No argument makes a function panic, recurse in proportion to its input, or work without
+// charging. Work that grows with the input is charged to a Meter in advance, or at most
+// meterBatch steps late.
 //
-// # What it asks of the caller
+// # Caller's obligations
 //
-// The package knows no Lua states and no tables. The caller converts arguments,
-// names the argument in an error, and holds a result against its own limit for
-// the length of a string; Meter.Bytes bounds what one call builds in total.
-// Functions without a Meter cost time linear in the length of their arguments
-// at most; the caller charges for that.
+// The package knows nothing of Lua states or tables. The caller converts arguments, names
+// them in errors, and enforces its own limit on string length; Meter.Bytes bounds the total
+// that one call allocates. Functions without a Meter take at most linear time in the length
+// of their arguments, for which the caller must charge.
 //
 // # Where to start reading
 //
-// meter.go has the budget and the errors; pattern.go the matcher; dd.go the
-// arithmetic that math.go stands on.
+// meter.go has the budget and the errors, pattern.go the pattern functions, and dd.go the
+// arithmetic that math.go is built on.
 package lualib

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Args gives Format its arguments, numbered from 1 as they follow the format.
-// The caller converts them as Lua does and names the argument in the error.
+// Args supplies Format's arguments, numbered from 1 after the format string. The
+// implementation converts them as Lua does and names the argument in its errors.
 type Args interface {
 	Number(i int) (float64, error)
 	String(i int) (string, error)
@@ -17,31 +17,30 @@ type Args interface {
 const (
 	errFormatFlags Error = "invalid format (repeated flags)"
 	errFormatWidth Error = "invalid format (width or precision too long)"
-	// ErrFormatInteger is returned when an integer conversion gets NaN, an
-	// infinity or a number beyond 64 bits; in Lua 5.1 the outcome depends on
-	// the machine.
+	// ErrFormatInteger is returned for an integer conversion of NaN, an infinity or a
+	// number beyond 64 bits. In Lua 5.1 the result is platform-dependent.
 	ErrFormatInteger Error = "number has no integer representation"
 )
 
-// formatFlagsMax is Lua 5.1's: each of "-+ #0" once.
+// formatFlagsMax is Lua 5.1's limit: enough for each of "-+ #0" once.
 const formatFlagsMax = 5
 
-// spec is one conversion of a format, the part between % and the letter.
+// A spec is one parsed conversion, from the % to the verb.
 type spec struct {
 	minus, plus, space, alt, zero bool
 	width, precision              int // precision is -1 when absent
 	verb                          byte
 }
 
-// Format is string.format. Conversions and flags are Lua 5.1's and print what C
-// prints in the C locale, with these things fixed:
+// Format implements string.format. It has Lua 5.1's verbs and flags and prints what C
+// prints in the C locale, with these details fixed:
 //
-//   - %d %i %u %c %o %x %X cut off the fraction of a number, as Lua 5.1 does;
-//     out of range is ErrFormatInteger. The unsigned ones take a negative number
-//     as its 64-bit two's complement and reach to 2^64-1.
-//   - NaN never has a sign of its own; -0 prints as 0, as in FormatNumber.
-//   - %s and %c let NUL bytes through; Lua 5.1 ends the text there.
-//   - %F is not there, as in Lua 5.1.
+//   - %d %i %u %c %o %x %X truncate the fraction, as in Lua 5.1; a value out of range is
+//     ErrFormatInteger. The unsigned verbs accept values up to 2^64-1 and treat a negative
+//     number as its 64-bit two's complement.
+//   - NaN has no sign of its own; -0 prints as 0, as in FormatNumber.
+//   - %s and %c preserve NUL bytes, where Lua 5.1 truncates.
+//   - %F is not supported, as in Lua 5.1.
 func Format(m Meter, format string, args Args) (string, error) {
 	b := builder{meter: m}
 	if err := m.Steps(1 + len(format)/plainBytesPerStep); err != nil {
@@ -112,7 +111,7 @@ func twoDigits(s string, i int) (next, v int) {
 	return next, v
 }
 
-// append converts argument i and adds its text.
+// append formats argument i and adds it to b.
 func (sp *spec) append(b *builder, args Args, i int) error {
 	switch sp.verb {
 	case 's', 'q':
@@ -138,7 +137,7 @@ func (sp *spec) append(b *builder, args Args, i int) error {
 }
 
 func (sp *spec) number(b *builder, f float64) error {
-	// The longest text, %.99f of the largest number, has 410 bytes.
+	// The longest output, %.99f of the largest number, is 410 bytes.
 	var room [512]byte
 	switch sp.verb {
 	case 'e', 'E', 'f', 'g', 'G':
@@ -187,12 +186,12 @@ func (sp *spec) number(b *builder, f float64) error {
 	return sp.integer(b, digits, prefix, u == 0)
 }
 
-// floatSteps is charged for a float.
+// floatSteps is the base charge for formatting a float.
 const floatSteps = 16
 
-// digitSteps is what the exact digits of f cost beyond that: %f, and the others
-// with more digits than a float holds, have strconv multiply or divide all
-// digits by two as often as the exponent says, 60 times at once.
+// digitSteps returns the extra charge for computing f's exact digits. For %f, or a
+// precision beyond 17 digits, strconv shifts all digits by the binary exponent, 60 bits at
+// a time.
 func (sp *spec) digitSteps(f float64) int {
 	const short, atOnce, digitsPerStep = 17, 60, 64
 	if f-f != 0 || f == 0 || sp.verb != 'f' && sp.precision <= short {
@@ -207,7 +206,7 @@ func (sp *spec) digitSteps(f float64) int {
 	return (exp/atOnce + 1) * (digits + short) / digitsPerStep
 }
 
-// toUint cuts f, which is in range, to 64 bits; negative ones wrap.
+// toUint truncates f, which must be in range, to 64 bits. Negative values wrap around.
 func toUint(f float64) uint64 {
 	if f >= two63 {
 		return uint64(int64(f-two63)) + 1<<63
@@ -215,7 +214,7 @@ func toUint(f float64) uint64 {
 	return uint64(int64(f))
 }
 
-// sign returns what stands before a number.
+// sign returns a number's sign prefix.
 func (sp *spec) sign(negative bool) string {
 	switch {
 	case negative:
@@ -242,7 +241,7 @@ func (sp *spec) integer(b *builder, digits []byte, prefix string, isZero bool) e
 	return sp.padNumber(b, prefix, string(digits))
 }
 
-// float adds a number in one of the conversions e, f and g.
+// float adds a number formatted with %e, %f or %g.
 func (sp *spec) float(b *builder, buf []byte, f float64) error {
 	if f-f != 0 {
 		sign := sp.sign(f < 0)
@@ -284,7 +283,7 @@ func (sp *spec) float(b *builder, buf []byte, f float64) error {
 	return sp.padNumber(b, sp.sign(negative), string(buf))
 }
 
-// appendAltG is %#g: as %g, without the removal of zeros at the end.
+// appendAltG implements %#g, which is %g with trailing zeros kept.
 func appendAltG(buf []byte, f float64, precision int) []byte {
 	e := strconv.AppendFloat(nil, f, 'e', precision-1, 64)
 	exp, _ := strconv.Atoi(string(e[bytes.IndexByte(e, 'e')+1:]))
@@ -299,7 +298,7 @@ func appendAltG(buf []byte, f float64, precision int) []byte {
 	return buf
 }
 
-// addPoint puts a point before the exponent or at the end.
+// addPoint inserts a decimal point before the exponent, or at the end.
 func addPoint(buf []byte) []byte {
 	i := bytes.IndexByte(buf, 'e')
 	if i < 0 {
@@ -308,7 +307,7 @@ func addPoint(buf []byte) []byte {
 	return append(append(append([]byte(nil), buf[:i]...), '.'), buf[i:]...)
 }
 
-// padNumber adds a number to the width; zeros go behind the prefix.
+// padNumber adds a number padded to the width. Zero padding follows the prefix.
 func (sp *spec) padNumber(b *builder, prefix, digits string) error {
 	n := sp.width - len(prefix) - len(digits)
 	if sp.zero && !sp.minus && n > 0 {
@@ -317,7 +316,7 @@ func (sp *spec) padNumber(b *builder, prefix, digits string) error {
 	return sp.pad(b, prefix+digits)
 }
 
-// pad adds text with spaces to the width.
+// pad adds s padded with spaces to the width.
 func (sp *spec) pad(b *builder, s string) error {
 	spaces := ""
 	if n := sp.width - len(s); n > 0 {
@@ -329,10 +328,10 @@ func (sp *spec) pad(b *builder, s string) error {
 	return b.add(spaces, s)
 }
 
-// quoteSteps is charged for a character that %q escapes.
+// quoteSteps is the charge for each character that %q escapes.
 const quoteSteps = 2
 
-// quote adds s as %q does: a text that Lua reads back as s.
+// quote implements %q: it adds s as a Lua string literal.
 func (b *builder) quote(s string) error {
 	if err := b.add(`"`, ""); err != nil {
 		return err

@@ -8,15 +8,14 @@ import (
 )
 
 const (
-	// ErrJSONText is returned when a string is not valid UTF-8: JSON can't
-	// carry it, and replacing bytes would make two values one.
+	// ErrJSONText is returned when a string is not valid UTF-8. JSON cannot represent it,
+	// and replacing the invalid bytes would make distinct values equal.
 	ErrJSONText   Error = "string is not valid UTF-8"
 	errJSONNumber Error = "JSON has no such number: "
 )
 
-// AppendJSONString appends s in quotes. Only the characters that must be are
-// escaped: the quote, the backslash, and those below space as \b \t \n \f \r or
-// \u00xx in lower case.
+// AppendJSONString appends s as a JSON string. It escapes only the quote, the backslash and
+// control characters, the latter as \b \t \n \f \r or lower-case \u00xx.
 func AppendJSONString(b []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return b, ErrJSONText
@@ -52,9 +51,8 @@ func AppendJSONString(b []byte, s string) ([]byte, error) {
 	return append(b, '"'), nil
 }
 
-// AppendJSONNumber appends the shortest text that reads back as f: integers
-// below 2^53 without exponent, other numbers without one from 1e-6 to 1e21, as
-// ECMAScript writes them. -0 is 0.
+// AppendJSONNumber appends the shortest representation that parses back to f. As in
+// ECMAScript, magnitudes from 1e-6 up to 1e21 have no exponent, and -0 is written as 0.
 func AppendJSONNumber(b []byte, f float64) ([]byte, error) {
 	if f-f != 0 {
 		return b, errJSONNumber + Error(FormatNumber(f))
@@ -77,9 +75,9 @@ func AppendJSONNumber(b []byte, f float64) ([]byte, error) {
 	return b, nil
 }
 
-// AppendExactJSONNumber is AppendJSONNumber, except that it writes integers from 2^53
-// to 1e21 with their exact digits. ECMAScript pads the shortest digits with zeros, which
-// a reader with 64-bit integers takes for a different number.
+// AppendExactJSONNumber is like AppendJSONNumber, but writes integers from 2^53 to 1e21
+// with their exact digits. ECMAScript pads the shortest digits with zeros, which a parser
+// with 64-bit integers reads as a different number.
 func AppendExactJSONNumber(b []byte, f float64) ([]byte, error) {
 	if a := math.Abs(f); a >= 1<<53 && a < 1e21 {
 		return strconv.AppendFloat(b, f, 'f', 0, 64), nil
@@ -87,11 +85,9 @@ func AppendExactJSONNumber(b []byte, f float64) ([]byte, error) {
 	return AppendJSONNumber(b, f)
 }
 
-// Handler takes the events of ParseJSON. An error ends the parse and is
-// returned as it is.
-//
-// Key precedes each value of an object. Key and String get text of their own;
-// it is charged before.
+// A Handler receives ParseJSON's events. An error stops the parser and is returned
+// unchanged. Key precedes each value in an object. Key and String receive newly allocated
+// strings, which have already been charged.
 type Handler interface {
 	Null() error
 	Bool(v bool) error
@@ -102,34 +98,31 @@ type Handler interface {
 	End(array bool) error
 }
 
-// jsonDepthMax bounds how deep arrays and objects nest; state has the same
-// limit.
+// jsonDepthMax limits the nesting of arrays and objects, matching the state's limit.
 const jsonDepthMax = 100
 
-// lenientDepthMax is that bound for ParseLenientJSON; the Go client has the same limit.
+// lenientDepthMax is the limit for ParseLenientJSON, matching the Go client's.
 const lenientDepthMax = 128
 
-// jsonKeyBytes is what remembering a key is charged, beside its text.
+// jsonKeyBytes is the charge for remembering a key, in addition to its length.
 const jsonKeyBytes = 48
 
-// ParseJSON reads one JSON text by RFC 8259, strictly, and calls h for what it
-// finds. Beyond the grammar these are errors: text that is not UTF-8, a
-// surrogate without its partner, a number beyond the range of a float, a key
-// that occurs twice in an object, nesting deeper than 100. Errors of the text
-// name the byte offset, from 0.
+// ParseJSON strictly parses one RFC 8259 JSON text and reports its contents to h. It also
+// rejects invalid UTF-8, unpaired surrogates, numbers that overflow a float64, duplicate
+// keys and nesting deeper than 100. Syntax errors include the zero-based byte offset.
 func ParseJSON(m Meter, s string, h Handler) error {
 	p := jsonParser{meter: m, s: s, h: h}
 	return p.parse()
 }
 
-// ParseExactJSON is ParseJSON, except that an integer that a float can't hold is an error,
-// and a leading byte order mark is skipped.
+// ParseExactJSON is like ParseJSON, but rejects integers that a float64 cannot hold exactly
+// and skips a leading byte order mark.
 func ParseExactJSON(m Meter, s string, h Handler) error {
 	p := jsonParser{meter: m, s: s, h: h, exact: true}
 	return p.parse()
 }
 
-// ParseLenientJSON is ParseExactJSON, except that keys may repeat and values may nest 128 deep.
+// ParseLenientJSON is like ParseExactJSON, but allows duplicate keys and a depth of 128.
 func ParseLenientJSON(m Meter, s string, h Handler) error {
 	p := jsonParser{meter: m, s: s, h: h, exact: true, lenient: true}
 	return p.parse()
@@ -163,8 +156,8 @@ type jsonParser struct {
 	exact, lenient bool
 }
 
-// jsonKeys are those of an open object; nil for an array. They are only looked up,
-// never iterated.
+// jsonKeys is the set of keys seen in an open object, or nil for an array. It is never
+// iterated, so map order cannot matter.
 type jsonKeys map[string]struct{}
 
 func (p *jsonParser) fail(at int, what string) error {
@@ -191,7 +184,7 @@ func (p *jsonParser) peek() byte {
 	return 0
 }
 
-// run reads a value with all that is in it; the stack is p.open.
+// run parses a value and everything nested in it, using p.open as its stack.
 func (p *jsonParser) run() error {
 	for {
 		if err := p.meter.Steps(1); err != nil {
@@ -217,8 +210,8 @@ func (p *jsonParser) run() error {
 	}
 }
 
-// next goes from the end of a value, or from an opening bracket, to the start
-// of the next value. Without one it closes the innermost level.
+// next advances from the end of a value, or from an opening bracket, to the start of the
+// next value. If there is none, it closes the innermost array or object.
 func (p *jsonParser) next(opened bool) (more bool, err error) {
 	if len(p.open) == 0 {
 		return false, nil
@@ -269,7 +262,7 @@ func (p *jsonParser) key(keys jsonKeys) error {
 	return p.h.Key(k)
 }
 
-// value reads a value that is no array or object, or opens one.
+// value parses a scalar, or opens an array or object.
 func (p *jsonParser) value() (opened bool, err error) {
 	switch c := p.peek(); {
 	case c == '[':
@@ -419,8 +412,8 @@ func (p *jsonParser) unescape(raw string, from int) (string, error) {
 	return string(b), nil
 }
 
-// escapedRune reads \uxxxx, or two of them that are a surrogate pair, at the
-// start of s and returns how long it is; 0 when it is malformed.
+// escapedRune decodes a \uxxxx escape or surrogate pair at the start of s. n is its length,
+// or 0 if it is malformed.
 func escapedRune(s string) (r rune, n int) {
 	hi, ok := hexUnit(s)
 	if !ok {

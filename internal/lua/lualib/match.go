@@ -1,43 +1,41 @@
 package lualib
 
-// matcher matches one pattern against one subject. It does what Lua 5.1's
-// recursive matcher does, with a stack of its own: a frame is what has to be
-// tried or undone when the present attempt fails.
-//
-// A pattern has no groups to repeat, so an attempt passes each item once and
-// the stack is never higher than the pattern has items.
+// A matcher matches one pattern against one subject. It behaves like Lua 5.1's recursive
+// matcher, but backtracks with an explicit stack: each frame records what to try or undo
+// when the current attempt fails. Patterns have no repeated groups, so the stack never has
+// more frames than the pattern has items.
 type matcher struct {
 	steps    stepper
 	s, p     string
-	captures []Capture // those begun; apart from the matcher, so that it can live on the stack
+	captures []Capture // allocated separately, so that the matcher can stay on the stack
 	frames   []frame
-	charged  int // frames that were paid for
+	charged  int // number of frames already charged for
 	sets     [setSlots]set
 }
 
 type frameKind uint8
 
 const (
-	// frameGreedy: n repetitions from s on were taken; take one less.
+	// frameGreedy records n repetitions from s; backtracking gives one up.
 	frameGreedy frameKind = iota
-	// frameLazy: take one more at s.
+	// frameLazy makes backtracking match one more repetition at s.
 	frameLazy
-	// frameOptional: go on at p without the item.
+	// frameOptional makes backtracking continue at p without the item.
 	frameOptional
-	// frameOpened: the last capture was begun; take it back.
+	// frameOpened makes backtracking remove the last capture.
 	frameOpened
-	// frameClosed: capture n was ended; open it again.
+	// frameClosed makes backtracking reopen capture n.
 	frameClosed
 )
 
-// frame holds s and p, the places in subject and pattern; end is where the
-// single item at p ends, n the count or the capture.
+// A frame is a backtracking point. s and p are positions in the subject and the pattern,
+// end is the end of the item at p, and n is a repetition count or capture index.
 type frame struct {
 	kind         frameKind
 	s, p, end, n int
 }
 
-// setSlots is how many sets are kept in compiled form.
+// setSlots is the number of compiled sets that are cached.
 const setSlots = 4
 
 // set is the compiled form of a set at p: a bit for each byte.
@@ -49,10 +47,10 @@ type set struct {
 func (b *set) add(c byte)      { b.bits[c>>6] |= 1 << (c & 63) }
 func (b *set) has(c byte) bool { return b.bits[c>>6]&(1<<(c&63)) != 0 }
 
-// matcherSteps is charged for a matcher, which may be done at its first step.
+// matcherSteps is the charge for creating a matcher, which may finish at its first step.
 const matcherSteps = 12
 
-// usualDepth is room for the frames and captures of most patterns.
+// usualDepth is the initial capacity for frames and captures, enough for most patterns.
 const usualDepth = 4
 
 func newMatcher(m Meter, s, p string) *matcher {
@@ -63,7 +61,7 @@ func newMatcher(m Meter, s, p string) *matcher {
 	return w
 }
 
-// search tries each place from at on.
+// search tries to match at each position, starting with at.
 func (w *matcher) search(at int, anchored bool) (Match, bool, error) {
 	for {
 		match, ok, err := w.matchAt(at)
@@ -77,8 +75,8 @@ func (w *matcher) search(at int, anchored bool) (Match, bool, error) {
 	}
 }
 
-// fail charges what is pending, so that faulty patterns aren't free, and
-// returns err unless the budget ends.
+// fail charges the pending steps, so that invalid patterns are not free, and returns err
+// unless that exhausts the budget.
 func (w *matcher) fail(err error) error {
 	if e := w.steps.flush(); e != nil {
 		return e
@@ -86,7 +84,7 @@ func (w *matcher) fail(err error) error {
 	return err
 }
 
-// matchAt tries one place. The captures of the match are the matcher's own.
+// matchAt tries to match at one position. The result's captures alias the matcher's.
 func (w *matcher) matchAt(at int) (Match, bool, error) {
 	w.captures, w.frames = w.captures[:0], w.frames[:0]
 	end, ok, err := w.run(at)
@@ -105,7 +103,7 @@ func (w *matcher) matchAt(at int) (Match, bool, error) {
 	return match, true, nil
 }
 
-// run goes through the pattern; where it fails it goes back to the last frame.
+// run matches the pattern item by item, backtracking on failure.
 func (w *matcher) run(s int) (end int, ok bool, err error) {
 	p := 0
 	for {
@@ -128,7 +126,7 @@ func (w *matcher) run(s int) (end int, ok bool, err error) {
 	}
 }
 
-// item matches the item of the pattern at p and returns the next places.
+// item matches the pattern item at p and returns the next values of s and p.
 func (w *matcher) item(s, p int) (int, int, bool, error) {
 	switch w.p[p] {
 	case '(':
@@ -163,7 +161,7 @@ func (w *matcher) at(p int) byte {
 	return 0
 }
 
-// single matches a character, class or set and what repeats it.
+// single matches a character, class or set with its optional quantifier.
 func (w *matcher) single(s, p int) (int, int, bool, error) {
 	end, err := w.itemEnd(p)
 	if err != nil {
@@ -188,7 +186,7 @@ func (w *matcher) single(s, p int) (int, int, bool, error) {
 	return s + 1, end, w.one(s, p, end), nil
 }
 
-// greedy takes as many as there are; the frame gives them back one by one.
+// greedy matches as many repetitions as possible; backtracking gives them up one by one.
 func (w *matcher) greedy(s, p, end int) (int, int, bool, error) {
 	n := 0
 	for w.one(s+n, p, end) {
@@ -203,7 +201,7 @@ func (w *matcher) greedy(s, p, end int) (int, int, bool, error) {
 	return s + n, end + 1, true, w.push(frame{frameGreedy, s, p, end, n})
 }
 
-// push keeps a frame, paid for when the stack has not been so high before.
+// push pushes a frame, charging for it if the stack has reached a new height.
 func (w *matcher) push(f frame) error {
 	if len(w.frames) == w.charged {
 		if w.charged == frameMax {
@@ -221,7 +219,7 @@ func (w *matcher) push(f frame) error {
 	return nil
 }
 
-// back undoes frames until one offers another way.
+// back pops frames until one offers an alternative.
 func (w *matcher) back() (s, p int, ok bool, err error) {
 	for len(w.frames) > 0 {
 		if err := w.steps.step(1); err != nil {
@@ -276,7 +274,7 @@ func (w *matcher) close(s, p int) (int, int, bool, error) {
 	return 0, 0, false, errPatternClose
 }
 
-// balance matches %bxy; p is the place of x.
+// balance matches %bxy; p is the position of x.
 func (w *matcher) balance(s, p int) (int, int, bool, error) {
 	if p+1 >= len(w.p) {
 		return 0, 0, false, errPatternBalance

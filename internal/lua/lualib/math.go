@@ -2,7 +2,7 @@ package lualib
 
 import "math"
 
-// Above expMax e^x is an infinity, below expMin it is zero.
+// e^x overflows above expMax and underflows to zero below expMin.
 const (
 	expMax = 709.79
 	expMin = -745.14
@@ -22,15 +22,13 @@ func Exp(x float64) float64 {
 	return y.scaled(k)
 }
 
-// expDD returns y and k with e^x = y * 2^k and y in (0.98, 2). |x| is at most
-// 1500. x = n*ln2/32 + r, then 2^(n/32) comes from the table and e^r from its
-// series.
+// expDD returns y and k such that e^x = y * 2^k, with y in (0.98, 2). |x| must be at most
+// 1500. With x = n*ln2/32 + r, 2^(n/32) comes from a table and e^r from its series.
 func expDD(x dd) (y dd, k int) {
 	n := math.Floor(float64(x.hi*stepInverse) + 0.5)
 	r := twoSum(x.hi, -float64(n*stepHi)).addFloat(x.lo).add(ddStepLow.mulFloat(-n))
 	i := int(n)
-	// |r| < 0.011. The terms from r^3 on are below 2^-22 and need no more
-	// than a float.
+	// |r| < 0.011, so the terms from r^3 onwards are below 2^-22 and a float64 suffices.
 	h := r.hi
 	t := 1.0/120 + float64(h*(1.0/720+float64(h*(1.0/5040+float64(h*(1.0/40320))))))
 	t = 1.0/6 + float64(h*(1.0/24+float64(h*t)))
@@ -72,8 +70,8 @@ func logSpecial(x float64) (float64, bool) {
 // 0.707 and 1.415.
 const logFrom = 90
 
-// logDD returns the logarithm of x, which is finite and above 0. x = 2^k * m; m
-// is near to the row c, and log m = log c + log(1 + (m-c)/c).
+// logDD returns the logarithm of a finite x > 0. With x = 2^k * m and c the table entry
+// nearest to m, log m = log c + log(1 + (m-c)/c).
 func logDD(x float64) dd {
 	m, k := math.Frexp(x)
 	if m < math.Sqrt2/2 {
@@ -104,9 +102,8 @@ func logDD(x float64) dd {
 // powExactMax bounds the products that Pow multiplies out exactly.
 const powExactMax = 1 << 53
 
-// Pow returns x^y by the rules of C99's pow. Squares, reciprocals and square
-// roots are rounded once; whole powers of whole numbers are exact while they fit in
-// 53 bits.
+// Pow returns x^y by the rules of C99's pow. Squares, reciprocals and square roots are
+// rounded once; integer powers of integers are exact if they fit in 53 bits.
 func Pow(x, y float64) float64 {
 	if z, ok := powSpecial(x, y); ok {
 		return z
@@ -128,8 +125,8 @@ func Pow(x, y float64) float64 {
 		return float64(sign * z)
 	}
 	l := logDD(x)
-	// |log x| is at least 2^-53 or x is 1, so a larger y is beyond both ends,
-	// and its product with l can't overflow.
+	// |log x| >= 2^-53, so any |y| > 2^64 overflows or underflows the result. For smaller
+	// y, the product with l cannot overflow.
 	if e := float64(l.hi * y); e > expMax+1 || math.Abs(y) > 0x1p64 && e > 0 {
 		return math.Inf(int(sign))
 	} else if e < expMin-1 || math.Abs(y) > 0x1p64 {
@@ -139,7 +136,7 @@ func Pow(x, y float64) float64 {
 	return float64(sign * z.scaled(k))
 }
 
-// powWhole multiplies whole numbers while the product is exact.
+// powWhole computes an integer power of an integer, if the result is exact.
 func powWhole(x, y float64) (float64, bool) {
 	if !(y >= 0 && y <= 53) || math.Floor(y) != y || math.Floor(x) != x {
 		return 0, false
@@ -154,7 +151,7 @@ func powWhole(x, y float64) (float64, bool) {
 	return z, true
 }
 
-// powSpecial handles what the general way can't, and what is simpler.
+// powSpecial handles the special cases and those with a simpler formula.
 func powSpecial(x, y float64) (float64, bool) {
 	switch {
 	case y == 0 || x == 1:
@@ -191,11 +188,10 @@ func powSpecial(x, y float64) (float64, bool) {
 	return 0, false
 }
 
-// hyperbolicSmall is where the series of sinh is better than the difference of
-// two exponentials.
+// Below hyperbolicSmall, sinh's series is more accurate than a difference of exponentials.
 const hyperbolicSmall = 1.0 / 32
 
-// sinhDD returns sinh x for 0 < x < 40, coshDD likewise.
+// sinhDD returns sinh x for 0 < x < 40.
 func sinhDD(x float64) dd {
 	if x < hyperbolicSmall {
 		q := float64(x * x)
@@ -218,7 +214,7 @@ func expPair(x float64) (p, n dd) {
 	return p, dd{hi: 1}.div(p)
 }
 
-// hyperbolicLarge is where e^-x no longer counts.
+// Above hyperbolicLarge, e^-x is negligible.
 const hyperbolicLarge = 40
 
 // Sinh returns the hyperbolic sine.
@@ -247,7 +243,7 @@ func Cosh(x float64) float64 {
 	return halfExp(a)
 }
 
-// halfExp returns e^x/2, which is finite a little longer than e^x.
+// halfExp returns e^x/2, which overflows slightly later than e^x.
 func halfExp(x float64) float64 {
 	if x > expMax+1 {
 		return math.Inf(1)

@@ -5,19 +5,19 @@ import (
 	"math/bits"
 )
 
-// Sqrt returns the square root, which IEEE 754 defines to the bit.
+// Sqrt returns the square root, which IEEE 754 specifies exactly.
 func Sqrt(x float64) float64 { return Canonical(math.Sqrt(x)) }
 
-// Floor returns the largest whole number not above x.
+// Floor returns the greatest integer less than or equal to x.
 func Floor(x float64) float64 { return Canonical(math.Floor(x)) }
 
-// Ceil returns the smallest whole number not below x.
+// Ceil returns the least integer greater than or equal to x.
 func Ceil(x float64) float64 { return Canonical(math.Ceil(x)) }
 
-// Abs returns the magnitude.
+// Abs returns the absolute value of x.
 func Abs(x float64) float64 { return Canonical(math.Abs(x)) }
 
-// radian is a degree in radians, as Lua 5.1 has it.
+// radian is one degree in radians, as defined in Lua 5.1.
 const radian = math.Pi / 180
 
 // Deg converts radians to degrees.
@@ -26,8 +26,8 @@ func Deg(x float64) float64 { return Canonical(x / radian) }
 // Rad converts degrees to radians.
 func Rad(x float64) float64 { return Canonical(float64(x * radian)) }
 
-// Max returns b when it is above a, else a; so math.max(NaN, 1) is NaN and
-// math.max(1, NaN) is 1, as in Lua 5.1.
+// Max returns b if b > a, and otherwise a. So, as in Lua 5.1, math.max(NaN, 1) is NaN and
+// math.max(1, NaN) is 1.
 func Max(a, b float64) float64 {
 	if b > a {
 		return b
@@ -35,7 +35,7 @@ func Max(a, b float64) float64 {
 	return Canonical(a)
 }
 
-// Min returns b when it is below a, else a.
+// Min returns b if b < a, and otherwise a.
 func Min(a, b float64) float64 {
 	if b < a {
 		return b
@@ -43,8 +43,8 @@ func Min(a, b float64) float64 {
 	return Canonical(a)
 }
 
-// Modf returns the whole part, cut toward zero, and the fraction with the sign
-// of x. The fraction of an infinity is 0.
+// Modf returns x's integer and fractional parts, both with the sign of x. The fractional
+// part of an infinity is 0.
 func Modf(x float64) (whole, fraction float64) {
 	whole = Canonical(math.Trunc(x))
 	if math.Abs(x) > math.MaxFloat64 {
@@ -53,19 +53,18 @@ func Modf(x float64) (whole, fraction float64) {
 	return whole, Canonical(math.Copysign(x-whole, x))
 }
 
-// Frexp returns m and e with x = m * 2^e and 0.5 <= |m| < 1. Zero, NaN and the
-// infinities are m themselves, with e = 0.
+// Frexp returns m and e such that x = m * 2^e and 0.5 <= |m| < 1. For zero, NaN and
+// infinities it returns x and 0.
 func Frexp(x float64) (m float64, e int) {
 	m, e = math.Frexp(x)
 	return Canonical(m), e
 }
 
-// ldexpMax is an exponent that takes every number to an infinity, and its
-// negative to zero.
+// ldexpMax is an exponent large enough to make any number overflow or, negated, underflow.
 const ldexpMax = 2200
 
-// Ldexp returns x * 2^n, rounded once; the fraction of n is cut off. An n that
-// is NaN gives NaN. (Lua 5.1 converts n to a C int, as the machine does it.)
+// Ldexp returns x * 2^n, rounded once. n is truncated; if it is NaN, so is the result. (Lua
+// 5.1 converts n to a C int, which is platform-dependent.)
 func Ldexp(x, n float64) float64 {
 	if x != x || n != n {
 		return math.NaN()
@@ -73,8 +72,8 @@ func Ldexp(x, n float64) float64 {
 	return math.Ldexp(x, int(math.Trunc(min(max(n, -ldexpMax), ldexpMax))))
 }
 
-// Modulo returns a % b as Lua 5.1 defines it, which rounds where the result isn't
-// exact, and is NaN for an infinite b. It takes the same time whatever a and b.
+// Modulo returns a % b by Lua 5.1's formula, which may round and is NaN for an infinite b.
+// It takes constant time.
 func Modulo(a, b float64) float64 {
 	return Canonical(a - float64(math.Floor(a/b)*b))
 }
@@ -88,8 +87,8 @@ func Fmod(x, y float64) float64 {
 	case a < b:
 		return x
 	}
-	// a = m * 2^e and b = n * 2^k in whole numbers; the powers of two are
-	// taken in eleven at a time, which leaves no overflow.
+	// With a = m * 2^e and b = n * 2^k for integers m and n, shift in the powers of two as
+	// many bits at a time as cannot overflow (at least eleven).
 	m, e := mantissa(a)
 	n, k := mantissa(b)
 	for m %= n; e > k && m != 0; {

@@ -1,23 +1,19 @@
 package lualib
 
-// Meter is the budget of one call. An error from it is handed on unchanged and
-// at once.
+// A Meter tracks one call's budget. Its errors are returned immediately and unchanged.
 type Meter interface {
-	// Steps charges n units of work, each about one pattern character
-	// compared or one small loop body.
+	// Steps charges n units of work, each about one pattern comparison or small loop body.
 	Steps(n int) error
-	// Bytes charges n bytes that are about to be allocated. It must refuse
-	// math.MaxInt.
+	// Bytes charges n bytes that are about to be allocated. It must reject math.MaxInt.
 	Bytes(n int) error
 }
 
-// meterBatch is how many steps may be done before they are charged, so that a
-// tight loop doesn't call an interface at every step.
+// meterBatch is the number of steps that may accumulate before they are charged, which
+// saves tight loops an interface call per step.
 const meterBatch = 256
 
-// Error is an error that the script caused: its text is Lua 5.1's where Lua 5.1
-// has one. Any other error that a function here returns came from a Meter or a
-// callback.
+// An Error is caused by the script. Its message matches Lua 5.1's where one exists. Any
+// other error returned by this package comes from a Meter or a callback.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -26,8 +22,8 @@ func (e Error) Error() string { return string(e) }
 // could allow.
 const ErrStringTooLarge Error = "resulting string too large"
 
-// stringBytesMax bounds a single result whatever the Meter says, so that
-// lengths can be added without overflow.
+// stringBytesMax limits one result regardless of the Meter, so that lengths cannot
+// overflow.
 const stringBytesMax = 1 << 30
 
 // stepper counts steps and charges them in batches.
@@ -45,7 +41,7 @@ func (c *stepper) step(n int) error {
 	return c.flush()
 }
 
-// flush charges what is pending, so that the total is exact.
+// flush charges the pending steps, so that the total is exact.
 func (c *stepper) flush() error {
 	n := c.pending
 	c.pending = 0

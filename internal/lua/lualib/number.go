@@ -9,20 +9,19 @@ import (
 	"strings"
 )
 
-// FormatNumber returns the text of a number as tostring gives it: C's "%.14g",
-// with these values fixed for all architectures:
+// FormatNumber formats a number as tostring does, like C's "%.14g", with these cases fixed
+// on all architectures:
 //
 //   - NaN is "nan", without a sign.
-//   - Negative zero is "0". State stores -0 as 0, and a number must not print
-//     differently before and after it was stored. (Lua 5.1 prints "-0".)
+//   - Negative zero is "0", not "-0" as in Lua 5.1. The state stores -0 as 0, and a number
+//     must print the same before and after it is stored.
 //   - Infinities are "inf" and "-inf".
 func FormatNumber(f float64) string {
 	var buf [32]byte
 	return string(AppendNumber(buf[:0], f))
 }
 
-// integerTextMax is the bound below which "%.14g" prints all digits of an
-// integer.
+// integerTextMax is the bound below which "%.14g" prints all of an integer's digits.
 const integerTextMax = 1e14
 
 // AppendNumber appends the text that FormatNumber returns.
@@ -48,15 +47,13 @@ func appendNonFinite(b []byte, f float64) []byte {
 	return append(b, "nan"...)
 }
 
-// ParseNumber converts text to a number by the grammar of Lua 5.1's source:
-// optional white space, optional sign, decimal digits with an optional point
-// and exponent, or 0x and hexadecimal digits.
+// ParseNumber parses a number in Lua 5.1's syntax: optional white space and sign, then
+// decimal digits with an optional point and exponent, or 0x and hexadecimal digits.
 //
-// Lua 5.1 leaves the rest to C's strtod, so that "inf", "nan" and "0x1p4" are
-// numbers on some systems and not on others; here they never are. Neither are
-// "0b1", "1_000" and text with NUL bytes. A decimal beyond the range is an
-// infinity, as in C. A hexadecimal integer above 2^53 is rounded to the nearest
-// number, and a sign before it negates it.
+// Lua 5.1 relies on C's strtod, so "inf", "nan" and "0x1p4" are numbers on some systems;
+// here they never are, nor are "0b1", "1_000" or strings with NUL bytes. A decimal that
+// overflows is an infinity, as in C. A hexadecimal integer may have a sign, and above 2^53
+// is rounded to the nearest float64.
 func ParseNumber(s string) (float64, bool) {
 	s = trimSpace(s)
 	digits := s
@@ -77,8 +74,8 @@ func ParseNumber(s string) (float64, bool) {
 	return f, accepted(err)
 }
 
-// CheckInteger refuses an integer in a source that ParseNumber rounds to another
-// one, such as an id of 19 digits.
+// CheckInteger rejects an integer literal that ParseNumber would round, such as a 19-digit
+// id.
 func CheckInteger(numeral string) error {
 	numeral = trimSpace(numeral)
 	f, ok := ParseNumber(numeral)
@@ -99,11 +96,10 @@ func CheckInteger(numeral string) error {
 	return fmt.Errorf("numbers are 64-bit floats, which can't hold '%s'; write it as text, in quotes", numeral)
 }
 
-// numberSteps is charged for a number that is read from a text, beside what its
-// length costs.
+// numberSteps is the base charge for parsing a number, in addition to that for its length.
 const numberSteps = 4
 
-// ReadNumber is ParseNumber, charged for before it is done.
+// ReadNumber is like ParseNumber, but charges m first.
 func ReadNumber(m Meter, s string) (f float64, ok bool, err error) {
 	if err := m.Steps(numberSteps + len(s)/plainBytesPerStep); err != nil {
 		return 0, false, err
@@ -117,20 +113,19 @@ func ReadNumber(m Meter, s string) (f float64, ok bool, err error) {
 	return f, ok, nil
 }
 
-// What strconv does with a decimal that its short ways can't round: it keeps up
-// to decimalDigitsMax digits and divides or multiplies all of them by a power of
-// two of about eight digits, until none is left of the point, or none right of
-// it.
+// These constants model strconv's slow path, which keeps up to decimalDigitsMax digits and
+// repeatedly multiplies or divides them all by a power of two with about decimalShift
+// digits, until the decimal point is in position.
 const (
 	decimalDigitsMax = 800
-	decimalPointMax  = 330 // beyond it the result is known at once
+	decimalPointMax  = 330 // larger exponents overflow or underflow immediately
 	decimalShift     = 8
 	decimalsPerStep  = 32
 )
 
-// DecimalSteps is what reading the decimal in s may cost, in steps, beyond what
-// its length says. Whether strconv finds a short way depends on the value; the
-// charge doesn't. A number of up to 17 digits near one costs a step at most.
+// DecimalSteps returns the worst-case cost of parsing the decimal in s, beyond the charge
+// for its length. The charge does not depend on whether strconv can use a fast path. A
+// number near 1 with up to 17 digits costs at most one step.
 func DecimalSteps(s string) int {
 	digits, point, exponent := 0, 0, 0
 	fraction := false
@@ -141,7 +136,7 @@ func DecimalSteps(s string) int {
 		case c|0x20 == 'e':
 			exponent = decimalExponent(s[i+1:])
 			i = len(s)
-		case digits == 0 && (c < '1' || c > '9'): // not begun
+		case digits == 0 && (c < '1' || c > '9'): // before the first significant digit
 			if fraction {
 				point--
 			}
@@ -159,7 +154,7 @@ func DecimalSteps(s string) int {
 	return (point/decimalShift + 1) * (min(digits, decimalDigitsMax) + point) / decimalsPerStep
 }
 
-// decimalExponent reads the exponent of a decimal; what isn't one is 0.
+// decimalExponent parses a decimal's exponent, returning 0 if it is invalid.
 func decimalExponent(s string) int {
 	const big = 1 << 30
 	negative := false
@@ -177,8 +172,7 @@ func decimalExponent(s string) int {
 	return n
 }
 
-// accepted lets numbers out of range pass: strconv has returned an infinity or
-// zero then, as strtod does.
+// accepted tolerates range errors, for which strconv returns infinity or zero like strtod.
 func accepted(err error) bool { return err == nil || errors.Is(err, strconv.ErrRange) }
 
 // isDecimal reports whether s is digits[.digits][e[sign]digits] with at least
@@ -197,8 +191,7 @@ func isDecimal(s string) bool {
 	return n > 0 && i == len(s)
 }
 
-// skipExponent goes behind the exponent at i, if there is one; n is 0 when it has no
-// digits.
+// skipExponent skips the exponent at i, if any. n is 0 if the exponent has no digits.
 func skipExponent(s string, i int) (next, n int) {
 	if i == len(s) || s[i]|0x20 != 'e' {
 		return i, 1
@@ -218,13 +211,11 @@ func skipDigits(s string, i int) (next, n int) {
 	return next, next - i
 }
 
-// ParseBase is tonumber(s, base): an optional sign and digits of the base,
-// between white space; base 16 allows 0x before the digits. Base 10 is
-// ParseNumber, as in Lua 5.1.
+// ParseBase implements tonumber(s, base): an optional sign and digits, surrounded by
+// optional white space. Base 16 allows a 0x prefix. Base 10 is ParseNumber, as in Lua 5.1.
 //
-// A number above 2^64-1 is 2^64-1, as C's strtoul has it. A minus sign negates
-// the number; Lua 5.1 would subtract it from 2^64 or 2^32, depending on the
-// machine. A base out of range gives no number.
+// Values saturate at 2^64-1, as with C's strtoul. A minus sign negates the number, whereas
+// Lua 5.1 subtracts it from 2^64 or 2^32, depending on the platform. An invalid base fails.
 func ParseBase(s string, base int) (float64, bool) {
 	if base == 10 {
 		return ParseNumber(s)
@@ -311,9 +302,8 @@ func Integer(f float64) (int64, bool) {
 // clampMax bounds what ClampInt returns, so that a length can be added to it.
 const clampMax = 1 << 53
 
-// ClampInt converts an argument such as those of string.sub: the fraction is
-// cut off, what lies beyond 2^53 (the infinities too) becomes 2^53 with its sign, NaN
-// becomes 0. Lua 5.1 leaves these cases to the machine.
+// ClampInt converts an integer argument, such as string.sub's. It truncates the fraction,
+// clamps to ±2^53 and maps NaN to 0. In Lua 5.1 these cases are platform-dependent.
 func ClampInt(f float64) int64 {
 	switch {
 	case f >= clampMax:
@@ -326,7 +316,7 @@ func ClampInt(f float64) int64 {
 	return int64(f)
 }
 
-// Canonical returns f, and the one NaN with fixed bits for any NaN.
+// Canonical returns f, replacing any NaN with one fixed bit pattern.
 func Canonical(f float64) float64 {
 	if f != f {
 		return math.NaN()

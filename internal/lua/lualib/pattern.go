@@ -2,9 +2,8 @@ package lualib
 
 import "strings"
 
-// Errors of patterns, with Lua 5.1's texts. They are raised when the matcher
-// gets to the faulty place, as in Lua 5.1: a pattern that fails to match before
-// it is not an error.
+// Pattern errors use Lua 5.1's messages. As there, they are raised only when the matcher
+// reaches the invalid part, so a match that fails earlier is not an error.
 const (
 	errPatternEnds     Error = "malformed pattern (ends with '%')"
 	errPatternSet      Error = "malformed pattern (missing ']')"
@@ -14,28 +13,27 @@ const (
 	errPatternClose    Error = "invalid pattern capture"
 	errPatternOpen     Error = "unfinished capture"
 	errPatternIndex    Error = "invalid capture index"
-	// ErrPatternComplex is returned when a match needs more than frameMax
-	// places to return to.
+	// ErrPatternComplex is returned when a match needs more than frameMax backtracking
+	// points.
 	ErrPatternComplex Error = "pattern too complex"
 )
 
 const (
 	// captureMax is Lua 5.1's LUA_MAXCAPTURES.
 	captureMax = 32
-	// frameMax bounds the backtracking stack of a match. Every item of a
-	// pattern has at most one frame, so only a longer pattern gets there.
+	// frameMax limits the backtracking stack. Each pattern item has at most one frame, so
+	// only a pattern longer than this can reach it.
 	frameMax = 1 << 16
-	// frameBytes is what a frame is charged when it is pushed for the first time.
+	// frameBytes is the charge for growing the stack by one frame.
 	frameBytes = 40
 )
 
-// Capture is a part of the subject: [Start, End), counted from 0.
+// A Capture is the zero-based range [Start, End) of the subject.
 type Capture struct {
 	Start, End int
 }
 
-// Lengths that mark captures which are no text: open during a match, and
-// position captures, written ().
+// These values of Capture.End mark an unfinished capture and a position capture, "()".
 const (
 	endOpen     = -1
 	endPosition = -2
@@ -45,11 +43,11 @@ const (
 // number Start+1.
 func (c Capture) IsPosition() bool { return c.End == endPosition }
 
-// Copy returns the captured part of the subject as what a script gets.
+// Copy returns a charged copy of the captured text, for passing to a script.
 func (c Capture) Copy(m Meter, s string) (string, error) { return part(m, s, c.Text(s)) }
 
-// Text returns the captured part of the subject, "" for a position. It copies
-// nothing: what may outlive the subject comes from Copy.
+// Text returns the captured text without copying it, or "" for a position. Use Copy for a
+// value that may outlive the subject.
 func (c Capture) Text(s string) string {
 	if c.IsPosition() {
 		return ""
@@ -57,10 +55,9 @@ func (c Capture) Text(s string) string {
 	return s[c.Start:c.End]
 }
 
-// Match is where a pattern was found: [Start, End), counted from 0, and the
-// captures written in the pattern. Without any, string.match, gmatch and gsub
-// use the whole match: see Values. The captures of a match of Gmatch or Gsub
-// are overwritten by the next.
+// A Match is the zero-based range [Start, End) that a pattern matched, with its captures.
+// Without captures, string.match, gmatch and gsub use the whole match; see Values. In
+// Gmatch and Gsub, each match overwrites the previous one's captures.
 type Match struct {
 	Start, End int
 	Captures   []Capture
@@ -74,13 +71,12 @@ func (m Match) Values() []Capture {
 	return m.Captures
 }
 
-// Find is string.find: it looks for the first match of pattern in s from init
-// on, which counts from 1 or from the end when negative; beyond the end is the
-// end. With plain the pattern is text; it is too when it has none of Lua 5.1's
-// special characters, of which ) is not one.
+// Find implements string.find. It returns the first match of pattern in s at or after init,
+// which counts from 1, or from the end if negative, and is clamped to the end. The pattern
+// is a literal string if plain is set or it has no special characters (")" is not one).
 func Find(m Meter, s, pattern string, init int64, plain bool) (Match, bool, error) {
 	if !plain {
-		// All of the pattern is looked at, of which a match may need one character.
+		// The whole pattern is scanned here, even if matching reads only one character.
 		if err := m.Steps(len(pattern) / plainBytesPerStep); err != nil {
 			return Match{}, false, err
 		}
@@ -92,7 +88,7 @@ func Find(m Meter, s, pattern string, init int64, plain bool) (Match, bool, erro
 	return FindPattern(m, s, pattern, init)
 }
 
-// FindPattern is string.match: as Find, but the pattern is never text.
+// FindPattern implements string.match. It is like Find, but the pattern is never literal.
 func FindPattern(m Meter, s, pattern string, init int64) (Match, bool, error) {
 	anchored := pattern != "" && pattern[0] == '^'
 	if anchored {
@@ -101,14 +97,13 @@ func FindPattern(m Meter, s, pattern string, init int64) (Match, bool, error) {
 	return newMatcher(m, s, pattern).search(startOf(s, init), anchored)
 }
 
-// startOf returns the offset in s that init means.
+// startOf converts init to an offset in s.
 func startOf(s string, init int64) int {
 	n := int64(len(s))
 	return int(min(max(relative(init, n)-1, 0), n))
 }
 
-// findPlain charges as if each byte were looked at once; strings.Index stays
-// near to that.
+// findPlain charges for one pass over the bytes, which is close to strings.Index's cost.
 func findPlain(m Meter, s, text string, from int) (Match, bool, error) {
 	if err := m.Steps(1 + (len(s)-from+len(text))/plainBytesPerStep); err != nil {
 		return Match{}, false, err
@@ -120,18 +115,16 @@ func findPlain(m Meter, s, text string, from int) (Match, bool, error) {
 	return Match{Start: from + at, End: from + at + len(text)}, true, nil
 }
 
-// plainBytesPerStep is how many bytes a plain search does in the time of a step.
+// plainBytesPerStep is the number of bytes that a plain search scans per step.
 const plainBytesPerStep = 8
 
-// Gmatch is the state of string.gmatch. As in Lua 5.1 a ^ at the start of the
-// pattern is no anchor.
+// Gmatch is the state of string.gmatch. As in Lua 5.1, a leading ^ is not an anchor.
 type Gmatch struct {
 	w  *matcher
 	at int
 }
 
-// NewGmatch returns the state before the first match. The caller charges for it,
-// as it may keep it.
+// NewGmatch returns the state before the first match. The caller charges for its memory.
 func NewGmatch(s, pattern string) *Gmatch {
 	g := &Gmatch{w: newMatcher(nil, s, pattern)}
 	g.w.steps.pending = 0
@@ -159,10 +152,9 @@ func (g *Gmatch) Next(m Meter) (Match, bool, error) {
 	return match, true, nil
 }
 
-// Gsub replaces the first maxN matches of pattern in s, all of them when maxN
-// is negative, and returns the text and the number of matches. repl gives the
-// text for a match; keep leaves the match as it is. The work is linear in what
-// is matched and built.
+// Gsub replaces the first maxN matches of pattern in s, or all if maxN is negative, and
+// returns the result and the number of matches. repl returns each replacement, or keep to
+// leave the match unchanged. The work is linear in the text matched and built.
 func Gsub(m Meter, s, pattern string, repl func(Match) (text string, keep bool, err error), maxN int64) (string, int, error) {
 	anchored := pattern != "" && pattern[0] == '^'
 	if anchored {
@@ -202,13 +194,13 @@ func Gsub(m Meter, s, pattern string, repl func(Match) (text string, keep bool, 
 	return string(b.buf), n, nil
 }
 
-// replaceSteps is charged for a match that gsub replaces.
+// replaceSteps is the charge for each match that gsub replaces.
 const replaceSteps = 3
 
-// replace adds the text before a match and what repl gives for it.
+// replace adds the text before a match, followed by the match's replacement.
 func (w *matcher) replace(b *builder, before string, match Match, repl func(Match) (string, bool, error)) (bool, error) {
 	w.steps.pending += replaceSteps
-	// The budget is exact before script code runs in repl.
+	// The budget must be exact before repl runs script code.
 	if err := w.steps.flush(); err != nil {
 		return false, err
 	}
@@ -219,13 +211,13 @@ func (w *matcher) replace(b *builder, before string, match Match, repl func(Matc
 	return true, b.add(before, text)
 }
 
-// builder collects text and charges its bytes before it takes them.
+// A builder builds a string, charging for its bytes before appending them.
 type builder struct {
 	meter Meter
 	buf   []byte
 }
 
-// shortText is the room that a builder starts with.
+// shortText is a builder's initial capacity.
 const shortText = 48
 
 func (b *builder) add(x, y string) error {
@@ -236,7 +228,7 @@ func (b *builder) add(x, y string) error {
 	if err := b.meter.Bytes(n); err != nil {
 		return err
 	}
-	if b.buf == nil && n > 0 { // spares most results the first few doublings
+	if b.buf == nil && n > 0 { // saves most results the first few reallocations
 		b.buf = make([]byte, 0, max(n, shortText))
 	}
 	b.buf = append(b.buf, x...)
@@ -246,10 +238,9 @@ func (b *builder) add(x, y string) error {
 
 const errReplacement Error = "invalid use of '%' in replacement string"
 
-// Expand returns the text that string.gsub puts in place of a match when the
-// replacement is the text repl: %0 is the match, %1 to %9 its captures, % and
-// another character that character. (Lua 5.1 turns a % at the end into a NUL
-// byte; here it is an error.)
+// Expand returns string.gsub's replacement for a match, given the template repl: %0 is the
+// match, %1 to %9 are its captures, and % before any other character is that character. A
+// trailing % is an error, whereas Lua 5.1 turns it into a NUL byte.
 func Expand(m Meter, s, repl string, match Match) (string, error) {
 	if strings.IndexByte(repl, '%') < 0 {
 		return repl, nil
@@ -280,7 +271,7 @@ func Expand(m Meter, s, repl string, match Match) (string, error) {
 	}
 }
 
-// replacement returns the text for a % and the character c.
+// replacement returns the expansion of % followed by the character c.
 func replacement(s, c string, match Match) (string, error) {
 	switch {
 	case c[0] < '0' || c[0] > '9':

@@ -2,13 +2,11 @@ package lualib
 
 import "math/bits"
 
-// Rand is the generator xoshiro256** 1.0 of Blackman and Vigna, its state filled
-// by SplitMix64. It is no source of secrets: anyone who knows the seeds knows the
-// numbers.
+// Rand is Blackman and Vigna's xoshiro256** 1.0 generator, seeded with SplitMix64. It is
+// not cryptographically secure.
 type Rand struct{ s [4]uint64 }
 
-// NewRand returns the generator for the seeds, which all take part; their
-// order counts.
+// NewRand returns a generator that depends on all the seeds and their order.
 func NewRand(seeds ...uint64) Rand {
 	var r Rand
 	var x uint64
@@ -46,8 +44,7 @@ func (r *Rand) Uint64() uint64 {
 // Float64 returns a multiple of 2^-53 in [0, 1), each equally likely.
 func (r *Rand) Float64() float64 { return float64(float64(r.Uint64()>>11) * 0x1p-53) }
 
-// Int returns a whole number in [m, n], each equally likely (Lemire 2019). The
-// caller sees to m <= n.
+// Int returns a uniformly distributed integer in [m, n] (Lemire 2019). It requires m <= n.
 func (r *Rand) Int(m, n int64) int64 {
 	span := uint64(n) - uint64(m) + 1
 	if span == 0 {

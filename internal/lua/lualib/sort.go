@@ -1,15 +1,13 @@
 package lualib
 
-// elementBytes is charged for an element of the copy that MergeSort makes: what
-// a Lua value takes on 64-bit machines, and the same on all.
+// elementBytes is the charge per element of MergeSort's buffer. It is the size of a Lua
+// value on 64-bit platforms, and is charged on all.
 const elementBytes = 16
 
-// MergeSort sorts a by less, keeping the order of equal elements.
-//
-// It makes at most n*ceil(log2 n) comparisons whatever less answers, so a
-// comparator that contradicts itself gives some order and no error. When less
-// or the Meter fails, a holds its elements in some order and the error is
-// returned.
+// MergeSort stably sorts a by less. It makes at most n*ceil(log2 n) comparisons whatever
+// less returns, so an inconsistent comparator yields an arbitrary order but no error. If
+// less or the Meter fails, MergeSort returns the error and leaves a in an unspecified
+// order.
 func MergeSort[T any](m Meter, a []T, less func(a, b T) (bool, error)) error {
 	if len(a) < 2 {
 		return nil
@@ -26,7 +24,7 @@ func MergeSort[T any](m Meter, a []T, less func(a, b T) (bool, error)) error {
 				return err
 			}
 			if err := merge(dst[lo:hi], src[lo:mid], src[mid:hi], less); err != nil {
-				// src is whole; dst may hold an element twice.
+				// src is intact; dst may contain duplicates.
 				copy(a, src)
 				return err
 			}
@@ -37,8 +35,7 @@ func MergeSort[T any](m Meter, a []T, less func(a, b T) (bool, error)) error {
 	return nil
 }
 
-// merge fills dst from the sorted runs x and y; of equal elements those of x
-// come first.
+// merge merges the sorted runs x and y into dst, preferring x on ties.
 func merge[T any](dst, x, y []T, less func(a, b T) (bool, error)) error {
 	for len(x) > 0 && len(y) > 0 {
 		yFirst, err := less(y[0], x[0])

@@ -2,15 +2,15 @@ package lualib
 
 import "strings"
 
-// Sub returns the bytes i to j of s as string.sub does: a copy, see part.
+// Sub implements string.sub. It returns a copy; see part.
 func Sub(m Meter, s string, i, j int64) (string, error) {
 	return part(m, s, slice(s, i, j))
 }
 
-// part is p, a part of s, as what a script gets: a copy, which is charged. A
-// slice of s would keep all of s alive for as long as the script has it: state of
-// 30 bytes held 458 MB. The length of s doesn't bound that, as s may be a slice
-// itself; so there are no slices but all of s.
+// part returns a charged copy of p, a substring of s. Without the copy, a short substring
+// would keep all of s alive, so a tiny state could pin any amount of memory. The length of
+// s does not bound that if s is itself a substring, so only s as a whole is returned
+// uncopied.
 func part(m Meter, s, p string) (string, error) {
 	switch len(p) {
 	case len(s):
@@ -26,8 +26,7 @@ func part(m Meter, s, p string) (string, error) {
 	return strings.Clone(p), nil
 }
 
-// slice is the bytes i to j of s, counted from 1, or from the end when negative.
-// It copies nothing.
+// slice returns bytes i to j of s, without copying. Negative positions count from the end.
 func slice(s string, i, j int64) string {
 	n := int64(len(s))
 	i, j = relative(i, n), relative(j, n)
@@ -38,8 +37,7 @@ func slice(s string, i, j int64) string {
 	return s[i-1 : j]
 }
 
-// relative turns a position that may count from the end into one from the
-// start; before the start is 0.
+// relative converts a negative position to a one-based one, or to 0 if before the start.
 func relative(i, n int64) int64 {
 	if i < 0 {
 		i += n + 1
@@ -65,7 +63,7 @@ func Byte(s string, i, j int64) (string, error) {
 
 const errCharValue Error = "invalid value"
 
-// Char appends the byte with the code f. A fraction is cut off, as in Lua 5.1.
+// Char appends the byte with the code f, truncating any fraction as Lua 5.1 does.
 func Char(b []byte, f float64) ([]byte, error) {
 	if !(f > -1 && f < 256) {
 		return b, errCharValue
@@ -73,7 +71,7 @@ func Char(b []byte, f float64) ([]byte, error) {
 	return append(b, byte(int(f))), nil
 }
 
-// Rep returns n copies of s. Nothing is built before its length was charged.
+// Rep returns n copies of s, charging for the result before allocating it.
 func Rep(m Meter, s string, n int64) (string, error) {
 	if n <= 0 || s == "" {
 		return "", nil
@@ -95,7 +93,7 @@ func tooLarge(m Meter) error {
 	return ErrStringTooLarge
 }
 
-// Reverse returns the bytes of s from the last to the first.
+// Reverse returns s with its bytes in reverse order.
 func Reverse(m Meter, s string) (string, error) {
 	return mapBytes(m, s, func(b []byte) {
 		for i, j := 0, len(b)-1; i < j; i, j = i+1, j-1 {
@@ -104,7 +102,7 @@ func Reverse(m Meter, s string) (string, error) {
 	})
 }
 
-// Upper changes the ASCII letters; other bytes stay as they are.
+// Upper converts ASCII letters to upper case and leaves other bytes unchanged.
 func Upper(m Meter, s string) (string, error) {
 	return mapBytes(m, s, func(b []byte) {
 		for i, c := range b {
@@ -115,7 +113,7 @@ func Upper(m Meter, s string) (string, error) {
 	})
 }
 
-// Lower changes the ASCII letters; other bytes stay as they are.
+// Lower converts ASCII letters to lower case and leaves other bytes unchanged.
 func Lower(m Meter, s string) (string, error) {
 	return mapBytes(m, s, func(b []byte) {
 		for i, c := range b {
@@ -126,7 +124,7 @@ func Lower(m Meter, s string) (string, error) {
 	})
 }
 
-// mapBytes charges for a copy of s and has f change it.
+// mapBytes charges for a copy of s and lets f modify it.
 func mapBytes(m Meter, s string, f func([]byte)) (string, error) {
 	if err := m.Bytes(len(s)); err != nil {
 		return "", err

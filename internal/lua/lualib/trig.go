@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// trigTiny is where sin x and tan x are x to the last bit.
+// Below trigTiny, sin x and tan x round to x.
 const trigTiny = 0x1p-28
 
 // Sin returns the sine of x in radians.
@@ -62,8 +62,7 @@ func sinCosDD(x float64) (sin, cos dd) {
 	return sin, cos
 }
 
-// sinCosSmall is for |r| up to pi/4: r = i/64 + d, and the sums of angles give
-// the rest.
+// sinCosSmall handles |r| <= pi/4, by the angle sum identities for r = i/64 + d.
 func sinCosSmall(r dd) (sin, cos dd) {
 	negative := r.hi < 0
 	if negative {
@@ -89,12 +88,11 @@ func sinCosSmall(r dd) (sin, cos dd) {
 	return sin, cos
 }
 
-// reduce returns r in [-pi/4, pi/4] and the quadrant, with x = quadrant*pi/2 + r
-// but for whole turns (Payne and Hanek 1983). x is finite and above 2^-10.
+// reduce returns r in [-pi/4, pi/4] and the quadrant such that x = quadrant*pi/2 + r modulo
+// 2*pi (Payne and Hanek 1983). x must be finite and above 2^-10.
 //
-// x = m * 2^e; of the bits of 2/pi those are taken that matter for x*2/pi modulo 4,
-// 256 of them, so that 190 are right behind the point. No number comes nearer to a multiple of
-// pi/2 than about 2^-62.
+// With x = m * 2^e, it uses the 256 bits of 2/pi that affect x*2/pi modulo 4, which gives
+// 190 correct fractional bits. No float64 is closer than about 2^-62 to a multiple of pi/2.
 func reduce(x float64) (r dd, quadrant int) {
 	b := math.Float64bits(x)
 	m := b&(1<<52-1) | 1<<52
@@ -121,7 +119,7 @@ func reduce(x float64) (r dd, quadrant int) {
 		quadrant = (quadrant + 1) & 3
 		f0, f1, f2 = ^f0, ^f1, ^f2
 	}
-	// A fraction that starts with zeros moves up, so that 106 bits remain.
+	// Shift out the fraction's leading zeros, to keep 106 significant bits.
 	exp := 0
 	if f0 == 0 {
 		f0, f1, f2 = f1, f2, 0
@@ -141,8 +139,8 @@ func reduce(x float64) (r dd, quadrant int) {
 	return r, quadrant
 }
 
-// atanDD returns atan(t) for 0 <= t <= 1: t is near to c = i/64, and atan t =
-// atan c + atan((t-c)/(1+ct)).
+// atanDD returns atan(t) for 0 <= t <= 1. With c = i/64 nearest to t, atan t = atan c +
+// atan((t-c)/(1+ct)).
 func atanDD(t dd) dd {
 	i := math.Floor(float64(t.hi*64) + 0.5)
 	u := t
@@ -156,8 +154,8 @@ func atanDD(t dd) dd {
 	return atanTable[int(i)].add(y)
 }
 
-// anglePositive returns the angle of the point (x, y), both above 0 and neither
-// more than 2^100 times the other.
+// anglePositive returns the angle of the point (x, y). Both must be positive and within a
+// factor of 2^100 of each other.
 func anglePositive(y, x dd) dd {
 	if y.hi > x.hi {
 		return ddHalfPi.add(atanDD(x.div(y)).neg())
@@ -230,7 +228,7 @@ func Atan2(y, x float64) float64 {
 	case a == inf && b == inf:
 		angle = ddHalfPi.half()
 	case a == 0 || b == inf:
-		// 0, or pi when it is to the left
+		// 0, or pi if x is negative
 	case b == 0 || a == inf:
 		return math.Copysign(ddHalfPi.hi, y)
 	default:
@@ -240,7 +238,7 @@ func Atan2(y, x float64) float64 {
 		case d > 64:
 			angle = ddHalfPi
 		case d < -64 && left:
-			// pi, to the last bit
+			// rounds to pi
 		case d < -64:
 			return y / x
 		default:

@@ -33,11 +33,11 @@ var bit32Functions = map[string]moduleFunction{
 	},
 }
 
-// word is an argument modulo 2^32.
+// word returns argument n modulo 2^32.
 func word(h Host, l *lua.LState, n int) uint32 {
 	f := math.RoundToEven(Number(h, l, n))
 	h.Must(h.Steps(1))
-	if !(math.Abs(f) < 1<<63) { // the conversion would depend on the processor
+	if !(math.Abs(f) < 1<<63) { // the conversion would depend on the CPU
 		h.BadArgument(n, "number has no integer representation")
 	}
 	return uint32(int64(f))
@@ -59,7 +59,7 @@ func folding(start uint32, op func(a, b uint32) uint32) moduleFunction {
 func displacing(op func(x uint32, n int) uint32) moduleFunction {
 	return func(h ModuleHost, l *lua.LState) int {
 		x, n := word(h, l, 1), Int(h, l, 2)
-		if n > 64 || n < -64 { // keeps what shifts and rotations depend on
+		if n > 64 || n < -64 { // reduce n, preserving its sign and its value modulo 32
 			n = n%32 + 32*max(min(n, 1), -1)
 		}
 		return Push(l, lua.LNumber(op(x, int(n))))

@@ -9,20 +9,20 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// timeFunctions is syncsh.time. Only the arithmetic of package time is used: no clock,
-// no zone but UTC, and no parser, whose leniency differs between releases of Go.
+// timeFunctions is the syncsh.time module. It uses package time only for UTC arithmetic:
+// not its clock, nor its parser, whose leniency varies between Go releases.
 var timeFunctions = map[string]moduleFunction{"date": timeDate, "time": timeTime, "format": timeFormat, "parse": timeParse}
 
-// The years that RFC 3339 can write, 0000 to 9999, in seconds since 1970.
+// These Unix times bound the years 0000 to 9999, which RFC 3339 can represent.
 const firstSecond, lastSecond = -62167219200, 253402300799
 
 const (
 	msPerDay = 86_400_000
-	// fieldMax bounds a field of a date, so that it is an int everywhere.
+	// fieldMax limits a date field, so that it fits in an int on every platform.
 	fieldMax = 1e9
 )
 
-// instant is the first argument as a time, rounded to the millisecond.
+// instant returns the first argument as a time, rounded to the millisecond.
 func instant(h Host, l *lua.LState) time.Time {
 	h.Must(h.Steps(moduleSteps))
 	ms := math.Round(Number(h, l, 1) * 1000)

@@ -6,8 +6,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// mathFunctions is the math library. What Go's math package computes with
-// different instructions on different machines is not used.
+// mathFunctions is the math library. It avoids Go's platform-dependent math functions.
 var mathFunctions = map[string]Function{
 	"abs":   math1(lualib.Abs),
 	"acos":  math1(lualib.Acos),
@@ -52,7 +51,7 @@ func math2(f func(a, b float64) float64) Function {
 	}
 }
 
-// extreme is max or min.
+// extreme returns math.max or math.min, given the two-argument version.
 func extreme(f func(a, b float64) float64) Function {
 	return func(h Host, l *lua.LState) int {
 		v := Number(h, l, 1)

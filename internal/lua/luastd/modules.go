@@ -13,14 +13,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// ModuleHost is a Host with what the built-in modules need besides.
+// ModuleHost extends Host with the methods that the built-in modules need.
 type ModuleHost interface {
 	Host
-	// Record makes a table.
+	// Record creates a table with the given fields.
 	Record(fields []Field) lua.LValue
 	// Random returns 64 random bits.
 	Random() uint64
-	// NowMs is now() in milliseconds.
+	// NowMs returns now() in milliseconds.
 	NowMs() int64
 }
 
@@ -30,15 +30,15 @@ type Field struct {
 	Value int
 }
 
-// Module is the contents of a built-in module. They belong to no Lua state.
+// A Module holds a built-in module's values, which are independent of any Lua state.
 type Module map[string]lua.LValue
 
 type moduleFunction func(h ModuleHost, l *lua.LState) int
 
-// moduleSteps is charged for a call that takes about a microsecond, whatever its input.
+// moduleSteps is the charge for a call that takes about a microsecond for any input.
 const moduleSteps = 20
 
-// Modules returns the built-in modules by the names that require takes.
+// Modules returns the built-in modules, keyed by the name passed to require.
 func Modules(host func(*lua.LState) ModuleHost) map[string]Module {
 	out := map[string]Module{}
 	for name, functions := range map[string]map[string]moduleFunction{
@@ -58,7 +58,7 @@ func Modules(host func(*lua.LState) ModuleHost) map[string]Module {
 	return out
 }
 
-// scanned is a string argument that the function reads in full.
+// scanned returns string argument n, and charges for reading all of it.
 func scanned(h Host, l *lua.LState, n int) string {
 	s := String(h, l, n)
 	h.Must(h.Steps(moduleSteps + len(s)/TextBytes))
@@ -81,7 +81,7 @@ func hashHMAC(h ModuleHost, l *lua.LState) int {
 	return pushHex(h, l, mac.Sum(nil))
 }
 
-// alphabet is the encoding that the second argument selects.
+// alphabet returns the base64 encoding selected by the second argument.
 func alphabet(h Host, l *lua.LState) *base64.Encoding {
 	switch l.Get(2) {
 	case lua.LNil:
@@ -108,13 +108,13 @@ func base64Decode(h ModuleHost, l *lua.LState) int {
 	}
 	h.Must(h.Bytes(len(s) / 4 * 3))
 	b, err := encoding.DecodeString(s)
-	if err != nil { // its text is not ours to keep equal across builds
+	if err != nil { // Go's message may differ between builds
 		h.BadArgument(1, "invalid base64")
 	}
 	return Push(l, lua.LString(b))
 }
 
-// pushUUID pushes 16 bytes as a UUID of RFC 9562, setting version and variant.
+// pushUUID pushes 16 bytes as an RFC 9562 UUID, setting the version and variant.
 func pushUUID(h Host, l *lua.LState, b []byte, version byte) int {
 	const textBytes = 36
 	h.Must(h.Steps(moduleSteps))
@@ -146,7 +146,7 @@ func uuidV5(h ModuleHost, l *lua.LState) int {
 	if !uuidText.MatchString(namespace) {
 		h.BadArgument(1, "UUID expected")
 	}
-	b, _ := hex.DecodeString(strings.ReplaceAll(namespace, "-", "")) // it has matched
+	b, _ := hex.DecodeString(strings.ReplaceAll(namespace, "-", "")) // already validated
 	sum := sha1.Sum(append(b, name...))
 	return pushUUID(h, l, sum[:], 5)
 }

@@ -7,33 +7,32 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Table is a table of either side. Its methods ignore metatables.
+// Table abstracts over replicated and client tables. Its methods ignore metatables.
 type Table interface {
 	// Get returns the value at k, LNil if there is none.
 	Get(k lua.LValue) lua.LValue
-	// Size is the number of entries.
+	// Size returns the number of entries.
 	Size() int
 	// Each calls yield for every entry until it returns false.
 	Each(yield func(k, v lua.LValue) bool)
-	// Walk returns a function that returns one entry per call in the order of
-	// CompareKeys, starting at from or the nearest key in its direction; LNil
-	// starts at the end. Keys of other types are skipped. The table may change
-	// between calls.
+	// Walk returns an iterator over the entries in CompareKeys order, starting at from or
+	// the next key in its direction. If from is LNil, it covers the whole table. Unordered
+	// keys are skipped. The table may change between calls.
 	Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool)
 }
 
-// TableOf returns the table that v is; false if it is none.
+// A TableOf function returns v as a Table, or false if v is not a table.
 type TableOf func(l *lua.LState, v lua.LValue) (Table, bool)
 
 const (
-	rangeSteps   = 16  // charged for starting a range
-	rangeBytes   = 256 // that its iterator takes
-	entrySteps   = 2   // charged for an entry that is visited or compared
-	compareBytes = 32  // of a string that is compared for a step
-	equalDepth   = 100 // tables within tables that equal compares: as deep as a state can be
+	rangeSteps   = 16  // charge for starting a range
+	rangeBytes   = 256 // memory charged for its iterator
+	entrySteps   = 2   // charge for visiting or comparing an entry
+	compareBytes = 32  // string bytes compared per step
+	equalDepth   = 100 // maximum depth for table.equal, the same as the state's
 )
 
-// Tables is table.range, table.size and table.equal.
+// Tables returns table.range, table.size and table.equal.
 func Tables(host func(*lua.LState) Host, of TableOf) Library {
 	return library(host, map[string]Function{"range": of.tableRange, "size": of.tableSize, "equal": of.tableEqual})
 }
@@ -80,8 +79,8 @@ func compared(h Host, v lua.LValue) {
 
 // bounds are the options of table.range.
 type bounds struct {
-	from, to lua.LValue // inclusive; LNil: open
-	above    lua.LValue // the first key past those with the prefix; LNil: none
+	from, to lua.LValue // inclusive; LNil if unbounded
+	above    lua.LValue // first key after those with the prefix; LNil if none
 	reverse  bool
 }
 
@@ -122,8 +121,7 @@ func is[T lua.LValue](v lua.LValue) bool {
 	return ok
 }
 
-// successor is the smallest string above all that start with prefix, LNil if
-// there is none.
+// successor returns the smallest string greater than all with the prefix, or LNil if none.
 func successor(prefix lua.LString) lua.LValue {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
@@ -133,7 +131,7 @@ func successor(prefix lua.LString) lua.LValue {
 	return lua.LNil
 }
 
-// start is where a walk over the bounds begins.
+// start returns the key at which the iteration begins.
 func (b *bounds) start() lua.LValue {
 	switch {
 	case !b.reverse:
@@ -159,7 +157,7 @@ func (of TableOf) tableRange(h Host, l *lua.LState) int {
 			return Push(l, lua.LNil)
 		}
 		k, v, ok := next()
-		if ok && b.reverse && k == b.above { // the one bound that is exclusive
+		if ok && b.reverse && k == b.above { // the only exclusive bound
 			k, v, ok = next()
 		}
 		compared(h, k)

@@ -14,10 +14,10 @@ var utf8Functions = map[string]moduleFunction{
 
 const (
 	invalidUTF8   = "invalid UTF-8 code"
-	codepointsMax = 4096 // results of one call, as of string.byte
+	codepointsMax = 4096 // results of one call, as for string.byte
 )
 
-// position is an optional byte position, counted from the end if it is negative.
+// position returns an optional byte position argument; negative ones count from the end.
 func position(h Host, l *lua.LState, n int, def int64, s string) int64 {
 	i := OptInt(h, l, n, def)
 	if i < 0 {
@@ -26,7 +26,7 @@ func position(h Host, l *lua.LState, n int, def int64, s string) int64 {
 	return i
 }
 
-// decode returns the first character of s and its length; 0 if it is invalid.
+// decode returns the first character of s and its size, which is 0 if it is invalid.
 func decode(s string) (r rune, size int) {
 	if r, size = utf8.DecodeRuneInString(s); r == utf8.RuneError && size == 1 {
 		return r, 0

@@ -1,8 +1,7 @@
-// Package luatest judges what syncsh makes of Lua; it is tests only. Programs that
-// are written at random, cases of defects that were found, expressions of the
-// library and Lua's own tests run as a replicated call, as a query and as client
-// code, and have to give what real Lua gives.
+// Package luatest contains only tests, of syncsh's conformance to Lua. Random programs,
+// regression cases, library expressions and Lua's own test suite each run as a replicated
+// call, as a query and as client code, and must give the same results as real Lua.
 //
-// differences_test.go has all that is otherwise than in Lua 5.1, with the reason.
-// places_test.go runs a script in each place, program_test.go writes one.
+// differences_test.go lists the deliberate differences from Lua 5.1, with reasons.
+// places_test.go runs a script in each environment; program_test.go generates programs.
 package luatest

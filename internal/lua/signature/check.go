@@ -6,18 +6,17 @@ import (
 	"strings"
 )
 
-// Fault is what is wrong with an annotation.
+// A Fault is an error in an annotation.
 type Fault struct {
-	Line, Col int // in the script, from 1
+	Line, Col int // one-based position in the script
 	Text      string
 }
 
-// Check reports annotations of a script that are malformed, name types that neither
-// Lua nor types have, or parameters that the method below has not. methods are the
-// parameters of the script's methods, by the line of their definition.
+// Check reports annotations that are malformed, use an undeclared type or name a parameter
+// that their method lacks. methods maps each method's line to its parameters.
 func Check(source string, types Types, methods map[int][]string) (faults []Fault) {
 	lines := strings.Split(source, "\n")
-	var generic []string // names of types for the comment at hand
+	var generic []string // generic type names in the current comment
 	for i, line := range lines {
 		at, ok := comment(line)
 		if !ok {
@@ -47,7 +46,7 @@ func Check(source string, types Types, methods map[int][]string) (faults []Fault
 	return faults
 }
 
-// below is the number, from 1, of the line behind a comment.
+// below returns the one-based number of the first line after the comment at lines[i].
 func below(lines []string, i int) int {
 	for ; i < len(lines); i++ {
 		if _, ok := comment(lines[i]); !ok {

@@ -2,8 +2,8 @@ package signature
 
 import "slices"
 
-// Param returns the parameter that takes argument i, counted from 0. If there is none, its
-// type is any.
+// Param returns the parameter for zero-based argument i, or one of type any if there is
+// none.
 func (s Signature) Param(i int) Field {
 	last := len(s.Params) - 1
 	switch {
@@ -15,8 +15,8 @@ func (s Signature) Param(i int) Field {
 	return Field{}
 }
 
-// Only reports whether every value of t, nil aside, is of one kind: String or Number.
-// Callers that get arguments as bare text use it to tell 12345 from "12345".
+// Only reports whether every non-nil value of t has the given kind, String or Number.
+// Callers that receive untyped text use it to distinguish 12345 from "12345".
 func (types Types) Only(t Type, kind Kind) bool {
 	steps := unionStepsMax
 	return t.Kind != Nil && types.only(t, kind, &steps)

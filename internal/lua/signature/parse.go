@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-// nestingMax bounds how deep types stand in one another.
+// nestingMax limits the nesting depth of types.
 const nestingMax = 20
 
-// annotation is a line that begins with @, or one that goes on with an alias.
+// An annotation is a comment line that starts with @, or with | to continue a union.
 type annotation struct {
-	tag     string  // without @; "|" for an alternative of an alias; empty: no annotation
+	tag     string  // without the @; "|" for a continuation; empty if not an annotation
 	fields  []Field // param, vararg and field have one, return one or more
-	at      int     // where the name of a param stands
+	at      int     // offset of a param's name
 	name    string  // class, alias, enum
 	typ     Type    // alias, enum, |; for class and field, a Map of the other keys
 	parents []string
-	generic []string // names that generic and class declare for the lines below
-	used    []use    // names of types in it
-	fault   *Fault   // the first; what could be read before it counts
+	generic []string // type parameters that generic and class declare for later lines
+	used    []use    // type names that it refers to
+	fault   *Fault   // the first error; anything parsed before it is kept
 }
 
-// use is a name in an annotation.
+// A use is an occurrence of a type name in an annotation.
 type use struct {
 	name string
 	at   int
@@ -37,20 +37,20 @@ type parser struct {
 	fault   *Fault
 }
 
-// comment finds where the text of a line that is a --- comment begins.
+// comment reports whether line is a --- comment, and returns the offset of its text.
 func comment(line string) (at int, ok bool) {
 	at = len(line) - len(strings.TrimLeft(line, " \t"))
 	return at + 3, strings.HasPrefix(line[at:], "---")
 }
 
-// parse reads the annotation that begins at a place of a line, if there is one.
+// parse parses the annotation, if any, at the given offset in line.
 func parse(line string, at int) annotation {
 	p := &parser{text: strings.TrimRight(line, " \t\r"), at: at}
 	var a annotation
 	switch {
 	case p.take("|"):
 		a.tag = "|"
-		p.take("+") // LuaLS: the default
+		p.take("+") // LuaLS's marker for the default
 		p.take(">")
 		a.typ = p.union()
 	case p.take("@"):
@@ -118,7 +118,7 @@ func (p *parser) annotation(a *annotation) {
 	}
 }
 
-// generics are the names in <T, U> behind the name of a class.
+// generics parses the <T, U> after a class or alias name.
 func (p *parser) generics() (names []string) {
 	if !p.take("<") {
 		return nil
@@ -130,7 +130,7 @@ func (p *parser) generics() (names []string) {
 	return names
 }
 
-// field reads what stands behind the name of a parameter or field.
+// field parses the type and description after a parameter or field name.
 func (p *parser) field(name string) Field {
 	f := Field{Name: name}
 	optional := p.take("?") || name == "..."
@@ -165,7 +165,7 @@ func (p *parser) returns() []Field {
 	}
 }
 
-// remark is the rest of a line.
+// remark returns the description at the end of the line.
 func (p *parser) remark() string {
 	return strings.TrimSpace(strings.TrimLeft(p.rest(), "#@ "))
 }
@@ -192,7 +192,7 @@ func (p *parser) union() Type {
 	return union(of)
 }
 
-// alternativesOf makes one union of a union within another.
+// alternativesOf returns a union's members, or t itself, to flatten nested unions.
 func alternativesOf(t Type) []Type {
 	if t.Kind == Union {
 		return t.Of
@@ -200,7 +200,7 @@ func alternativesOf(t Type) []Type {
 	return []Type{t}
 }
 
-// suffixed reads a type with what stands directly behind it: [] and ?.
+// suffixed parses a type with its [] and ? suffixes.
 func (p *parser) suffixed() Type {
 	t := p.single()
 	for n := 0; p.fault == nil; n++ {
@@ -276,10 +276,10 @@ func (p *parser) named() Type {
 	return Type{Kind: Named, Text: name}
 }
 
-// table reads {x: number, y?: number} and {[string]: number} behind the brace.
+// table parses {x: number, y?: number} or {[string]: number}, after the opening brace.
 func (p *parser) table() Type {
 	t := Type{Kind: Record}
-	var other *Type // of other keys than names
+	var other *Type // type of the entries that are not named fields
 	for !p.take("}") && p.fault == nil {
 		if p.take("[") {
 			key := p.union()
@@ -309,8 +309,8 @@ func (p *parser) table() Type {
 	return t
 }
 
-// function reads (a: number, b?: string): boolean, string behind the parenthesis. It
-// exists at clients only, so nobody needs to know more of it.
+// function parses (a: number, b?: string): boolean, string, after the opening parenthesis.
+// Functions exist only on clients, so the details are discarded.
 func (p *parser) function() Type {
 	for !p.take(")") && p.fault == nil {
 		if !p.take("...") {
@@ -333,7 +333,7 @@ func (p *parser) function() Type {
 	return Type{Kind: Function}
 }
 
-// quoted reads a text in quotes.
+// quoted parses a string literal type.
 func (p *parser) quoted(rest string) Type {
 	end := strings.IndexByte(rest[1:], rest[0])
 	if end < 0 {
@@ -346,13 +346,13 @@ func (p *parser) quoted(rest string) Type {
 		value = value[1 : n-1]
 	}
 	b, err := json.Marshal(value)
-	if err != nil { // texts can't fail
+	if err != nil { // marshalling a string cannot fail
 		panic(err)
 	}
 	return Type{Kind: Literal, Text: string(b), Value: value}
 }
 
-// number reads a number that is a type.
+// number parses a numeric literal type.
 func (p *parser) number(rest string) Type {
 	n := 1
 	for n < len(rest) && (isDigit(rest[n]) || rest[n] == '.' && n+1 < len(rest) && isDigit(rest[n+1])) {
@@ -367,7 +367,7 @@ func (p *parser) number(rest string) Type {
 	return Type{Kind: Literal, Text: rest[:n], Value: value}
 }
 
-// rest is what is left of the line; spaces before it are passed over.
+// rest skips white space and returns the remainder of the line.
 func (p *parser) rest() string {
 	for p.at < len(p.text) && (p.text[p.at] == ' ' || p.text[p.at] == '\t') {
 		p.at++
@@ -375,7 +375,7 @@ func (p *parser) rest() string {
 	return p.text[min(p.at, len(p.text)):]
 }
 
-// take passes over what comes next, if it is that.
+// take consumes what if it comes next, and reports whether it did.
 func (p *parser) take(what string) bool {
 	ok := strings.HasPrefix(p.rest(), what)
 	if ok {
@@ -401,7 +401,7 @@ func (p *parser) isWord() bool {
 	return rest != "" && isLetter(rest[0])
 }
 
-// name is a word that has to be there.
+// name parses a required word; what describes it in the error.
 func (p *parser) name(what string) string {
 	if !p.isWord() {
 		p.fail("%s is missing", what)
@@ -409,7 +409,7 @@ func (p *parser) name(what string) string {
 	return p.word()
 }
 
-// word reads letters, digits and _, with dots and hyphens within.
+// word parses letters, digits and underscores, with interior dots and hyphens.
 func (p *parser) word() string {
 	rest := p.rest()
 	n := 0

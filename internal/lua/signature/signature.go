@@ -1,18 +1,16 @@
-// Package signature knows what the methods of objects take and return. It reads the
-// annotations of LuaLS, the convention of Lua's editors, in the comments above them:
+// Package signature reads methods' parameter and result types from the comments above them,
+// which use the annotations of LuaLS, the Lua language server:
 //
 //	--- Adds `by` (default 1) and returns the new value.
 //	---@param by? number
 //	---@return number value
 //
-// Of gives the signature of a method. A type in it may be a name: Types.Resolve looks up
-// what the scripts declare with @class and @alias. A frequent caller keeps the Signatures
-// of a description, which are read once.
+// Of returns a method's signature. Types.Resolve looks up the named types that scripts
+// declare with @class and @alias. Signatures caches the signatures of a description.
 //
-// What is missing, malformed or unknown is of type any, and only Check, for syncsh check,
-// says so. Strict objects are the exception: the state machine enforces their annotations
-// (see Strict), so a change to what the parser accepts, or to its errors, needs a new
-// machine version.
+// A missing, malformed or unknown type is treated as any, and only Check reports it. Strict
+// objects are the exception: the state machine enforces their annotations (see Strict), so
+// a change to what the parser accepts, or to its errors, needs a new machine version.
 package signature
 
 import (
@@ -24,23 +22,23 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Signature is what a method takes and returns.
+// A Signature describes a method's parameters and results.
 type Signature struct {
 	Doc    string  // the comment without its annotations
-	Params []Field // all that the method has, annotated or not
-	// Returns is empty when the method returns nothing, or nobody wrote what.
+	Params []Field // all parameters, annotated or not
+	// Returns is empty if the method returns nothing or has no @return annotation.
 	Returns []Field
 }
 
 // Field is a parameter, a result or a field of a table.
 type Field struct {
-	Name     string // "..." for all further parameters or results; a result may have none
+	Name     string // "..." for varargs; may be empty for a result
 	Type     Type
-	Optional bool // it may be nil, and Type is what it is otherwise
+	Optional bool // may be nil; Type describes the non-nil values
 	Doc      string
 }
 
-// Of reads the signature of a method. It takes some microseconds.
+// Of parses a method's signature, which takes a few microseconds.
 func Of(m command.Method) Signature {
 	s := Signature{Doc: Text(m.Doc), Params: make([]Field, len(m.Params))}
 	for i, name := range m.Params {
@@ -65,7 +63,7 @@ func Of(m command.Method) Signature {
 	return s
 }
 
-// Text is a comment without its annotations.
+// Text returns a doc comment without its annotations.
 func Text(doc string) string {
 	if !strings.Contains(doc, "@") {
 		return doc
@@ -73,21 +71,21 @@ func Text(doc string) string {
 	annotated := false
 	lines := slices.DeleteFunc(strings.Split(doc, "\n"), func(line string) bool {
 		line = strings.TrimSpace(line)
-		// A line with | goes on with an annotation, or is of a table in the text.
+		// A line starting with | either continues an annotation or is a Markdown table row.
 		annotated = len(line) > 1 && line[0] == '@' && isLetter(line[1]) || annotated && strings.HasPrefix(line, "|")
 		return annotated
 	})
 	return strings.Trim(strings.Join(lines, "\n"), "\n")
 }
 
-// String is how the method is called and what it returns:
-// "(name: string, ttl?: number) -> token: integer?, holder: string?".
+// String formats the parameters and results, for example "(name: string, ttl?: number) ->
+// token: integer?, holder: string?".
 func (s Signature) String() string {
 	text := "(" + joined(s.Params, Field.param) + ")"
 	switch len(s.Returns) {
 	case 0:
 		return text
-	case 1: // needs no name
+	case 1: // a single result needs no name
 		return text + " -> " + s.Returns[0].value()
 	}
 	return text + " -> " + joined(s.Returns, func(f Field) string {
@@ -98,7 +96,7 @@ func (s Signature) String() string {
 	})
 }
 
-// Short is String without types: "(name, ttl?)".
+// Short formats only the parameter names: "(name, ttl?)".
 func (s Signature) Short() string {
 	return "(" + joined(s.Params, Field.name) + ")"
 }
@@ -125,7 +123,7 @@ func (f Field) param() string {
 	return fmt.Sprintf("%s: %s", f.name(), f.Type)
 }
 
-// value is the type of a field, nil included.
+// value formats a field's type, including its optionality.
 func (f Field) value() string {
 	switch text := f.Type.String(); {
 	case f.Name == "...":
@@ -139,19 +137,19 @@ func (f Field) value() string {
 	}
 }
 
-// Signatures are those of a description's methods, each read when it is first asked
-// for. Many goroutines may use them.
+// Signatures lazily parses and caches the signatures of a description's methods. It is safe
+// for concurrent use.
 type Signatures struct {
 	Types   Types
 	methods sync.Map // [2]string{object, method} -> Signature
 }
 
-// Read makes the signatures of a description.
+// Read returns the Signatures for a description.
 func Read(d *command.Description) *Signatures {
 	return &Signatures{Types: ReadTypes(d.Scripts)}
 }
 
-// Of is the signature of a method that the description has.
+// Of returns the signature of one of the description's methods.
 func (s *Signatures) Of(object string, m command.Method) Signature {
 	key := [2]string{object, m.Name}
 	if known, ok := s.methods.Load(key); ok {

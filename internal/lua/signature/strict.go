@@ -16,18 +16,18 @@ type Strict struct {
 	lines map[string][]string // by script
 }
 
-// Contract is what a method of a strict object requires of its callers.
+// A Contract is what a strict object's method requires of its callers.
 type Contract struct {
 	Params  []Field // in order, annotated or not
 	Private bool
-	Bytes   int // of the comment that was read
+	Bytes   int // size of the comment that was read
 }
 
-// tags are those of LuaLS. Any other is probably a typo.
+// tags are the annotations that LuaLS defines. Any other is probably a typo.
 var tags = strings.Fields(`alias as async cast class deprecated diagnostic enum field generic meta module nodiscard
 	operator overload package param private protected public return see source type vararg version`)
 
-// lineBreaks makes lines count as they do for Lua's lexer.
+// lineBreaks normalises line endings, so that line numbers match the Lua lexer's.
 var lineBreaks = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n", "\ufeff", "")
 
 // ReadStrict reads the types that a script and its modules declare.
@@ -50,8 +50,8 @@ func ReadStrict(scripts []command.Script) (*Strict, error) {
 	return s, nil
 }
 
-// Contract reads the comment above the method that is defined at a line. params are the
-// method's, without self.
+// Contract parses the comment above the method defined at line. params are the method's
+// parameters, without self.
 func (s *Strict) Contract(script string, line int, params []string) (c Contract, err error) {
 	lines := s.lines[script]
 	end := min(line-1, len(lines))
@@ -95,7 +95,8 @@ func (s *Strict) Contract(script string, line int, params []string) (c Contract,
 }
 
 // each validates the annotations with the wanted tags in a range of lines, and passes them
-// to visit, which may return a complaint. An alternative (|) has the tag that it continues.
+// to visit, which may return an error message. A continuation (|) inherits the previous
+// tag.
 func (s *Strict) each(script string, from, to int, wanted func(tag string) bool, visit func(tag string, a annotation) string) error {
 	tag, generic := "", map[string]bool{}
 	for i := from; i < to; i++ {
@@ -140,8 +141,8 @@ func (s *Strict) each(script string, from, to int, wanted func(tag string) bool,
 }
 
 // Detached reports a @param or @private that is meant for a method but does not apply to
-// it, because a line separates them or because the method's function is defined elsewhere.
-// methods has the lines at which methods are defined.
+// it, because a line separates them or the function is defined elsewhere. methods is the
+// set of lines on which methods are defined.
 func (s *Strict) Detached(script string, methods map[int]bool) error {
 	tag, tagLine := "", 0
 	for i, line := range s.lines[script] {

@@ -6,40 +6,40 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Kind of a type.
+// A Kind is the category of a Type.
 type Kind uint8
 
 const (
-	Any      Kind = iota // also what is unknown or malformed
-	Nil                  // within a union of a list's elements, or alone
-	Boolean              //
-	Number               //
-	Integer              //
-	String               //
-	Literal              // one value: Text is it as JSON: "red" with its quotes, 3, true
-	List                 // a table with keys 1..n: Of has the type of the elements
-	Map                  // another table: Of has the types of keys and values
-	Record               // a table with the keys in Fields
-	Union                // one of Of
-	Function             // exists at clients only
-	Named                // what @class or @alias declares as Text, see Types.Resolve
-	Tuple                // only as a Type.Exact: Of has the type of each element
+	Any Kind = iota // also used for unknown or malformed types
+	Nil             // alone, or in the union of a list's element type
+	Boolean
+	Number
+	Integer
+	String
+	Literal  // a single value, in Text as JSON: "red" (with the quotes), 3, true
+	List     // a table with keys 1..n; Of holds the element type
+	Map      // any other table; Of holds the key and value types
+	Record   // a table with the keys in Fields
+	Union    // any of the types in Of
+	Function // exists only on clients
+	Named    // the @class or @alias named Text; see Types.Resolve
+	Tuple    // only in Type.Exact; Of holds each element's type
 )
 
-// Type of a value. The zero Type is any.
+// A Type is the annotated type of a value. The zero Type is any.
 type Type struct {
 	Kind   Kind
-	Text   string  // Literal, Named
-	Of     []Type  // List, Map, Union, Tuple; of a Record that allows other keys, as of a Map
-	Fields []Field // Record
+	Text   string  // for Literal and Named
+	Of     []Type  // for List, Map, Union and Tuple; for a Record, its other keys, as for a Map
+	Fields []Field // for Record
 
 	// For strict objects:
-	Value any   // of a Literal: a string, float64 or bool
+	Value any   // a Literal's string, float64 or bool
 	Exact *Type // if not nil, a narrower type that generated clients can't express
-	Enum  bool  // declared by @enum, whose values are in code: Kind is Any
+	Enum  bool  // declared by @enum, whose values are in code; Kind is Any
 }
 
-// builtin are the types that Lua and LuaLS have.
+// builtin holds the types that Lua and LuaLS predefine.
 var builtin = map[string]Type{
 	"any": {}, "unknown": {}, "self": {}, "userdata": {}, "lightuserdata": {}, "thread": {},
 	"nil": {Kind: Nil}, "void": {Kind: Nil},
@@ -48,7 +48,7 @@ var builtin = map[string]Type{
 	"table": {Kind: Map, Of: []Type{{}, {}}}, "function": {Kind: Function}, "fun": {Kind: Function},
 }
 
-// String is the type as an annotation has it.
+// String formats the type in annotation syntax.
 func (t Type) String() string {
 	switch t.Kind {
 	case Nil:
@@ -87,7 +87,7 @@ func (t Type) String() string {
 	return "any"
 }
 
-// orNil splits a type into what it is when it isn't nil, and whether it may be nil.
+// orNil returns t without nil, and whether t allowed nil.
 func (t Type) orNil() (Type, bool) {
 	if t.Kind != Union {
 		return t, false
@@ -101,7 +101,7 @@ func (t Type) orNil() (Type, bool) {
 	return union(rest), len(rest) < len(t.Of)
 }
 
-// union is one of several types.
+// union returns the union of the given types.
 func union(of []Type) Type {
 	switch len(of) {
 	case 0:
@@ -112,12 +112,11 @@ func union(of []Type) Type {
 	return Type{Kind: Union, Of: of}
 }
 
-// Types are the classes, each a Record, and the aliases of scripts, by name. As in
-// LuaLS, all scripts share them, and a class that is declared twice has the fields of
-// both.
+// Types maps names to the scripts' aliases and classes (as Records). As in LuaLS, all
+// scripts share one namespace, and a class that is declared twice has the fields of both.
 type Types map[string]Type
 
-// ReadTypes reads what the scripts of a cluster declare; it looks at every line once.
+// ReadTypes reads the types that the scripts declare, in one pass over their lines.
 func ReadTypes(scripts []command.Script) Types {
 	types, parents := Types{}, map[string][]string{}
 	for _, s := range scripts {
@@ -132,7 +131,7 @@ func ReadTypes(scripts []command.Script) Types {
 }
 
 func (types Types) read(source string, parents map[string][]string) {
-	var open string // the class or alias that the lines after it belong to
+	var open string // the class or alias that the following lines extend
 	for line := range strings.SplitSeq(source, "\n") {
 		at, ok := comment(line)
 		if !ok {
@@ -172,7 +171,7 @@ func (types Types) read(source string, parents map[string][]string) {
 	}
 }
 
-// alternatives of a type; any, the zero Type, stands for none yet.
+// alternatives returns a union's members, or t itself. The zero Type has none.
 func alternatives(t Type) []Type {
 	switch t.Kind {
 	case Any:
@@ -183,7 +182,7 @@ func alternatives(t Type) []Type {
 	return []Type{t}
 }
 
-// add adds a field; the first of a name counts.
+// add adds a field, unless one with that name exists.
 func (t *Type) add(f Field) {
 	for _, have := range t.Fields {
 		if have.Name == f.Name {
@@ -195,7 +194,7 @@ func (t *Type) add(f Field) {
 	}
 }
 
-// allow lets a record have other keys, given as the Of of a Map. The first declaration counts.
+// allow lets a record have other keys, given as a Map's Of. The first declaration wins.
 func (t *Type) allow(others []Type) {
 	if t.Of == nil {
 		t.Of = others
@@ -205,7 +204,7 @@ func (t *Type) allow(others []Type) {
 // inherit adds the fields of a class's parents, once.
 func (types Types) inherit(name string, parents map[string][]string) {
 	of := parents[name][:min(len(parents[name]), parentsMax)]
-	delete(parents, name) // before the parents, which may have this one as theirs
+	delete(parents, name) // first, in case the inheritance is cyclic
 	if len(of) == 0 {
 		return
 	}
@@ -227,8 +226,7 @@ func (types Types) inherit(name string, parents map[string][]string) {
 	types[name] = t
 }
 
-// Resolve is what a type stands for: it looks up names. One that nobody declares is
-// any.
+// Resolve follows type names to their declaration. An undeclared name resolves to any.
 func (types Types) Resolve(t Type) Type {
 	for range aliasesMax {
 		if t.Kind != Named {
@@ -236,13 +234,13 @@ func (types Types) Resolve(t Type) Type {
 		}
 		t = types[t.Text]
 	}
-	return Type{} // an alias of itself
+	return Type{} // a cyclic alias
 }
 
-// What is beyond these is left out: scripts of anybody are read here.
+// Scripts are untrusted, so declarations beyond these limits are ignored.
 const (
 	typesMax   = 1000 // classes and aliases
-	aliasesMax = 10   // that name one another
-	parentsMax = 10   // of a class
-	fieldsMax  = 200  // of a class
+	aliasesMax = 10   // length of an alias chain
+	parentsMax = 10   // per class
+	fieldsMax  = 200  // per class
 )
