@@ -124,10 +124,10 @@ type Client struct {
 // *Error that names the addresses, CodeNoLeader or, when all refused, CodeDenied.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 || len(cfg.Addrs) > addrsMax {
-		return nil, badArgument("%d addresses given, 1 to %d are possible", len(cfg.Addrs), addrsMax)
+		return nil, badArgument("got %d addresses, expected 1 to %d", len(cfg.Addrs), addrsMax)
 	}
 	if len(cfg.Name) > wire.NameBytesMax {
-		return nil, badArgument("a name of %d bytes, the limit is %d", len(cfg.Name), wire.NameBytesMax)
+		return nil, badArgument("client name is %d bytes long, the limit is %d", len(cfg.Name), wire.NameBytesMax)
 	}
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = DefaultTimeout
@@ -572,7 +572,7 @@ func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 func memberID(id string) (raft.ID, error) {
 	n, err := strconv.ParseUint(id, 16, 64)
 	if err != nil || n == 0 {
-		return 0, badArgument("%q is not the id of a member, 16 hex digits", id)
+		return 0, badArgument("invalid member id %q: expected 16 hex digits", id)
 	}
 	return raft.ID(n), nil
 }

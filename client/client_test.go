@@ -313,7 +313,7 @@ func TestTimeout(t *testing.T) {
 		if _, err = c.Query(context.Background(), "o", "m"); CodeOf(err) == CodeNoLeader { // not sent yet
 			return false
 		}
-		wantCode(t, err, CodeTimeout, "no answer from")
+		wantCode(t, err, CodeTimeout, "no response from")
 		return true
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -523,7 +523,7 @@ func TestRefused(t *testing.T) {
 	wantCode(t, err, CodeDenied, "refused by "+addr+": this node is of another cluster")
 	addr = start(t, &wiretest.Node{Welcome: wire.Welcome{Version: 9}}, nil, echo)
 	_, err = Dial(context.Background(), Config{Addrs: []string{addr}})
-	wantCode(t, err, CodeDenied, "protocol 4-6 here, 9 there: no protocol version in common")
+	wantCode(t, err, CodeDenied, "local protocol 4-6, remote 9: no protocol version in common")
 }
 
 func TestNotSyncsh(t *testing.T) {
@@ -678,9 +678,9 @@ func TestMembers(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 	for _, id := range []string{"n1", "0", "10000000000000000"} {
-		wantCode(t, c.RemoveMember(ctx, id), CodeBadArgument, "is not the id of a member")
+		wantCode(t, c.RemoveMember(ctx, id), CodeBadArgument, "invalid member id")
 	}
-	wantCode(t, c.TransferLeadership(ctx, "n1"), CodeBadArgument, "is not the id of a member")
+	wantCode(t, c.TransferLeadership(ctx, "n1"), CodeBadArgument, "invalid member id")
 }
 
 func TestStatus(t *testing.T) {
@@ -714,7 +714,7 @@ func TestStatus(t *testing.T) {
 			`{"name":"n2","id":"id-n2","addr":"` + a2 + `","role":"leader","term":7,"commit":120,"applied":120,"digest":"d","digest_index":120,"alive":true,"diverged":false,"version":"","durability":"","snapshot_index":0,"log_first":0,"log_bytes":0,"uptime_seconds":0,"leader":"n2"}`,
 			`{"name":"n3","id":"id-n3","addr":"` + gone + `","role":"follower","term":0,"commit":0,"applied":0,"digest":"","digest_index":0,"alive":false,"diverged":false,"version":"","durability":"","snapshot_index":0,"log_first":0,"log_bytes":0,"uptime_seconds":0}`,
 			`{"name":"o","id":"id-o","addr":"` + gone + `","role":"observer","term":0,"commit":0,"applied":0,"digest":"","digest_index":0,"alive":false,"diverged":false,"version":"","durability":"","snapshot_index":0,"log_first":0,"log_bytes":0,"uptime_seconds":0}`,
-		}, ",") + `],"health":"degraded","why":"n3 does not answer, o does not answer"}`
+		}, ",") + `],"health":"degraded","why":"n3 does not respond, o does not respond"}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -137,7 +137,7 @@ func (k *conn) retire() {
 	k.closeIfDone()
 }
 
-var errRetired = errors.New("no longer used")
+var errRetired = errors.New("the connection is no longer in use")
 
 func (k *conn) closeIfDone() {
 	if k.retired && len(k.freeSlots)+k.abandoned == len(k.slots) {
@@ -265,7 +265,7 @@ func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 		return batch, fmt.Errorf("malformed response: %w", err)
 	}
 	if id >= uint64(len(k.slots)) || k.slots[id] == nil {
-		return batch, fmt.Errorf("a response to request %d, which is not in flight", id)
+		return batch, fmt.Errorf("unexpected response to request %d, which is not in flight", id)
 	}
 	r := k.slots[id]
 	k.slots[id] = nil

@@ -78,7 +78,7 @@ func cause(err error) string {
 		err = e.Err
 	}
 	if e := net.Error(nil); errors.As(err, &e) && e.Timeout() {
-		return "no answer in time"
+		return "timed out"
 	}
 	return err.Error()
 }

@@ -33,7 +33,7 @@ type HoldOptions struct {
 func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, work func(ctx context.Context, token int64) error) (err error) {
 	o.TTL = cmp.Or(o.TTL, 10*time.Second)
 	if o.TTL < time.Millisecond {
-		return badArgument("HoldOptions.TTL is %v: want at least 1ms, such as 10*time.Second", o.TTL)
+		return badArgument("HoldOptions.TTL is %v; it must be at least 1ms, such as 10*time.Second", o.TTL)
 	}
 	if o.Owner == "" {
 		host, _ := os.Hostname() // only for people who look

@@ -28,16 +28,16 @@ func ParseTarget(text string) (t Target, err error) {
 	rest, full := strings.CutPrefix(strings.TrimSpace(text), scheme)
 	who, addrs, some := strings.Cut(rest, "@")
 	if some != full { // what is written wrongly may have a secret in it
-		return Target{}, errors.New("want " + scheme + "USER:SECRET@HOST:PORT, without quotes, or HOST:PORT")
+		return Target{}, errors.New("invalid connection string: expected " + scheme + "USER:SECRET@HOST:PORT, without quotes, or HOST:PORT")
 	}
 	if some {
 		t.User, t.Secret, _ = strings.Cut(who, ":")
 		if t.User == "" {
-			return Target{}, errors.New("a connection string without a user: want " + scheme + "USER:SECRET@HOST:PORT")
+			return Target{}, errors.New("connection string has no user: expected " + scheme + "USER:SECRET@HOST:PORT")
 		}
 		if t.Secret != "" {
 			if _, err := secure.ParseSecret(t.Secret); err != nil {
-				return Target{}, fmt.Errorf("connection string of %s: %w", t.User, err)
+				return Target{}, fmt.Errorf("connection string for user %s: %w", t.User, err)
 			}
 		}
 		rest = addrs

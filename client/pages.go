@@ -64,7 +64,7 @@ func addEntry(table any, key []byte, v any) (any, error) {
 		t[r.String()] = v
 	case map[any]any:
 		if kind := r.Peek(); kind < codec.KindBool || kind > codec.KindString {
-			return nil, unreadable(fmt.Errorf("a key that is a %v", kind))
+			return nil, unreadable(fmt.Errorf("invalid key type %v", kind))
 		}
 		t[readValue(&r, 0)] = v
 	}

@@ -114,7 +114,7 @@ func (c *Client) do(r request, timeout time.Duration) {
 	case c.closed:
 		refused = errorf(CodeClosed, "the client is closed")
 	case len(payload) > payloadBytesMax:
-		refused = badArgument("a request of %d bytes, the limit is %d", len(payload), payloadBytesMax)
+		refused = badArgument("request too large: %d bytes, the limit is %d", len(payload), payloadBytesMax)
 	case !r.renews && (c.open >= inFlightMax || c.openBytes+len(payload) > openBytesMax):
 		refused = errorf(CodeOverloaded, "%d calls are already in flight on this client", c.open)
 	}
@@ -298,7 +298,7 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 	}
 	silence := time.Duration(now - k.heard.Load())
 	if overdue && silence > silenceMax || long && k.silent(now) { // what may be repeated goes on elsewhere
-		k.fail(errorf(CodeTimeout, "no answer for %v", silence.Round(time.Second)))
+		k.fail(errorf(CodeTimeout, "no response for %v", silence.Round(time.Second)))
 	}
 	return next
 }
@@ -317,7 +317,7 @@ func (k *conn) silent(now int64) bool {
 func overdueError(r *request, addr string) *Error {
 	timeout := time.Duration(r.timeoutMs) * time.Millisecond
 	if r.repeatable() {
-		return errorf(CodeTimeout, "no answer from %s within %v", addr, timeout)
+		return errorf(CodeTimeout, "no response from %s within %v", addr, timeout)
 	}
-	return errorf(CodeTimeout, "no answer from %s within %v; outcome unknown", addr, timeout)
+	return errorf(CodeTimeout, "no response from %s within %v; outcome unknown", addr, timeout)
 }

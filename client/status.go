@@ -352,13 +352,13 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 	case slices.ContainsFunc(s.Nodes, func(n StatusNode) bool { return n.Name == s.Leader && n.LogMissing != "" }):
 		worst = append(worst, "writes are refused: the leader's data directory is gone")
 	case alone:
-		worst = append(worst, "no majority of the voters follows "+s.Leader)
+		worst = append(worst, "leader "+s.Leader+" has no quorum")
 	}
 	differ := false
 	for _, n := range s.Nodes {
 		switch {
 		case !n.Alive:
-			bad = append(bad, n.Name+" does not answer")
+			bad = append(bad, n.Name+" does not respond")
 		case n.Role == "joining" && s.Cluster != "":
 			bad = append(bad, n.Name+" is not a member yet")
 		case n.Role == "removed":
@@ -376,7 +376,7 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 		}
 	}
 	if differ {
-		worst = append(worst, "the states of the voters differ")
+		worst = append(worst, "the voters' states have diverged")
 	}
 	switch {
 	case len(worst) > 0:

@@ -151,7 +151,7 @@ func decodedKeys(path []any) ([]any, error) {
 		switch k.(type) {
 		case string, int64, float64, bool:
 		default:
-			return nil, badArgument("a key is a string, a number or a boolean, not %T", k)
+			return nil, badArgument("a key must be a string, a number or a boolean, not %T", k)
 		}
 	}
 	return path, err

@@ -126,7 +126,7 @@ func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 // inexact refuses what a float64 can't hold: silently another number would be
 // stored.
 func inexact(n any) error {
-	return fmt.Errorf("%d is not exactly a number of the scripts, which are 64-bit floats; send it as a string", n)
+	return fmt.Errorf("%d is not exactly representable as a Lua number (a 64-bit float); send it as a string", n)
 }
 
 func appendSequence(b []byte, v reflect.Value, depth int) ([]byte, error) {
@@ -182,7 +182,7 @@ func appendMap(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	b = codec.AppendMapLen(b, len(pairs))
 	for i, p := range pairs {
 		if i > 0 && compareKeys(p, pairs[i-1]) == 0 {
-			return nil, fmt.Errorf("a map with the key %x twice", p.key) // such as int 1 and float64 1
+			return nil, fmt.Errorf("map contains the key %x twice", p.key) // such as int 1 and float64 1
 		}
 		b = append(b, p.whole...)
 	}
@@ -205,7 +205,7 @@ func encodePair(k, v reflect.Value, depth int) (p pair, err error) {
 		p.rank = 1
 		p.number, _ = d.Number()
 		if math.IsNaN(p.number) {
-			return p, fmt.Errorf("NaN as a key")
+			return p, fmt.Errorf("NaN can't be a map key")
 		}
 	case codec.KindString:
 		p.rank = 2
@@ -280,7 +280,7 @@ func readMap(r *codec.Reader, depth int) any {
 	var mixed map[any]any
 	for range n {
 		if kind := r.Peek(); kind < codec.KindBool || kind > codec.KindString {
-			r.Refuse(fmt.Errorf("a map with a key that is a %v: %w", kind, codec.ErrType))
+			r.Refuse(fmt.Errorf("invalid map key type %v: %w", kind, codec.ErrType))
 		}
 		k, v := readValue(r, depth+1), readValue(r, depth+1)
 		if r.Err() != nil {

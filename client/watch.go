@@ -191,10 +191,10 @@ type watch struct {
 func (w *watch) prepare() error {
 	o := w.o
 	if (o.Object == "") == (o.Topic == "") {
-		return badArgument("a watch names an object or a topic")
+		return badArgument("a watch requires either an object or a topic")
 	}
 	if len(o.Topic) > wire.NameBytesMax || len(o.Object) > wire.NameBytesMax {
-		return badArgument("a name has at most %d bytes", wire.NameBytesMax)
+		return badArgument("object or topic name is longer than %d bytes", wire.NameBytesMax)
 	}
 	if w.o.Timeout <= 0 {
 		w.o.Timeout = w.c.cfg.Timeout
@@ -235,7 +235,7 @@ func (w *watch) run(ctx context.Context) error {
 			if CodeOf(err) == CodeDenied {
 				return err
 			}
-			err := errorf(CodeNoLeader, "no node could be watched for %v: %s", w.o.Timeout, cause(err))
+			err := errorf(CodeNoLeader, "no node available to the watch for %v: %s", w.o.Timeout, cause(err))
 			if !w.began || w.o.OnOutage == nil {
 				return err
 			}
@@ -323,7 +323,7 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	spec := w.spec
 	if k.node.Version < wire.WatchOptionsSince {
 		if spec.WatchOptions = (wire.WatchOptions{}); w.o.UntilDropped {
-			return false, fmt.Errorf("%s runs a release without mirrors", k.addr)
+			return false, fmt.Errorf("%s runs a release that does not support mirrors", k.addr)
 		}
 	}
 	w.current, w.elapsed = time.Now(), 0
@@ -384,7 +384,7 @@ func (w *watch) picture(k *conn, res command.Result) error {
 		return badArgument("there is no index %d yet, the newest is %d", w.o.From, res.Index)
 	}
 	if res.Index < w.seen {
-		return fmt.Errorf("%s is at index %d, behind %d", w.last, res.Index, w.seen)
+		return fmt.Errorf("%s is lagging: it is at index %d, the watch at %d", w.last, res.Index, w.seen)
 	}
 	k.quietMax = aliveTimeout
 	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(k) }, 0)
@@ -428,10 +428,10 @@ func (w *watch) replay(res command.Result) (live bool, err error) {
 func (w *watch) event(e wire.Event) error {
 	values, err := DecodeValues(e.Values)
 	if err != nil {
-		return badArgument("an event can't be read: %v", err)
+		return badArgument("malformed event: %v", err)
 	}
 	if w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After {
-		return badArgument("event %d came after event %d", e.Seq, w.spec.After)
+		return badArgument("events out of order: %d arrived after %d", e.Seq, w.spec.After)
 	}
 	w.spec.Start, w.spec.After = wire.WatchAfterNumber, e.Seq
 	return w.yield(WatchEvent{Kind: WatchEmitted, Index: e.Index, Event: Event{e.Seq, e.Object, e.Topic, values}})
@@ -469,7 +469,7 @@ func (w *watch) follow(k *conn, id uint64) error {
 			why, _ := wire.DecodeRefuse(frame)
 			err = errors.New(why.Text)
 		default:
-			err = fmt.Errorf("a frame of type %d in watch %d", kind, id)
+			err = fmt.Errorf("unexpected frame type %d in watch %d", kind, id)
 		}
 		if err != nil {
 			return err

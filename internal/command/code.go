@@ -107,7 +107,7 @@ func (c Code) Settles() bool { return c.Retry() == Never && c != CodeDenied && c
 // Unsettled is the result of a call of which an earlier try got no answer, when the last
 // one ended with a code that doesn't settle it.
 func Unsettled(last string) Result {
-	return Result{Code: CodeTimeout, Message: "an earlier try was not answered, the last one with: " + last + "; outcome unknown"}
+	return Result{Code: CodeTimeout, Message: "an earlier attempt got no response, and the last one failed with: " + last + "; outcome unknown"}
 }
 
 // ParseCode finds the code of an error by its name.

@@ -34,7 +34,7 @@ func AppendBackupRead(b []byte, r BackupRead) []byte {
 func DecodeBackupRead(payload []byte) (BackupRead, error) {
 	r := codec.NewReader(payload)
 	r.Array(3)
-	read := BackupRead{Backup: r.Uint(), Offset: r.Uint(), Length: uint32(r.UintIn("part of length", 0, BackupChunkBytesMax))}
+	read := BackupRead{Backup: r.Uint(), Offset: r.Uint(), Length: uint32(r.UintIn("backup part length", 0, BackupChunkBytesMax))}
 	return read, r.End()
 }
 

@@ -117,7 +117,7 @@ func LatencyOf(bucket int) float64 {
 // AddLatency adds the pairs of a CallCount to buckets.
 func AddLatency(buckets *[LatencyBuckets]uint64, pairs []uint64) error {
 	if len(pairs)%2 != 0 {
-		return fmt.Errorf("latencies of %d numbers, want pairs", len(pairs))
+		return fmt.Errorf("latency histogram has an odd number of values (%d)", len(pairs))
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i] >= LatencyBuckets {

@@ -30,7 +30,7 @@ func appendFrameHead(b []byte, n int, frameType uint64) []byte {
 func openFrame(r *codec.Reader, n int, frameType uint64) {
 	r.Array(n)
 	if got := r.Uint(); got != frameType {
-		r.Refuse(fmt.Errorf("frame of type %d, want %d: %w", got, frameType, codec.ErrType))
+		r.Refuse(fmt.Errorf("frame type %d, expected %d: %w", got, frameType, codec.ErrType))
 	}
 }
 
@@ -111,7 +111,7 @@ func readRequest(r *codec.Reader) Request {
 		TimeoutMs: uint32(r.UintIn("timeout", 0, math.MaxUint32)), Payload: r.Binary(),
 	}
 	if !q.Mode.valid(q.Op) {
-		r.Refuse(fmt.Errorf("request of mode %d: %w", q.Mode, codec.ErrRange))
+		r.Refuse(fmt.Errorf("request mode %d: %w", q.Mode, codec.ErrRange))
 	}
 	return q
 }
@@ -154,7 +154,7 @@ func AppendMemberChange(b []byte, promote, remove []raft.ID) []byte {
 func DecodeMemberChange(payload []byte) (change raft.ConfigChange, err error) {
 	r := codec.NewReader(payload)
 	r.Array(2)
-	id := func(r *codec.Reader) raft.ID { return raft.ID(r.UintIn("id of a member", 1, math.MaxUint64)) }
+	id := func(r *codec.Reader) raft.ID { return raft.ID(r.UintIn("member id", 1, math.MaxUint64)) }
 	change.Promote, change.Remove = codec.List(&r, id), codec.List(&r, id)
 	return change, r.End()
 }

@@ -33,7 +33,7 @@ var (
 	// that this one does.
 	ErrVersion = errors.New("no protocol version in common; upgrade the older side")
 	// ErrFrameLength is returned when a frame's length is 0 or above the limit.
-	ErrFrameLength = errors.New("bad frame length")
+	ErrFrameLength = errors.New("invalid frame length")
 )
 
 // AppendPreamble appends the first bytes of a connection.
@@ -58,7 +58,7 @@ func ReadPreamble(r io.Reader) (Role, error) {
 		return 0, fmt.Errorf("%w: role %q", ErrPreamble, byte(role))
 	}
 	if v := p[len(magic)+1]; v != greeting {
-		return role, fmt.Errorf("protocol greeting %d here, %d there: %w", greeting, v, ErrVersion)
+		return role, fmt.Errorf("handshake version is %d locally and %d remotely: %w", greeting, v, ErrVersion)
 	}
 	return role, nil
 }

@@ -27,7 +27,7 @@ func TestPreamble(t *testing.T) {
 	}{
 		{"GET / HTTP/1.1\r\n", `not a syncsh connection: it starts with "GET / HT"`, ErrPreamble},
 		{"SYNCSHX\x03", `role 'X'`, ErrPreamble},
-		{"SYNCSHC\x01", "protocol greeting 4 here, 1 there", ErrVersion},
+		{"SYNCSHC\x01", "handshake version is 4 locally and 1 remotely", ErrVersion},
 		{"SYNC", "4 bytes", ErrPreamble},
 		{"", "EOF", io.EOF},
 	} {

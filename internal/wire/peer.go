@@ -116,7 +116,7 @@ func AppendPeer(b []byte, m PeerMessage) []byte {
 	case m.Again:
 		return appendFrameHead(b, 1, FrameAgain)
 	}
-	panic("wire: peer message without a part")
+	panic("wire: empty peer message")
 }
 
 // DecodePeer reads what AppendPeer wrote. Byte slices in it alias the frame.
@@ -180,12 +180,12 @@ func DecodePeer(frame []byte) (m PeerMessage, err error) {
 		m.Raft, err = decodeRaft(frame)
 		return m, err
 	}
-	return m, fmt.Errorf("peer frame of type %d: %w", frameType, codec.ErrRange)
+	return m, fmt.Errorf("peer frame type %d: %w", frameType, codec.ErrRange)
 }
 
 func readSum(r *codec.Reader) (sum [16]byte) {
 	if p := r.Binary(); len(p) != len(sum) {
-		r.Refuse(fmt.Errorf("sum of %d bytes, want %d: %w", len(p), len(sum), codec.ErrRange))
+		r.Refuse(fmt.Errorf("checksum has %d bytes, expected %d: %w", len(p), len(sum), codec.ErrRange))
 	} else {
 		copy(sum[:], p)
 	}
@@ -230,11 +230,11 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, raftFields, FrameRaft)
 	m := &raft.Message{
-		Kind: raft.MessageKind(r.UintIn("raft message of kind", uint64(raft.MsgPreVote), uint64(raft.MsgTimeoutNow))),
+		Kind: raft.MessageKind(r.UintIn("raft message kind", uint64(raft.MsgPreVote), uint64(raft.MsgTimeoutNow))),
 		From: raft.ID(r.Uint()), To: raft.ID(r.Uint()), Term: raft.Term(r.Uint()),
 		LogIndex: raft.Index(r.Uint()), LogTerm: raft.Term(r.Uint()), Commit: raft.Index(r.Uint()),
 	}
-	flags := r.UintIn("raft message with flags", 0, flagsMax)
+	flags := r.UintIn("raft message flags", 0, flagsMax)
 	m.Reject, m.Transfer, m.Lease = flags&flagReject != 0, flags&flagTransfer != 0, flags&flagLease != 0
 	m.Hint, m.HintTerm = raft.Index(r.Uint()), raft.Term(r.Uint())
 	m.Stream, m.Round, m.Sent = r.Uint(), r.Uint(), r.Uint()
@@ -248,7 +248,7 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 		m.Snapshot = readChunk(&r)
 	}
 	if m.Kind == raft.MsgSnapshot && (m.Snapshot == nil || len(m.Snapshot.Data) != int(m.Snapshot.Length)) {
-		r.Refuse(fmt.Errorf("snapshot message without its bytes: %w", codec.ErrType))
+		r.Refuse(fmt.Errorf("snapshot message without data: %w", codec.ErrType))
 	}
 	if err := r.End(); err != nil {
 		return nil, err
@@ -263,7 +263,7 @@ func appendEntries(b []byte, after raft.Index, entries []raft.Entry) []byte {
 	for i := range entries {
 		e := &entries[i]
 		if e.Span == 0 || e.First() != after+1 {
-			panic(fmt.Sprintf("wire: entry of index %d and span %d behind index %d", e.Index, e.Span, after))
+			panic(fmt.Sprintf("wire: entry with index %d and span %d does not follow index %d", e.Index, e.Span, after))
 		}
 		after = e.Index
 		b = codec.AppendArrayLen(b, 4)
@@ -279,7 +279,7 @@ const entriesAtOnce = 256
 func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	n := r.Len()
 	if n > raft.AppendEntriesMax { // each takes more memory than bytes of a frame
-		r.Refuse(fmt.Errorf("%d entries in a message, at most %d: %w", n, raft.AppendEntriesMax, codec.ErrRange))
+		r.Refuse(fmt.Errorf("message has %d entries, the limit is %d: %w", n, raft.AppendEntriesMax, codec.ErrRange))
 	}
 	if n == 0 || r.Err() != nil {
 		return nil
@@ -288,11 +288,11 @@ func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	for range n {
 		r.Array(4)
 		e := raft.Entry{
-			Term: raft.Term(r.Uint()), Span: uint32(r.UintIn("entry of span", 1, math.MaxUint32)),
-			Kind: raft.EntryKind(r.UintIn("entry of kind", uint64(raft.EntryNoop), uint64(raft.EntryConfig))), Data: r.Binary(),
+			Term: raft.Term(r.Uint()), Span: uint32(r.UintIn("entry span", 1, math.MaxUint32)),
+			Kind: raft.EntryKind(r.UintIn("entry kind", uint64(raft.EntryNoop), uint64(raft.EntryConfig))), Data: r.Binary(),
 		}
 		if uint64(after) > math.MaxUint64-uint64(e.Span) {
-			r.Refuse(fmt.Errorf("entry behind index %d: %w", after, codec.ErrRange))
+			r.Refuse(fmt.Errorf("entry after index %d: %w", after, codec.ErrRange))
 		}
 		if r.Err() != nil {
 			return nil
@@ -321,7 +321,7 @@ func readChunk(r *codec.Reader) *raft.SnapshotChunk {
 	c := &raft.SnapshotChunk{Meta: raft.SnapshotMeta{Index: raft.Index(r.Uint()), Term: raft.Term(r.Uint()), Bytes: r.Uint(), Sum: readSum(r)}}
 	r.Array(3)
 	c.Meta.Config = raft.ReadMembers(r)
-	c.Offset, c.Length, c.Data = r.Uint(), uint32(r.UintIn("snapshot chunk of length", 0, math.MaxUint32)), r.Binary()
+	c.Offset, c.Length, c.Data = r.Uint(), uint32(r.UintIn("snapshot chunk length", 0, math.MaxUint32)), r.Binary()
 	if c.Offset > c.Meta.Bytes || uint64(c.Length) > c.Meta.Bytes-c.Offset {
 		r.Refuse(fmt.Errorf("snapshot chunk of %d bytes at %d of %d: %w", c.Length, c.Offset, c.Meta.Bytes, codec.ErrRange))
 	}

@@ -66,16 +66,16 @@ func decodeReport(frame []byte) (*Report, error) {
 	within := func(what string, limit int64) int64 {
 		v := r.Int()
 		if v < -limit || v > limit {
-			r.Refuse(fmt.Errorf("report with %s %d: %w", what, v, codec.ErrRange))
+			r.Refuse(fmt.Errorf("report %s %d: %w", what, v, codec.ErrRange))
 		}
 		return v
 	}
 	openFrame(&r, 7, FrameReport)
 	report := &Report{
 		ClockMs: within("clock", clockMsMax), Applied: raft.Index(r.Uint()), Priority: int(within("priority", PriorityMax)),
-		Expect: int(r.UintIn("report expecting voters", 0, expectMax)), Memory: int64(r.UintIn("report with memory", 0, memoryMax)),
+		Expect: int(r.UintIn("report voter count", 0, expectMax)), Memory: int64(r.UintIn("report memory", 0, memoryMax)),
 	}
-	flags := r.UintIn("report with flags", 0, reportFaulty|reportSlow|reportWatched)
+	flags := r.UintIn("report flags", 0, reportFaulty|reportSlow|reportWatched)
 	report.Faulty, report.Slow, report.Watched = flags&reportFaulty != 0, flags&reportSlow != 0, flags&reportWatched != 0
 	return report, r.End()
 }

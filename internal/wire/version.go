@@ -43,7 +43,7 @@ func Pick(theirs Versions) (int, error) {
 	if v := min(own.Highest, theirs.Highest); v >= own.Lowest && v >= theirs.Lowest {
 		return v, nil
 	}
-	return 0, fmt.Errorf("protocol %v here, %v there: %w", own, theirs, ErrVersion)
+	return 0, fmt.Errorf("local protocol %v, remote %v: %w", own, theirs, ErrVersion)
 }
 
 func appendVersions(b []byte, v Versions) []byte {

@@ -102,17 +102,17 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 		n = 7
 	}
 	r.Array(n)
-	switch kind := r.UintIn("watch of kind", watchPlace, watchTopic); kind {
+	switch kind := r.UintIn("watch kind", watchPlace, watchTopic); kind {
 	case watchPlace:
 		w.Object, w.Keys, w.MustExist = r.StringMax(NameBytesMax), r.RawArray(), r.Bool()
 	case watchTopic:
-		w.Topic, w.Start, w.After = r.StringMax(NameBytesMax), r.UintIn("watch with start", WatchNow, WatchAfterNumber), r.Uint()
+		w.Topic, w.Start, w.After = r.StringMax(NameBytesMax), r.UintIn("watch start", WatchNow, WatchAfterNumber), r.Uint()
 		if w.Topic == "" {
-			r.Refuse(fmt.Errorf("watch of no topic: %w", codec.ErrRange))
+			r.Refuse(fmt.Errorf("watch with an empty topic: %w", codec.ErrRange))
 		}
 	}
 	if n == 7 {
-		flags := r.UintIn("watch with flags", 0, watchPaged|watchUntilDropped)
+		flags := r.UintIn("watch flags", 0, watchPaged|watchUntilDropped)
 		w.WatchOptions = WatchOptions{flags&watchPaged != 0, flags&watchUntilDropped != 0, r.UintIn("heartbeat", 0, math.MaxUint32), r.Uint()}
 	}
 	return w, r.End()
@@ -264,7 +264,7 @@ type WatchEnd struct {
 
 // Error implements error.
 func (e WatchEnd) Error() string {
-	return [...]string{"", "the watch was too slow", "the node has replaced its state", "the node has no leader", "the object was dropped"}[e.Reason]
+	return [...]string{"", "the watch fell behind", "the node installed a snapshot", "the node has no leader", "the object was dropped"}[e.Reason]
 }
 
 // AppendWatchEnd appends the last frame of a watch.
@@ -276,7 +276,7 @@ func AppendWatchEnd(b []byte, e WatchEnd) []byte {
 func DecodeWatchEnd(frame []byte) (WatchEnd, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 4, FrameWatchEnd)
-	e := WatchEnd{Request: r.Uint(), Index: r.Uint(), Reason: r.UintIn("watch ended for reason", EndLagged, endMax)}
+	e := WatchEnd{Request: r.Uint(), Index: r.Uint(), Reason: r.UintIn("watch end reason", EndLagged, endMax)}
 	return e, r.End()
 }
 

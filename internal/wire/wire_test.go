@@ -155,16 +155,16 @@ func TestRefusedPeerFrames(t *testing.T) {
 		frame []byte
 		want  string
 	}{
-		{"unknown frame", []byte{0x91, 99}, "peer frame of type 99"},
+		{"unknown frame", []byte{0x91, 99}, "peer frame type 99"},
 		{"no frame", []byte{0x90}, "truncated"},
 		{"kind 0", raftFrame(func(m *raft.Message) { m.Kind = 0 }), "kind 0"},
 		{"kind 14", raftFrame(func(m *raft.Message) { m.Kind = raft.MsgTimeoutNow + 1 }), "kind 14"},
-		{"entry kind", raftFrame(func(m *raft.Message) { m.Entries[0].Kind = 4 }), "entry of kind 4"},
-		{"entry kind 0", raftFrame(func(m *raft.Message) { m.Entries[0].Kind = 0 }), "entry of kind 0"},
+		{"entry kind", raftFrame(func(m *raft.Message) { m.Entries[0].Kind = 4 }), "entry kind 4"},
+		{"entry kind 0", raftFrame(func(m *raft.Message) { m.Entries[0].Kind = 0 }), "entry kind 0"},
 		{"entries in a vote", raftFrame(func(m *raft.Message) { m.Kind = raft.MsgVote }), "entries in a raft message"},
 		{"no array", []byte{0xdf}, "unexpected type"},
-		{"snapshot without chunk", AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgSnapshot}}), "without its bytes"},
-		{"chunk without bytes", chunk(func(c *raft.SnapshotChunk) { c.Data = nil }), "without its bytes"},
+		{"snapshot without chunk", AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgSnapshot}}), "without data"},
+		{"chunk without bytes", chunk(func(c *raft.SnapshotChunk) { c.Data = nil }), "without data"},
 		{"chunk shorter than it says", chunk(func(c *raft.SnapshotChunk) { c.Data = c.Data[:1] }), "length 2 with 1 bytes"},
 		{"chunk behind the end", chunk(func(c *raft.SnapshotChunk) { c.Offset = 9 }), "2 bytes at 9 of 10"},
 		{"chunk that overflows", chunk(func(c *raft.SnapshotChunk) { c.Offset = 1 << 63; c.Meta.Bytes = 1 }), "of 1"},
@@ -179,7 +179,7 @@ func TestRefusedPeerFrames(t *testing.T) {
 		{"a bound of 2^32 ms", AppendPeer(nil, PeerMessage{Forward: &Request{Op: OpQuery, Mode: bounded | 1<<40}}), "mode 1099511627779"},
 		{"forward of op 11", AppendPeer(nil, PeerMessage{Forward: &Request{Op: opMax + 1}}), "operation 11"},
 		{"forward reply that is no result", AppendPeer(nil, PeerMessage{ForwardReply: &ForwardReply{1, []byte{5}}}), "unexpected type"},
-		{"short digest", []byte{0x93, 22, 1, 0xc4, 1, 0}, "sum of 1 bytes"},
+		{"short digest", []byte{0x93, 22, 1, 0xc4, 1, 0}, "checksum has 1 bytes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, err := DecodePeer(c.frame)

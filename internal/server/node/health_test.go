@@ -213,5 +213,5 @@ func TestStatusThroughOneNode(t *testing.T) {
 		})
 	}
 	nodes[0].Kill()
-	awaitStatus(t, cl, "n1 to be missed", func(s *client.Status) bool { return s.Why == "n1 does not answer" })
+	awaitStatus(t, cl, "n1 to be missed", func(s *client.Status) bool { return s.Why == "n1 does not respond" })
 }
