@@ -10,40 +10,39 @@ import (
 )
 
 const (
-	// dumpTimeout bounds how long a node may take to write the dump of a backup.
+	// dumpTimeout limits how long a node may take to write the snapshot for a backup.
 	dumpTimeout = 10 * time.Minute
-	// backupTries bounds how often a backup is begun anew because the node that
-	// had the dump went away.
+	// backupTries limits the attempts at a backup whose node keeps going away.
 	backupTries = 5
 )
 
-// BackupFile takes a backup; an *os.File does.
+// BackupFile is the destination of a backup. *os.File implements it.
 type BackupFile interface {
 	WriteAt(p []byte, offset int64) (int, error)
 	Truncate(size int64) error
 }
 
-// BackupInfo is what a backup holds.
+// BackupInfo describes a backup.
 type BackupInfo struct {
-	Index uint64 // of the log: the state after it
+	Index uint64 // the backup holds the state as of this log index
 	Bytes uint64
-	Sum   [16]byte // XXH3-128 of the bytes
-	Node  string   // that took the dump
+	Sum   [16]byte // XXH3-128 checksum of the file
+	Node  string   // name of the node that took the snapshot
 }
 
-// Backup has the connected node take a dump while it goes on working and copies
-// it into f, part by part: a snapshot's file as docs/FORMATS.md has it. The dump
-// has every call that was acknowledged before, with Config.Mode Stale what the
-// node has applied. Should the node go away another one is asked, from the
-// start. The caller checks the sum once f is on disk.
+// Backup makes the connected node take a snapshot, while it keeps serving, and copies the
+// file to f. docs/FORMATS.md describes the format. The snapshot includes every call
+// acknowledged before Backup was called or, if Config.Mode is Stale, whatever the node has
+// applied. If the node fails, the backup restarts on another one. The caller should verify
+// the checksum once f is on disk.
 //
-// progress, if it is not nil, is called with how many bytes of all have arrived: 0 of 0
-// while the node takes the dump.
+// If progress is not nil, it is called with the bytes received and the total. Both are 0
+// while the node is taking the snapshot.
 func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, total uint64)) (BackupInfo, error) {
 	if progress == nil {
 		progress = func(uint64, uint64) {}
 	}
-	if c.cfg.Mode != Stale { // without a leader this fails in the time of a call
+	if c.cfg.Mode != Stale { // without a leader, fail within the ordinary timeout
 		if _, err := c.Exec(ctx, wire.OpQuery, Linearizable, command.AppendSettings(nil)); err != nil {
 			return BackupInfo{}, err
 		}
@@ -53,7 +52,7 @@ func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, t
 		if err == nil || try == backupTries || ctx.Err() != nil {
 			return info, withCause(ctx, err, false)
 		}
-		// A node that was started anew does not know the backup.
+		// CodeNotFound means that the node restarted and has forgotten the backup.
 		if code := CodeOf(err); code != CodeNotFound && code.Retry() == command.Never {
 			return info, err
 		}
@@ -86,7 +85,7 @@ func (c *Client) backupOnce(ctx context.Context, f BackupFile, progress func(don
 		}
 		switch left := b.Bytes - at; {
 		case len(part) == 0 && left == 0:
-			return info, nil // the node has closed the dump
+			return info, nil // the node has closed the snapshot
 		case len(part) == 0 || uint64(len(part)) > left:
 			return info, badArgument("malformed response from the node: %d bytes of a backup with %d left", len(part), left)
 		}
@@ -98,8 +97,8 @@ func (c *Client) backupOnce(ctx context.Context, f BackupFile, progress func(don
 	}
 }
 
-// beginBackup has a dump taken. It is not Exec: a dump may take longer than a
-// call.
+// beginBackup requests a snapshot. It bypasses Exec, whose timeout may be too short for
+// that.
 func (c *Client) beginBackup(ctx context.Context) (wire.Backup, error) {
 	res, err := c.once(ctx, request{op: wire.OpBackup, mode: c.cfg.Mode, payload: wire.AppendBackupRead(nil, wire.BackupRead{})}, dumpTimeout)
 	if err != nil {

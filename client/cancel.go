@@ -8,20 +8,21 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// cancelEvery is how often open queries are checked for callers that have left. The check
-// repeats because a node ignores the cancellation of a query that is still short or queued.
+// cancelEvery is how often pending queries are checked for a cancelled context. The check
+// repeats because a node ignores the cancellation of a query that is queued or has just
+// started.
 const cancelEvery = 250 * time.Millisecond
 
-// DoContext is Do, except that the node stops a long query when ctx ends. done is called all
-// the same.
+// DoContext is like Do, but the node aborts a long query when ctx is done. The done
+// callback is still called.
 func (c *Client) DoContext(ctx context.Context, op Op, mode Mode, timeout time.Duration, payload []byte, done func(Result, error)) {
 	c.do(request{op: op, mode: mode, payload: payload, done: done, left: ctx.Done()}, timeout)
 }
 
-// cancellable reports whether r is a query whose caller may leave.
+// cancellable reports whether r is a query with a context that can be cancelled.
 func (r *request) cancellable() bool { return r.left != nil && r.op == wire.OpQuery }
 
-// cancelIfLeft asks the node to stop the query in a slot if its caller has left.
+// cancelIfLeft asks the node to abort the query in a slot if its context is done.
 func (k *conn) cancelIfLeft(slot int) {
 	select {
 	case <-k.slots[slot].left:

@@ -18,53 +18,54 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// DefaultTimeout is a call's time when the Config says nothing.
+// DefaultTimeout is the timeout of a call if Config.Timeout is zero.
 const DefaultTimeout = 10 * time.Second
 
-// Bounds of a Backoff.
+// The shortest and longest delays of a Backoff.
 const (
 	retryMin = 10 * time.Millisecond
 	retryMax = 500 * time.Millisecond
 )
 
-// Backoff gives the pauses between the tries of one request. The zero value is ready for use.
+// Backoff computes the delays between retries of a request. The zero value is ready for
+// use.
 type Backoff struct{ last time.Duration }
 
-// Next returns the next pause: 10 ms, then twice as long each time, up to half a second.
+// Next returns the next delay. Delays start at 10 ms and double up to 500 ms.
 func (b *Backoff) Next() time.Duration {
 	b.last = min(max(2*b.last, retryMin), retryMax)
 	return b.last
 }
 
-// jitter makes a pause up to a half shorter or longer, so that clients don't all try at once.
+// jitter varies a delay by up to 50% either way, so that clients don't all retry at once.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause) }
 
 const (
 	// Linearizable reads see all calls that were acknowledged before them.
 	Linearizable Mode = wire.Linearizable
-	// Stale reads are answered at once from what the asked node has.
+	// Stale reads are served immediately from the connected node's state, which may lag.
 	Stale Mode = wire.Stale
-	// Lease reads are linearizable, without the round to a majority while the
-	// leader has a lease. They ask of the nodes' clocks what docs/SAFETY.md says;
-	// nodes without leases (syncsh node --lease-reads) answer after the round.
+	// Lease reads are linearizable, but skip the round trip to a quorum while the leader
+	// has a lease. They rely on the clock assumptions in docs/SAFETY.md. Without syncsh
+	// node --lease-reads, they behave like Linearizable reads.
 	Lease Mode = wire.Lease
 )
 
-// Bounded reads see all calls that were acknowledged up to so long before the
-// node took the read, by that node's own monotonic clock. They fail when no
-// leader has confirmed that in the read's time.
+// Bounded returns a mode for reads that are at most within out of date when the node
+// receives them, by the node's monotonic clock. Such a read fails if no leader confirms
+// this before the timeout.
 func Bounded(within time.Duration) Mode { return wire.Bounded(within) }
 
-// Config of a Client.
+// Config configures a Client.
 type Config struct {
-	Addrs   []string      // of any nodes, host:port; the first is preferred if it is near, else the nearest
-	Timeout time.Duration // of a call; 0: DefaultTimeout. An earlier deadline of a context counts too
-	Mode    Mode          // of Query, Get and Describe: Linearizable if it is 0
-	Name    string        // for the nodes' logs
+	Addrs   []string      // host:port of one or more nodes; the first is preferred if it is nearby, else the nearest
+	Timeout time.Duration // timeout of a call, unless the context's deadline is earlier; default: DefaultTimeout
+	Mode    Mode          // consistency of Query, Get and Describe; default: Linearizable
+	Name    string        // identifies the client in the nodes' logs
 
-	// A cluster with a key admits only clients that prove who they are. A user has a name
-	// and a Secret; ParseTarget reads both from a connection string. An administrator has
-	// the cluster's key file, which is read again for each connection.
+	// A cluster with a key requires clients to authenticate. Users set User and Secret,
+	// which ParseTarget extracts from a connection string. Administrators set KeyFile to
+	// the cluster's key file, which is reread for each connection.
 	User, Secret string
 	KeyFile      string
 
@@ -73,55 +74,57 @@ type Config struct {
 	// Client.Prefetched.
 	OneShot bool
 
-	// Dial opens a connection; nil: TCP.
+	// Dial opens a connection. If it is nil, the client uses TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// Client is a connection to a cluster that heals itself.
+// Client is a connection to a cluster. It reconnects automatically and is safe for
+// concurrent use.
 type Client struct {
 	cfg     Config
 	started time.Time
-	ctx     context.Context // ends at Close
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
-	kicked  chan struct{}  // wakes the keeper
-	running sync.WaitGroup // of all goroutines
-	written atomic.Uint64  // the highest index of a call that has happened, for mirrors; set under mu
+	kicked  chan struct{}  // wakes the keep goroutine
+	running sync.WaitGroup // counts all of the client's goroutines
+	written atomic.Uint64  // highest log index of a completed call, for mirrors; written under mu
 
 	mu           sync.Mutex
-	addrs        []string // to connect to; those given come first
-	last         string   // the address that was in use last
-	cluster      string   // id of the cluster, once a node has told it
-	conns        []*conn  // the one in use and those that are retired
-	cur          *conn    // of new requests; nil while there is none
-	generation   uint64   // counts changes of cur
-	rotate       bool     // another node than cur is wanted
+	addrs        []string // addresses to dial, the configured ones first
+	last         string   // most recently used address
+	cluster      string   // cluster id, once a node has reported it
+	conns        []*conn  // the current connection and any retired ones
+	cur          *conn    // connection for new requests; nil while disconnected
+	generation   uint64   // incremented whenever cur changes
+	rotate       bool     // the client should move to another node
 	dialing      bool
-	retryAt      int64 // no attempt to connect before
+	retryAt      int64 // earliest time of the next dial
 	backoff      time.Duration
 	lastErr      string     // why there is no connection
-	denied       *Error     // all nodes have refused the login: waiting does not help
-	waiting      []*request // for a connection
-	later        []*request // of a session, between two tries
-	sess         *session   // of new calls; nil before the first
-	ended        []finished // to be delivered by the keeper
+	denied       *Error     // set once authentication is refused, which retrying cannot fix
+	waiting      []*request // requests waiting for a connection
+	later        []*request // requests waiting for a retry
+	sess         *session   // session for new calls; nil before the first call
+	ended        []finished // callbacks for the keep goroutine to run
 	free         []*request
-	open         int   // requests in slots and waiting
-	openBytes    int   // their payloads
-	nextDeadline int64 // no open request is due before; may be too early
+	open         int   // number of requests in flight or waiting
+	openBytes    int   // total size of their payloads
+	nextDeadline int64 // lower bound on the deadlines of open requests
 	closed       bool
 
-	span       time.Duration // round trip from the node in use to the farthest member
-	nearerAt   int64         // of the next seekNearer; 0: none is planned
+	span       time.Duration // round-trip time from the current node to the farthest member
+	nearerAt   int64         // time of the next seekNearer, or 0 if none is scheduled
 	nearerWait time.Duration
 
 	prefetch  *prefetch // set by Dial only
-	atLeader  bool      // the node in use led when it last reported its status
-	seenIndex uint64    // applied by a node whose cluster allows chosen session ids; 0: none seen
-	chosen    bool      // a session id was chosen
+	atLeader  bool      // the current node was the leader in its latest status
+	seenIndex uint64    // a node's applied index, if the cluster allows client-chosen session ids; else 0
+	chosen    bool      // the client has already chosen a session id once
 }
 
-// Dial connects to the first node that answers. When none does the error is an
-// *Error that names the addresses, CodeNoLeader or, when all refused, CodeDenied.
+// Dial connects to the first node that responds. If none does, it returns an *Error that
+// lists the addresses, with CodeDenied if the client was refused and CodeNoLeader
+// otherwise.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 || len(cfg.Addrs) > addrsMax {
 		return nil, badArgument("got %d addresses, expected 1 to %d", len(cfg.Addrs), addrsMax)
@@ -161,9 +164,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all open calls and the client's goroutines. Calls that were sent
-// end with CodeTimeout, the others with CodeClosed. It must not be called from
-// a callback.
+// Close aborts all pending calls and stops the client's goroutines. Calls that were already
+// sent fail with CodeTimeout, the others with CodeClosed. Close must not be called from a
+// callback.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if !c.closed {
@@ -185,7 +188,7 @@ func (c *Client) Close() error {
 	}
 	c.mu.Unlock()
 	c.running.Wait()
-	for { // a callback may end others
+	for { // a callback may complete further requests
 		c.mu.Lock()
 		ended := c.ended
 		c.ended = nil
@@ -199,10 +202,10 @@ func (c *Client) Close() error {
 	}
 }
 
-// now is a monotonic clock in nanoseconds.
+// now returns the client's monotonic clock, in nanoseconds.
 func (c *Client) now() int64 { return int64(time.Since(c.started)) }
 
-// kick wakes the keeper.
+// kick wakes the keep goroutine.
 func (c *Client) kick() {
 	select {
 	case c.kicked <- struct{}{}:
@@ -210,7 +213,7 @@ func (c *Client) kick() {
 	}
 }
 
-// connected is the name of the node that is connected, empty while none is.
+// connected returns the current node's name and address, or empty strings if disconnected.
 func (c *Client) connected() (name, addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -220,9 +223,8 @@ func (c *Client) connected() (name, addr string) {
 	return c.cur.node.NodeName, c.cur.addr
 }
 
-// Exec sends a request and waits for its result. Answers that say that nothing
-// happened are followed by another try, through another node where that may
-// help, until ctx or the Config's Timeout ends.
+// Exec sends a request and waits for its result. A request that fails without effect is
+// retried, on another node if that may help, until ctx is done or Config.Timeout expires.
 func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Result, error) {
 	if op == wire.OpQuery && mode == Stale && ctx.Err() == nil {
 		if res, ok := c.readLocal(payload); ok {
@@ -235,7 +237,7 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 		end = d
 	}
 	res, err := c.execUntil(ctx, began, end, op, mode, payload)
-	if err != nil { // it gives up early if its next pause would pass the deadline
+	if err != nil { // execUntil gives up early if its next backoff would pass the deadline
 		err = withCause(ctx, err, time.Until(end) < 2*retryMax)
 	}
 	return res, err
@@ -243,13 +245,14 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 
 func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mode Mode, payload []byte) (Result, error) {
 	backoff, tried := Backoff{}, false
-	// What the last try ended with says more than that there is no time for another.
+	// At the deadline, return the last attempt's error, which says more than a timeout
+	// would.
 	var last error = errorf(CodeNoLeader, "deadline exceeded before the call was sent; nothing happened")
 	for {
 		c.mu.Lock()
 		generation, leaving := c.generation, c.rotate
 		c.mu.Unlock()
-		if leaving { // the node in use has just sent others away
+		if leaving { // the current node has just rejected other requests
 			c.pause(ctx, retryMin)
 		}
 		left := time.Until(end)
@@ -262,7 +265,7 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		}
 		res, err := c.once(ctx, r, left)
 		if question := (&request{op: op}).repeatable(); question && tried && left < time.Second && CodeOf(err) == CodeTimeout {
-			return command.Result{}, last // this try had hardly any time
+			return command.Result{}, last // this attempt had too little time to be meaningful
 		}
 		tried = true
 		if err == nil || !c.tryAgain(err, generation) {
@@ -272,8 +275,8 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		pause := jitter(backoff.Next())
 		need := pause
 		if CodeOf(err) == CodeOverloaded {
-			// A retry queues about as long again. Cut short, it would turn "nothing happened"
-			// into an unknown outcome.
+			// A retry would queue for about as long again. If it timed out, "nothing
+			// happened" would become an unknown outcome.
 			need += left - time.Until(end)
 		}
 		if time.Until(end) <= need || !c.pause(ctx, pause) {
@@ -282,7 +285,7 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 	}
 }
 
-// pause waits; false when ctx or the client ends before.
+// pause sleeps for d. It returns false if ctx is done or the client is closed first.
 func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -294,7 +297,8 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// tryAgain tells whether another try is safe and may help.
+// tryAgain reports whether a retry is safe and may succeed. It switches nodes if that may
+// help.
 func (c *Client) tryAgain(err error, generation uint64) bool {
 	code := CodeOf(err)
 	if code.Retry() == command.Elsewhere {
@@ -308,7 +312,7 @@ type outcome struct {
 	err    error
 }
 
-// once sends a request and waits for its end or the context's.
+// once sends a request and waits until it completes or ctx is done.
 func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (command.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return command.Result{}, errorf(CodeNoLeader, "not sent: %v", err)
@@ -322,7 +326,8 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	case <-ctx.Done():
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		// The time of the request itself is over soon: then the client knows whether it was sent.
+		// The request's own deadline is about to expire. Wait for its error, which says
+		// whether the request was sent.
 		select {
 		case o := <-ch:
 			return o.result, o.err
@@ -351,27 +356,28 @@ func (c *Client) Query(ctx context.Context, object, method string, args ...any) 
 	return c.Reading(c.cfg.Mode).Query(ctx, object, method, args...)
 }
 
-// Get reads the value at a path under an object's state; nil when there is none.
+// Get returns the value at a path in an object's state, or nil if there is none.
 func (c *Client) Get(ctx context.Context, object string, path ...any) (any, error) {
 	return c.Reading(c.cfg.Mode).Get(ctx, object, path...)
 }
 
-// GetWithIndex is Get that also returns the log index of the state that it read. A watch of a
-// topic that resumes From that index yields exactly the events that the value doesn't reflect.
+// GetWithIndex is like Get but also returns the log index of the state that it read. A
+// topic watch that resumes From that index yields exactly the events that the value doesn't
+// reflect.
 func (c *Client) GetWithIndex(ctx context.Context, object string, path ...any) (value any, index uint64, err error) {
 	return c.Reading(c.cfg.Mode).GetWithIndex(ctx, object, path...)
 }
 
-// Reader reads in a mode of its own.
+// A Reader performs reads with a fixed consistency mode.
 type Reader struct {
 	c    *Client
 	mode Mode
 }
 
-// Reading returns a Reader of the client in another mode than the Config's.
+// Reading returns a Reader that uses mode instead of Config.Mode.
 func (c *Client) Reading(mode Mode) Reader { return Reader{c, mode} }
 
-// Query is Client.Query in the Reader's mode.
+// Query is like [Client.Query] but uses the Reader's mode.
 func (r Reader) Query(ctx context.Context, object, method string, args ...any) ([]any, error) {
 	call, err := EncodeQuery(object, method, args...)
 	if err != nil {
@@ -380,13 +386,13 @@ func (r Reader) Query(ctx context.Context, object, method string, args ...any) (
 	return r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, call))
 }
 
-// Get is Client.Get in the Reader's mode.
+// Get is like [Client.Get] but uses the Reader's mode.
 func (r Reader) Get(ctx context.Context, object string, path ...any) (any, error) {
 	value, _, err := r.GetWithIndex(ctx, object, path...)
 	return value, err
 }
 
-// GetWithIndex is Client.GetWithIndex in the Reader's mode.
+// GetWithIndex is like [Client.GetWithIndex] but uses the Reader's mode.
 func (r Reader) GetWithIndex(ctx context.Context, object string, path ...any) (value any, index uint64, err error) {
 	keys, err := EncodeArgs(path...)
 	if err != nil {
@@ -411,7 +417,7 @@ func (c *Client) values(res command.Result, err error) ([]any, error) {
 	return v, nil
 }
 
-// Describe gives the objects that are deployed, their methods and sources.
+// Describe returns the deployed objects with their methods and sources.
 func (c *Client) Describe(ctx context.Context) (Description, error) {
 	d, _, err := c.DescribeSince(ctx, c.cfg.Mode, 0)
 	if d == nil {
@@ -420,10 +426,11 @@ func (c *Client) Describe(ctx context.Context) (Description, error) {
 	return *d, err
 }
 
-// DescribeSince is Describe for a caller that has the answer as of an index: nil if that
-// is still true.
+// DescribeSince is like Describe, but returns nil if the description has not changed since
+// log index known.
 func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d *Description, index uint64, err error) {
-	// A Catalog sends the methods of a prototype once, a Describe with every instance.
+	// Prefer Catalog, which sends a prototype's methods once. Describe repeats them per
+	// instance.
 	res, err := c.Exec(ctx, wire.OpQuery, mode, command.AppendCatalogQuery(nil, command.CatalogQuery{Since: known, Others: command.AllObjects}))
 	old := command.Unsupported(err)
 	if old {
@@ -450,7 +457,7 @@ func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d 
 	return &all.Description, res.Index, nil
 }
 
-// decodeOne reads an answer of one value.
+// decodeOne decodes a result that has exactly one value.
 func decodeOne[T any](res command.Result, decode func(*codec.Decoder) (T, error)) (out T, err error) {
 	d := codec.NewDecoder(res.Values)
 	if err = d.FixedArray(1); err == nil {
@@ -462,13 +469,13 @@ func decodeOne[T any](res command.Result, decode func(*codec.Decoder) (T, error)
 	return out, nil
 }
 
-// Deploy puts scripts into the cluster, all or none. It returns what changed,
-// line by line, and the log index at which it did.
+// Deploy deploys scripts atomically. It returns a report of the changes and the log index
+// at which they took effect.
 func (c *Client) Deploy(ctx context.Context, scripts []Script) (report []string, index uint64, err error) {
 	return c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendDeploy(nil, 0, 0, scripts)))
 }
 
-// Check tells what Deploy would do or why it would fail, and does nothing.
+// Check is a dry run of Deploy. It returns the same report or error, but changes nothing.
 func (c *Client) Check(ctx context.Context, scripts []Script) (report []string, err error) {
 	report, _, err = c.report(c.Exec(ctx, wire.OpCheck, c.cfg.Mode, command.AppendDeploy(nil, 0, 0, scripts)))
 	return report, err
@@ -483,10 +490,10 @@ func (c *Client) report(res command.Result, err error) ([]string, uint64, error)
 	if err := r.End(); err != nil {
 		return nil, 0, unreadable(err)
 	}
-	return append([]string{}, lines...), res.Index, nil // none are a list too, in JSON
+	return append([]string{}, lines...), res.Index, nil // never nil, so that JSON shows an empty list
 }
 
-// Create makes an object with the methods of another.
+// Create creates an object that has the methods of prototype.
 func (c *Client) Create(ctx context.Context, object, prototype string) error {
 	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendCreate(nil, 0, 0, object, prototype))
 	return err
@@ -513,7 +520,7 @@ func (c *Client) SetSetting(ctx context.Context, setting string, value float64) 
 	return err
 }
 
-// Snapshot has the connected node write a dump now and returns its index.
+// Snapshot makes the connected node write a snapshot now, and returns its log index.
 func (c *Client) Snapshot(ctx context.Context) (index uint64, err error) {
 	res, err := c.Exec(ctx, wire.OpSnapshot, c.cfg.Mode, nil)
 	if err != nil {
@@ -522,20 +529,19 @@ func (c *Client) Snapshot(ctx context.Context) (index uint64, err error) {
 	return decodeOne(res, (*codec.Decoder).Uint)
 }
 
-// PromoteMember makes a learner a voter; it returns when the change is committed. id is
-// a Member's.
+// PromoteMember makes a learner a voter, and returns once the change is committed. id is a
+// Member.ID.
 func (c *Client) PromoteMember(ctx context.Context, id string) error {
 	return c.members(ctx, []string{id}, nil)
 }
 
-// RemoveMember takes a member out of the cluster, for ever; it returns when the change
-// is committed.
+// RemoveMember permanently removes a member, and returns once the change is committed.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.members(ctx, nil, []string{id})
 }
 
-// ReplaceMember takes a member out and lets a learner vote, in one step: at no time are
-// there more or fewer voters than before.
+// ReplaceMember removes a member and promotes a learner in one atomic change, so the number
+// of voters stays the same throughout.
 func (c *Client) ReplaceMember(ctx context.Context, old, learner string) error {
 	return c.members(ctx, []string{learner}, []string{old})
 }
@@ -555,8 +561,8 @@ func (c *Client) members(ctx context.Context, promote, remove []string) error {
 	return err
 }
 
-// TransferLeadership hands leadership to a member, to any when id is empty; it returns when
-// the transfer was begun.
+// TransferLeadership transfers leadership to the given member, or to any voter if id is
+// empty. It returns once the transfer has started.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 	n := raft.ID(0)
 	if id != "" {

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// batchMax is how many answers are taken before their callbacks run.
+	// batchMax is the most responses that are read before their callbacks run.
 	batchMax = 256
-	// outBytesKept bounds the buffer that a connection keeps for its next writes.
+	// outBytesKept is the size of the largest write buffer that a connection reuses.
 	outBytesKept = 1 << 20
-	// writeBytesMax bounds one write, so that the progress of an upload shows.
+	// writeBytesMax limits a single write, so that a long upload shows progress.
 	writeBytesMax = 256 << 10
 )
 
-// A conn is one connection to a node. A reader goroutine takes answers and runs
-// callbacks, a writer goroutine sends all that waits in one write.
+// A conn is a connection to one node. A reader goroutine receives responses and runs
+// callbacks, and a writer goroutine sends all queued requests in one write.
 type conn struct {
 	c      *Client
 	nc     net.Conn
@@ -32,31 +32,32 @@ type conn struct {
 	addr   string
 	local  wire.Local // nil unless the node is in this process
 	node   wire.Welcome
-	since  int64        // when it was put to use
-	heard  atomic.Int64 // when bytes came last, or requests began to be open
-	// quietMax, if not 0, is how long nothing may come. Only the frame reader uses it.
+	since  int64        // when it became the current connection
+	heard  atomic.Int64 // when data last arrived, or the connection stopped being idle
+	// quietMax is the read timeout, or 0 for none. Only the frame reader uses it.
 	quietMax time.Duration
 	// connectTime is how long it took from the dial to the welcome.
 	connectTime time.Duration
 
-	wake chan struct{} // of the writer: out is not empty, or err is set
+	wake chan struct{} // signals the writer that out is not empty or err is set
 
 	// Guarded by c.mu.
-	slots     []*request // by request id; nil is free
+	slots     []*request // indexed by request id; nil if free
 	freeSlots []uint32
-	abandoned int // slots whose request has ended before its answer
+	abandoned int // number of slots whose request ended before its response arrived
 	out, idle []byte
-	queued    uint64 // bytes of the stream that ever went into out
-	written   uint64 // bytes of the stream that the socket has taken
-	answered  uint64 // the highest end of a request that got a response
-	sentAhead int    // the next so many requests went out with the hello
-	asked     int64  // when the node was to say that it lives, see silent
-	corked    bool   // the reader runs callbacks and wakes the writer after them
-	retired   bool   // another connection is in use: close when nothing is open
-	err       error  // why it is broken
+	queued    uint64 // total bytes ever appended to out
+	written   uint64 // total bytes written to the socket
+	answered  uint64 // highest request.end among the requests that got a response
+	sentAhead int    // number of upcoming requests that were already sent with the hello
+	asked     int64  // when the last liveness probe was sent; see silent
+	corked    bool   // the reader is running callbacks and will flush afterwards
+	retired   bool   // replaced by another connection; close once idle
+	err       error  // why the connection failed
 }
 
-// Read is for frames. A large answer takes its time, and its node is heard all along.
+// Read implements io.Reader for k.frames. Every read updates k.heard, so a node does not
+// seem silent while a large response is arriving.
 func (k *conn) Read(b []byte) (int, error) {
 	if k.quietMax > 0 {
 		if err := k.nc.SetReadDeadline(time.Now().Add(k.quietMax)); err != nil {
@@ -68,7 +69,7 @@ func (k *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// send puts a request on the connection.
+// send queues a request on the connection.
 func (k *conn) send(r *request) {
 	if s := r.sess; s != nil && s.unconfirmed != 0 {
 		k.c.confirm(k, s)
@@ -81,7 +82,7 @@ func (k *conn) send(r *request) {
 		id = uint32(len(k.slots))
 		k.slots = append(k.slots, nil)
 	}
-	if len(k.slots) == len(k.freeSlots)+1 { // the first that is open
+	if len(k.slots) == len(k.freeSlots)+1 { // the connection was idle
 		k.heard.Store(k.c.now())
 	}
 	k.slots[id] = r
@@ -104,8 +105,8 @@ func (k *conn) send(r *request) {
 	}
 }
 
-// flush has what waits sent. Within the process it needs no writer, unless that is busy or
-// the node's buffer is full.
+// flush sends the queued requests. An in-process connection bypasses the writer goroutine,
+// unless that is busy or the node's buffer is full.
 func (k *conn) flush() {
 	if n := len(k.out); k.local != nil && k.written+uint64(n) == k.queued && k.local.WriteNow(k.out) == n {
 		k.out, k.written = k.out[:0], k.queued
@@ -121,8 +122,8 @@ func (k *conn) wakeWriter() {
 	}
 }
 
-// fail breaks the connection: reader and writer end, and the reader settles what
-// was open.
+// fail closes the connection. Both goroutines exit, and the reader settles the open
+// requests.
 func (k *conn) fail(err error) {
 	if k.err == nil {
 		k.err = err
@@ -131,7 +132,7 @@ func (k *conn) fail(err error) {
 	}
 }
 
-// retire has the connection closed when its open requests have ended.
+// retire closes the connection once its open requests have ended.
 func (k *conn) retire() {
 	k.retired = true
 	k.closeIfDone()
@@ -145,7 +146,7 @@ func (k *conn) closeIfDone() {
 	}
 }
 
-// write sends what waits until the connection is broken.
+// write sends queued requests until the connection fails.
 func (k *conn) write() {
 	for range k.wake {
 		for {
@@ -167,8 +168,8 @@ func (k *conn) write() {
 	}
 }
 
-// upload writes b. A node that keeps taking a long upload is alive, although it can't
-// respond to what follows.
+// upload writes b. A node that keeps accepting a long upload counts as alive, although it
+// can't respond to later requests yet.
 func (k *conn) upload(b []byte) (written int, err error) {
 	for {
 		n, err := k.nc.Write(b[written:min(written+writeBytesMax, len(b))])
@@ -179,7 +180,7 @@ func (k *conn) upload(b []byte) (written int, err error) {
 	}
 }
 
-// giveBack accounts for a write and keeps its buffer for a next one.
+// giveBack records the outcome of a write and keeps its buffer for reuse.
 func (k *conn) giveBack(b []byte, n int, err error) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
@@ -192,7 +193,7 @@ func (k *conn) giveBack(b []byte, n int, err error) {
 	}
 }
 
-// run reads answers until the connection is broken, then settles.
+// run reads responses until the connection fails, then settles the open requests.
 func (k *conn) run() {
 	written := make(chan struct{})
 	go func() {
@@ -219,12 +220,12 @@ func (k *conn) run() {
 		}
 		k.c.mu.Unlock()
 	}
-	<-written // how much was written is final
+	<-written // k.written is final once the writer has exited
 	k.settle()
 }
 
-// read waits for answers and takes all that are here. It corks the connection:
-// what the callbacks send leaves in one write.
+// read waits for a response and then takes all that are buffered. It corks the connection,
+// so that requests made by the callbacks are sent in one write.
 func (k *conn) read(batch []finished) ([]finished, error) {
 	frame, err := k.frames.Next()
 	if err != nil {
@@ -248,14 +249,14 @@ func (k *conn) read(batch []finished) ([]finished, error) {
 	return batch, nil
 }
 
-// giveUp has the answers that came before a broken frame delivered by the keeper.
+// giveUp passes the responses that preceded a bad frame to the keep goroutine for delivery.
 func (k *conn) giveUp(batch []finished) []finished {
 	k.c.ended = append(k.c.ended, batch...)
 	k.c.kick()
 	return batch[:0]
 }
 
-// answer takes one frame.
+// answer handles one response frame.
 func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 	id, result, err := wire.DecodeReply(frame)
 	if err != nil {
@@ -290,8 +291,9 @@ func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 	return append(batch, f), nil
 }
 
-// settle ends what was open on a broken connection, or hands it to the next one
-// when it certainly had no effect, may have it twice, or is of a session.
+// settle disposes of the open requests of a failed connection. A request moves to the next
+// connection if it was never sent, is idempotent or belongs to a session. Otherwise it
+// fails.
 func (k *conn) settle() {
 	c := k.c
 	c.mu.Lock()
@@ -310,7 +312,7 @@ func (k *conn) settle() {
 			open = append(open, r)
 		}
 	}
-	// What is sent again keeps its order.
+	// Resend in the original order.
 	slices.SortFunc(open, func(x, y *request) int { return cmp.Compare(x.end, y.end) })
 	for _, r := range open {
 		r.maybe = r.maybe || r.end <= k.written
@@ -324,7 +326,7 @@ func (k *conn) settle() {
 	c.kick()
 }
 
-// again puts a request on the connection in use, or has it wait for one.
+// again sends a request on the current connection, or queues it until there is one.
 func (c *Client) again(r *request) {
 	switch {
 	case c.closed && r.maybe && !r.repeatable():

@@ -15,30 +15,29 @@ import (
 )
 
 const (
-	// connectTimeout bounds one attempt, so that a node that is cut off costs
-	// little when others answer.
+	// connectTimeout limits one dial, so that an unreachable node causes little delay.
 	connectTimeout = 3 * time.Second
-	// headStart is how long the first address has before all others are tried beside it. A
-	// node in the same region connects sooner; otherwise the nearest one that responds wins.
+	// headStart is how long the first address is dialed alone before all others are dialed
+	// too. A node in the same region connects sooner; otherwise the fastest node wins.
 	headStart = 50 * time.Millisecond
-	// After a round of attempts the next one waits this long, doubled each time
-	// until a connection has lasted.
+	// The delay between rounds of dials doubles within these bounds, until a connection
+	// lasts.
 	reconnectMin = 20 * time.Millisecond
 	reconnectMax = time.Second
-	// addrsMax bounds the addresses given and learned.
+	// addrsMax limits the number of configured and discovered addresses.
 	addrsMax = 64
 )
 
-// A refusal is what a node answers that does not want the connection.
+// A refusal is the error from a node that rejected the connection.
 type refusal struct {
 	message string
-	whole   bool // the message says all: that of the cluster, or with the address
+	whole   bool // authentication failed: the message applies to the whole cluster and needs no prefix
 }
 
 func (r *refusal) Error() string { return r.message }
 
-// openConn connects to one node: preamble, hello, welcome. The frames in ahead follow the
-// hello at once.
+// openConn dials one node and performs the handshake. The frames in ahead are sent together
+// with the hello.
 func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -96,8 +95,8 @@ func (c *Client) greet(nc net.Conn, addr string) (*conn, error) {
 	return k, nil
 }
 
-// checkCluster refuses a node of another cluster than the one first met: an
-// address may have been taken over by it.
+// checkCluster rejects a node whose cluster differs from the one the client first connected
+// to, which can happen when an address is reused.
 func (c *Client) checkCluster(w wire.Welcome) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,15 +106,15 @@ func (c *Client) checkCluster(w wire.Welcome) error {
 	return nil
 }
 
-// A dialed is how an attempt to connect ended.
+// dialed is the outcome of one dial.
 type dialed struct {
 	addr string
 	k    *conn
 	err  error
 }
 
-// connect tries the addresses once and returns the first connection. They are tried in
-// turn as long as each fails within headStart, and after that all at once.
+// connect dials each address once and returns the first connection. It dials them one at a
+// time as long as each fails within headStart, and after that all in parallel.
 func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -152,7 +151,7 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 			open--
 			if d.err == nil {
 				cancel()
-				for range open { // none is left behind
+				for range open { // don't leak the other dials
 					if late := <-ended; late.err == nil {
 						late.k.nc.Close()
 					}
@@ -169,7 +168,7 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 			break
 		}
 	}
-	if last != nil && last.whole { // the others, if there are, would not let it in either
+	if last != nil && last.whole { // the other nodes would refuse too
 		denied := errorf(CodeDenied, "%s", last.message)
 		c.mu.Lock()
 		c.denied = denied
@@ -182,7 +181,7 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 	return nil, errorf(CodeNoLeader, "no node reachable: %s", strings.Join(failed, "; "))
 }
 
-// unreachable is the error of a request that found no connection in its time.
+// unreachable returns the error for a request that timed out waiting for a connection.
 func (c *Client) unreachable() *Error {
 	if c.lastErr == "" {
 		return errorf(CodeNoLeader, "no node reachable")
@@ -190,7 +189,7 @@ func (c *Client) unreachable() *Error {
 	return errorf(CodeNoLeader, "no node reachable: %s", c.lastErr)
 }
 
-// use makes k the connection of all new requests; c.mu is held.
+// use makes k the connection for new requests. The caller holds c.mu.
 func (c *Client) use(k *conn) {
 	old := c.cur
 	c.cur, k.since, c.denied = k, c.now(), nil
@@ -216,7 +215,7 @@ func (c *Client) use(k *conn) {
 	}
 }
 
-// forget drops a broken connection; c.mu is held.
+// forget removes a failed connection. The caller holds c.mu.
 func (c *Client) forget(k *conn) {
 	if i := slices.Index(c.conns, k); i >= 0 {
 		c.conns = slices.Delete(c.conns, i, i+1)
@@ -225,15 +224,15 @@ func (c *Client) forget(k *conn) {
 		c.cur = nil
 		c.generation++
 	}
-	// A node that takes connections and drops them must not be asked in a loop.
+	// Reset the backoff only if the connection lasted, or a node that accepts connections
+	// and drops them would cause a busy loop.
 	if c.now()-k.since > int64(reconnectMax) {
 		c.backoff, c.retryAt = reconnectMin, 0
 	}
 }
 
-// keep is the goroutine that keeps the client alive: it delivers what ended
-// without an answer, watches the deadlines with one timer, and has lost
-// connections replaced.
+// keep is the client's background goroutine. It runs the callbacks of requests that ended
+// without a response, enforces all deadlines with one timer, and replaces lost connections.
 func (c *Client) keep() {
 	defer c.running.Done()
 	timer := time.NewTimer(time.Hour)
@@ -260,7 +259,7 @@ func (c *Client) keep() {
 		if (c.cur == nil || c.rotate) && !c.dialing {
 			if now >= c.retryAt {
 				c.redial()
-				// Clients of a node that died don't all come at once.
+				// Jitter keeps the clients of a failed node from all reconnecting at once.
 				c.retryAt = now + int64(jitter(c.backoff))
 				c.backoff = min(2*c.backoff, reconnectMax)
 			} else {
@@ -279,10 +278,10 @@ func (c *Client) keep() {
 	}
 }
 
-// redial looks for another connection in the background; c.mu is held.
+// redial connects to another node in the background. The caller holds c.mu.
 func (c *Client) redial() {
 	addrs := c.candidates()
-	if len(addrs) == 0 { // the only node is the one in use
+	if len(addrs) == 0 { // the current node is the only one
 		c.rotate = false
 		return
 	}
@@ -312,8 +311,8 @@ func (c *Client) redial() {
 	}()
 }
 
-// Use has new requests go through the node at an address; when that is lost, through
-// another.
+// Use sends new requests through the node at addr. If that connection is lost, the client
+// fails over as usual.
 func (c *Client) Use(ctx context.Context, addr string) error {
 	k, err := c.connect(ctx, []string{addr})
 	if err != nil {
@@ -326,12 +325,12 @@ func (c *Client) Use(ctx context.Context, addr string) error {
 		return errorf(CodeClosed, "the client is closed")
 	}
 	c.use(k)
-	c.nearerAt = 0 // the caller has chosen
+	c.nearerAt = 0 // don't override the caller's choice
 	c.learn(k)
 	return nil
 }
 
-// endWaiting ends the requests that wait for a connection, as there will be none.
+// endWaiting fails the requests that are waiting for a connection.
 func (c *Client) endWaiting(why *Error) {
 	waiting := c.waiting
 	c.waiting = nil
@@ -344,8 +343,7 @@ func (c *Client) endWaiting(why *Error) {
 	}
 }
 
-// candidates are the addresses to try next: all others than the one in use,
-// beginning behind the one tried last.
+// candidates returns all addresses but the current one, starting after the one used last.
 func (c *Client) candidates() []string {
 	i := 0
 	if c.cur != nil {
@@ -361,8 +359,8 @@ func (c *Client) candidates() []string {
 	return out
 }
 
-// learn asks a node for the addresses of the members; c.mu is held. The answer
-// is not needed, so nobody waits for it.
+// learn requests the node's status in the background, to discover the members' addresses.
+// The caller holds c.mu.
 func (c *Client) learn(k *conn) {
 	c.last = k.addr
 	c.start(k, request{op: wire.OpStatus, mode: Stale, done: func(res command.Result, err error) {
@@ -377,8 +375,8 @@ func (c *Client) learn(k *conn) {
 	}}, c.cfg.Timeout)
 }
 
-// learned adds the members' addresses behind those that were given, and notes how far
-// apart the members are.
+// learned appends the members' addresses to the configured ones, and records the round-trip
+// time to the farthest member.
 func (c *Client) learned(s *NodeStatus) {
 	if s.Machine >= chosenSessionsSince {
 		c.seenIndex = s.Applied
@@ -397,17 +395,17 @@ func (c *Client) learned(s *NodeStatus) {
 	c.addrs = addrs
 }
 
-// roundTrip estimates from above the time to the farthest member and back, through the
-// node in use; c.mu is held.
+// roundTrip returns an upper estimate of the round-trip time to the farthest member through
+// the current node. The caller holds c.mu.
 func (c *Client) roundTrip() time.Duration {
 	if c.cur == nil {
 		return c.span
 	}
-	return c.span + c.cur.connectTime/2 // connecting takes two round trips or three
+	return c.span + c.cur.connectTime/2 // connecting takes two or three round trips
 }
 
-// elsewhere asks for a connection to another node, unless that has happened
-// since the generation was read.
+// elsewhere requests a switch to another node, unless the connection has changed since
+// generation was read.
 func (c *Client) elsewhere(generation uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,17 +13,17 @@ import (
 type Job struct {
 	Value   any // convert it with Scan
 	ID      int64
-	Tries   int   // 1 for the first delivery
+	Tries   int   // number of deliveries, including this one
 	Receipt int64 // grows with each delivery: a fencing token
 }
 
-// Scan copies the job's value into what dst points to, as the function Scan does.
+// Scan copies the job's value into dst, like the function [Scan].
 func (j Job) Scan(dst any) error { return Scan([]any{j.Value}, dst) }
 
 // ConsumeOptions configure Consume.
 type ConsumeOptions struct {
-	TTL   time.Duration // after which the job of a dead consumer is delivered again; default: 30 s
-	Delay time.Duration // before a failed job is delivered again, unless the queue's backoff is longer; default: 1 s
+	TTL   time.Duration // time until a dead consumer's job is redelivered; default: 30 s
+	Delay time.Duration // time until a failed job is redelivered, unless the queue's backoff is longer; default: 1 s
 }
 
 // RetryAfter wraps the error of a failed job, so that Consume waits for delay instead of
@@ -45,14 +45,15 @@ const (
 	delayMax = 24 * time.Hour
 )
 
-// Consume passes the jobs of a queue to work, one at a time, and waits while there are none.
-// object is the bundled object "queue" or "pqueue", or an instance of one.
+// Consume passes the jobs of a queue to work, one at a time, and waits while there are
+// none. object is the bundled object "queue" or "pqueue", or an instance of one.
 //
-// A job is acknowledged when work returns nil, and delivered again after an error. Its
-// reservation is renewed meanwhile; if that fails, the context of work is cancelled with the cause
-// ErrLost and the job is delivered again. Consume outlasts outages once it has reached the
-// cluster. It returns the cause of ctx, or an error that a retry can't fix. A job that it has
-// reserved but not started by then is given back without using a try.
+// A job is acknowledged if work returns nil, and redelivered if it returns an error. The
+// job's reservation is renewed while work runs; if renewal fails, work's context is
+// cancelled with the cause ErrLost and the job is redelivered. Once Consume has reached the
+// cluster, it waits out any outage. It returns the cause of ctx, or an error that a retry
+// can't fix. A job that was reserved but not yet started is then released without counting
+// as a try.
 func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, work func(ctx context.Context, job Job) error) error {
 	q := &consumer{lease: lease{c: c, ttl: cmp.Or(o.TTL, 30*time.Second)}, object: object, delay: cmp.Or(o.Delay, time.Second)}
 	ready := waiter{
@@ -71,17 +72,17 @@ func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, w
 
 // consumer is the state of one call of Consume.
 type consumer struct {
-	lease  // of job
+	lease  // the job's reservation
 	object string
 	delay  time.Duration
 	job    *Job   // reserved, and not started yet
-	key    string // for reserve_once; not empty while a job may be reserved under it
+	key    string // idempotency key for reserve_once; set while a job may be reserved under it
 	plain  bool   // the queue predates reserve_once, or the user may not call it
 }
 
 // next waits until it has reserved q.job.
 func (q *consumer) next(ctx context.Context, ready *waiter) error {
-	// A reservation in flight is not abandoned: only its response tells which job to give back.
+	// Don't abandon a reservation in flight: only its response says which job to release.
 	late, cancel := q.linger(ctx)
 	defer cancel()
 	idle := false
@@ -104,7 +105,8 @@ func (q *consumer) next(ctx context.Context, ready *waiter) error {
 	return err
 }
 
-// reserve sets q.job to a new reservation, or renews the one that q.job or q.key stands for.
+// reserve sets q.job to a new reservation, or renews the one that q.job or q.key
+// identifies.
 func (q *consumer) reserve(ctx context.Context) error {
 	seconds := q.ttl.Seconds()
 	for {
@@ -131,16 +133,16 @@ func (q *consumer) reserve(ctx context.Context) error {
 				continue
 			}
 		}
-		if CodeOf(err) != CodeHappened { // else a response was lost that is too large to repeat
+		if CodeOf(err) != CodeHappened { // CodeHappened: the response was lost and too large to keep
 			return err
 		}
 	}
 }
 
-// unavailable reports whether err says that a method is missing or forbidden.
+// unavailable reports whether err means that a method is missing or forbidden.
 func unavailable(err error) bool { return CodeOf(err) == CodeNotFound || CodeOf(err) == CodeDenied }
 
-// giveBack returns a job that work has not seen. If that fails, its reservation expires.
+// giveBack releases a job that work has not seen. If that fails, its reservation expires.
 func (q *consumer) giveBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, min(q.ttl, q.c.cfg.Timeout))
 	defer cancel()
@@ -159,7 +161,7 @@ func (q *consumer) giveBack(ctx context.Context) {
 // process runs work and reports the outcome, retrying for as long as the reservation lasts.
 func (q *consumer) process(ctx context.Context, work func(context.Context, Job) error) {
 	job := *q.job
-	extend, _ := EncodeCall(q.object, "extend", job.Receipt, q.ttl.Seconds()) // the cluster has issued the receipt
+	extend, _ := EncodeCall(q.object, "extend", job.Receipt, q.ttl.Seconds()) // cannot fail: the receipt came from the cluster
 	q.keep(ctx, extend, true, func(held, valid context.Context) {
 		method, args := "ack", []any{job.Receipt}
 		if err := work(held, job); err != nil {

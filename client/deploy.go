@@ -11,12 +11,13 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// ErrConflict is in the chain of DeployOver's error when a script has changed since it was read.
+// ErrConflict is returned by DeployOver, wrapped, when a script has changed since it was
+// read.
 var ErrConflict = errors.New("a script was changed by another deploy")
 
-// DeployOver is Deploy on the condition that each script in read is still deployed with that
-// source; an empty source requires that the script is not deployed. The check and the deploy
-// are one atomic step, except on a cluster below machine version 3.
+// DeployOver is like Deploy, but requires that each script in read is still deployed with
+// that source. An empty source requires that the script is not deployed. The check and the
+// deploy are atomic, except on a cluster below machine version 3.
 func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report []string, index uint64, err error) {
 	// The linearizable read also makes the node's status current.
 	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
@@ -46,8 +47,8 @@ func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report
 // Deployment is the last deploy that changed a script or, together with it, one of its modules.
 type Deployment struct {
 	Script   string
-	Index    uint64    // in the log
-	Time     time.Time // by the log's clock
+	Index    uint64    // log index of the deploy
+	Time     time.Time // log clock at the deploy
 	By       string    // a user, "node NAME" for a startup file, or empty without a login
 	Previous string    // the source that it replaced, if that was requested and is still kept
 }

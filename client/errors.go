@@ -11,28 +11,28 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Codes of errors.
+// Error codes.
 const (
 	CodeOK          Code = command.CodeOK
 	CodeScript      Code = command.CodeScript      // the method raised an error
-	CodeBudget      Code = command.CodeBudget      // a limit was hit
+	CodeBudget      Code = command.CodeBudget      // a resource limit was exceeded
 	CodeNotFound    Code = command.CodeNotFound    // no such object or method
-	CodeBadArgument Code = command.CodeBadArgument // arguments, script or command are not acceptable
+	CodeBadArgument Code = command.CodeBadArgument // invalid arguments, script or command
 	CodeOverloaded  Code = command.CodeOverloaded  // a bounded queue is full; nothing happened
-	CodeNoLeader    Code = command.CodeNoLeader    // no leader could be asked, or no node; nothing happened
+	CodeNoLeader    Code = command.CodeNoLeader    // no leader or no node was reachable; nothing happened
 	CodeTimeout     Code = command.CodeTimeout     // outcome unknown
-	CodeDenied      Code = command.CodeDenied      // not allowed
-	CodeDiverged    Code = command.CodeDiverged    // the asked replica is out of service; nothing happened
+	CodeDenied      Code = command.CodeDenied      // permission denied
+	CodeDiverged    Code = command.CodeDiverged    // the replica is out of service; nothing happened
 	CodeClosed      Code = command.CodeClosed      // the node or the client is closed; nothing happened
-	CodeSession     Code = command.CodeSession     // the cluster keeps ending the client's sessions; nothing happened
-	CodeHappened    Code = command.CodeHappened    // the call happened, but its answer was lost and its result too large to be kept
-	CodeForgotten   Code = command.CodeForgotten   // of a program that numbers its calls itself: it has acknowledged this one
-	CodeMismatch    Code = command.CodeMismatch    // of such a program: it has used this number for a different call; nothing happened
+	CodeSession     Code = command.CodeSession     // the client's sessions keep expiring; nothing happened
+	CodeHappened    Code = command.CodeHappened    // the call ran, but its response was lost and its result was too large to keep
+	CodeForgotten   Code = command.CodeForgotten   // with manual sequence numbers: the caller has already acknowledged this call
+	CodeMismatch    Code = command.CodeMismatch    // with manual sequence numbers: the number was used for a different call; nothing happened
 	CodeStale       Code = command.CodeStale       // a Mirror is not known to be current; it recovers by itself
 )
 
-// CodeOf is the code of an error of this package, CodeOK for nil, and
-// CodeBadArgument for any other error.
+// CodeOf returns the Code of the *Error in err's chain. It returns CodeOK if err is nil,
+// and CodeBadArgument for any other error.
 func CodeOf(err error) Code {
 	if err == nil {
 		return CodeOK
@@ -43,8 +43,8 @@ func CodeOf(err error) Code {
 	return CodeBadArgument
 }
 
-// withCause makes errors.Is find context.Canceled or context.DeadlineExceeded in the error of
-// an operation that was cut short. expired says that it stopped because no time was left.
+// withCause makes the error of an interrupted operation wrap context.Canceled or
+// context.DeadlineExceeded. expired means that the operation ran out of time.
 func withCause(ctx context.Context, err error, expired bool) error {
 	e, ok := err.(*Error)
 	if !ok || e.Code.Retry() == command.Never || ctx.Err() == nil && !expired {
@@ -65,8 +65,8 @@ func badArgument(format string, args ...any) *Error {
 
 func unreadable(err error) *Error { return badArgument("malformed response from the node: %v", err) }
 
-// cause is what a person wants to know of a network error: without the address,
-// which stands before it, and the name of the system call.
+// cause returns the text of a network error without the name of the system call, and
+// without the address, which callers print themselves.
 func cause(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return e.Message

@@ -19,24 +19,24 @@ const NoWait time.Duration = -1
 // HoldOptions configure Hold. The zero value waits in line until the context ends.
 type HoldOptions struct {
 	Owner string        // must be unique among holders; default: a generated name
-	TTL   time.Duration // after which the lock of a dead holder is free; default: 10 s
-	Wait  time.Duration // how long to wait in line; 0: no limit
+	TTL   time.Duration // time until a dead holder's lock is released; default: 10 s
+	Wait  time.Duration // how long to wait in line; 0 means no limit
 }
 
-// Hold acquires the lock called name, calls work, and releases the lock. object is the bundled
-// object "lock" or an instance of it.
+// Hold acquires the lock called name, calls work, and releases the lock. object is the
+// bundled object "lock" or an instance of it.
 //
-// The lock is renewed in the background until work returns. If that fails, the context of
-// work is cancelled with the cause ErrLost before the cluster can give the lock to someone else,
-// and Hold's error wraps ErrLost. A paused process may notice too late, so pass the fencing
-// token to what the lock protects.
+// The lock is renewed in the background until work returns. If renewal fails, work's
+// context is cancelled with the cause ErrLost before the cluster can grant the lock to
+// anyone else, and Hold's error wraps ErrLost. A paused process may notice too late, so
+// pass the fencing token to the resource that the lock protects.
 func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, work func(ctx context.Context, token int64) error) (err error) {
 	o.TTL = cmp.Or(o.TTL, 10*time.Second)
 	if o.TTL < time.Millisecond {
 		return badArgument("HoldOptions.TTL is %v; it must be at least 1ms, such as 10*time.Second", o.TTL)
 	}
 	if o.Owner == "" {
-		host, _ := os.Hostname() // only for people who look
+		host, _ := os.Hostname() // only informational
 		o.Owner = fmt.Sprintf("%s:%d:%.8s", host, os.Getpid(), rand.Text())
 	}
 	l := &lease{c: c, ttl: o.TTL}
@@ -61,10 +61,10 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 	return err
 }
 
-// acquire obtains the lease and returns its token. If it fails, it leaves neither the lock nor
-// a place in line behind.
+// acquire obtains the lock and returns its fencing token. On failure it gives up both the
+// lock and its place in line.
 func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o HoldOptions) (token int64, err error) {
-	patience := max(o.TTL, 5*time.Second) // for how long a place in line is kept
+	patience := max(o.TTL, 5*time.Second) // how long the lock keeps our place in line
 	method, args := "acquire", []any{name, o.Owner, o.TTL.Seconds(), patience.Seconds()}
 	if o.Wait < 0 {
 		method, args = "try_acquire", args[:3]
@@ -102,7 +102,8 @@ func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o H
 	return token, err
 }
 
-// release reports whether the lock turned out not to be ours. If no node responds, it expires.
+// release releases the lock, and reports whether it had already been lost. If no node
+// responds, the lock expires.
 func (c *Client) release(ctx context.Context, object, name string, o HoldOptions, token any) (taken bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.TTL)
 	defer cancel()

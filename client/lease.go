@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ErrLost is the cause of a context whose lock or job could not be renewed in time.
+// ErrLost is the cancellation cause when a lock or job reservation could not be renewed in
+// time.
 var ErrLost = errors.New("the lease could not be renewed in time")
 
 // slowMax is how many slow responses in a row obtain accepts before it gives up.
@@ -19,12 +20,13 @@ const slowMax = 3
 type lease struct {
 	c   *Client
 	ttl time.Duration
-	// sent is when the last request that confirmed the lease was sent. The cluster counts from
-	// later, so the holder gives up first.
+	// sent is when the last request that confirmed the lease was sent. The cluster starts
+	// its TTL later, so the holder always gives up first.
 	sent time.Time
 }
 
-// expires leaves a tenth of the ttl for a fast log clock and for notifying the holder.
+// expires returns when the holder stops trusting the lease. A tenth of the TTL is kept as a
+// margin for a fast log clock and for notifying the holder.
 func (l *lease) expires() time.Time { return l.sent.Add(l.ttl - l.ttl/10) }
 
 // obtain calls request, which grants or renews the lease, until it is refused or responds
@@ -42,10 +44,10 @@ func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	return false, nil
 }
 
-// keep renews the lease with a call that returns kept while it is valid, and runs work.
+// keep runs work, and meanwhile renews the lease with call, which returns kept on success.
 //
-// If the lease is lost, held is cancelled with the cause ErrLost and valid ends. Only held
-// also ends with ctx: renewal continues until work has returned.
+// If the lease is lost, both contexts are cancelled, held with the cause ErrLost.
+// Cancelling ctx only cancels held: renewal continues until work has returned.
 func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held, valid context.Context)) (lost bool) {
 	held, lose := context.WithCancelCause(ctx)
 	valid, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -63,8 +65,8 @@ func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held,
 	return // lost is final once running.Wait has returned
 }
 
-// renew renews the lease until ctx ends, and reports whether it was lost first. An attempt
-// does not wait for the previous one's response, and leaves a node that withholds it.
+// renew renews the lease until ctx is done, and reports whether it was lost first. If an
+// attempt gets no response, the next one starts anyway and the client switches nodes.
 func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte, kept any) (lost bool) {
 	type response struct {
 		sent   time.Time
@@ -76,7 +78,7 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 	defer due.Stop()
 	defer doom.Stop()
 	var unanswered time.Time // when the latest attempt was sent, while it is in flight
-	var generation uint64    // of its connection
+	var generation uint64    // connection generation of that attempt
 	for time.Now().Before(l.expires()) {
 		select {
 		case <-ctx.Done():
@@ -118,8 +120,8 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 	return true
 }
 
-// linger returns a context for cleaning up. It ends a ttl, or the client's timeout if that is
-// shorter, after ctx.
+// linger returns a context for cleanup that outlives ctx by the TTL or the client's
+// timeout, whichever is shorter.
 func (l *lease) linger(ctx context.Context) (context.Context, context.CancelFunc) {
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -129,7 +131,7 @@ func (l *lease) linger(ctx context.Context) (context.Context, context.CancelFunc
 	return late, func() { stop(); cancel() }
 }
 
-// outage reports whether a call failed for a reason that may pass.
+// outage reports whether err is transient.
 func (c *Client) outage(err error) bool {
 	return CodeOf(err).Retry() != command.Never && c.ctx.Err() == nil
 }
@@ -142,11 +144,11 @@ type waiter struct {
 	c         *Client
 	watch     WatchOptions
 	promising func(value any) bool
-	interval  time.Duration // between attempts when the watch is quiet
-	connected bool          // a node has responded before: outages are outlasted
+	interval  time.Duration // polling interval while the watch is quiet
+	connected bool          // a node has responded before, so outages are waited out
 }
 
-// until returns nil when attempt reports true, and the cause of ctx when that ends first.
+// until repeats attempt until it reports true or fails permanently, or ctx is done.
 func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -179,7 +181,7 @@ func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error 
 func (w *waiter) follow(ctx context.Context, wake chan<- struct{}) {
 	o := w.watch
 	o.OnOutage = func(error) {}
-	for e := range w.c.Watch(ctx, o) { // after an error, polling remains
+	for e := range w.c.Watch(ctx, o) { // if the watch fails, polling continues
 		if len(e.Changes) > 0 {
 			e.Value = e.Changes[len(e.Changes)-1].Value
 		}

@@ -5,7 +5,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// readLocal answers a stale read without a request, if the node is in this process and can.
+// readLocal serves a stale read directly from a node in this process, if possible.
 func (c *Client) readLocal(query []byte) (res Result, ok bool) {
 	c.mu.Lock()
 	k, closed := c.cur, c.closed

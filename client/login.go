@@ -12,22 +12,22 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// scheme begins a connection string.
+// scheme is the prefix of a connection string.
 const scheme = "syncsh://"
 
-// Target is what a connection string names.
+// Target is a parsed connection string.
 type Target struct {
-	Addrs  []string // host:port of nodes
-	User   string   // empty: none
-	Secret string   // of the user; empty: saved elsewhere
+	Addrs  []string // host:port of each node
+	User   string   // empty if there is no user
+	Secret string   // the user's secret; empty if it is stored elsewhere
 }
 
-// ParseTarget reads host:port,host:port or syncsh://USER:SECRET@host:port,host:port.
-// Errors don't show the secret.
+// ParseTarget parses host:port,host:port or syncsh://USER:SECRET@host:port,host:port. Its
+// errors never include the secret.
 func ParseTarget(text string) (t Target, err error) {
 	rest, full := strings.CutPrefix(strings.TrimSpace(text), scheme)
 	who, addrs, some := strings.Cut(rest, "@")
-	if some != full { // what is written wrongly may have a secret in it
+	if some != full { // don't quote the input, which may contain a secret
 		return Target{}, errors.New("invalid connection string: expected " + scheme + "USER:SECRET@HOST:PORT, without quotes, or HOST:PORT")
 	}
 	if some {
@@ -50,7 +50,7 @@ func ParseTarget(text string) (t Target, err error) {
 	return t, nil
 }
 
-// String is the connection string, secret included.
+// String returns the connection string, including the secret.
 func (t Target) String() string {
 	addrs := strings.Join(t.Addrs, ",")
 	switch {
@@ -62,8 +62,8 @@ func (t Target) String() string {
 	return scheme + t.User + ":" + t.Secret + "@" + addrs
 }
 
-// credentials are what a new connection proves. The key file is read each time: it
-// may have another line by now.
+// credentials returns the credentials for a new connection. It rereads the key file, which
+// changes during key rotation.
 func (c *Config) credentials() (cred secure.Credentials, err error) {
 	switch {
 	case c.KeyFile != "":
@@ -79,8 +79,7 @@ func (c *Config) credentials() (cred secure.Credentials, err error) {
 	return cred, nil
 }
 
-// prove makes a connection one that the other side knows to be ours, and we to be of
-// the cluster, and sends the hello.
+// prove performs mutual authentication, if the client has credentials, and sends the hello.
 func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error) {
 	cred, err := c.cfg.credentials()
 	if err != nil {
@@ -95,7 +94,7 @@ func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error)
 	case err == nil:
 		return sc, nil
 	case errors.As(err, &r) && r == secure.Unavailable:
-		return nil, err // another node may know
+		return nil, err // another node may be able to check the login
 	case errors.As(err, &r) && r == secure.WrongLogin:
 		return nil, &refusal{err.Error(), true}
 	case errors.As(err, &r), errors.Is(err, secure.ErrNotProven):
@@ -104,7 +103,7 @@ func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error)
 	return nil, err
 }
 
-// Users lists who may log in, sorted by name. It needs the right admin.
+// Users lists the users, sorted by name. It requires the admin permission.
 func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendUsers(nil))
 	if err != nil {
@@ -113,10 +112,9 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 	return decodeOne(res, command.DecodeUserInfos)
 }
 
-// AddUser lets a user log in, with rights such as "read", "call:counter,kv*", "deploy"
-// and "admin". It returns the user's new secret, which nobody else knows: the cluster
-// keeps only what checks it. A user of that name gets the new rights and the new
-// secret in place of the old ones.
+// AddUser creates a user with permissions such as "read", "call:counter,kv*", "deploy" and
+// "admin". It returns the user's new secret, which cannot be recovered later: the cluster
+// stores only a verifier. If the user exists, its permissions and secret are replaced.
 func (c *Client) AddUser(ctx context.Context, name string, rights ...string) (secret string, err error) {
 	s := secure.NewSecret()
 	v := s.Verifier()
@@ -124,7 +122,7 @@ func (c *Client) AddUser(ctx context.Context, name string, rights ...string) (se
 	return s.String(), err
 }
 
-// RemoveUser ends a user's connections; the user can't log in any more.
+// RemoveUser deletes a user and closes the user's connections.
 func (c *Client) RemoveUser(ctx context.Context, name string) error {
 	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendSetUser(nil, 0, 0, name, nil, nil, nil))
 	return err

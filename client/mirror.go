@@ -9,32 +9,34 @@ import (
 	"time"
 )
 
-// DefaultMaxStaleness is a mirror's MaxStaleness when its options say nothing.
+// DefaultMaxStaleness is the default for MirrorOptions.MaxStaleness.
 const DefaultMaxStaleness = 10 * time.Second
 
 // pendingMax bounds the changes that wait for the next read of a mirror.
 const pendingMax = 4096
 
-// MirrorOptions say what to mirror: an object's state, or a path in it.
+// MirrorOptions select what to mirror: an object's state, or a path in it.
 type MirrorOptions struct {
 	Object string
 	Path   []any
-	// MaxStaleness is the Age beyond which reads fail with CodeStale: at least half a second,
-	// DefaultMaxStaleness if 0, and without a limit if negative.
+	// MaxStaleness is the Age beyond which reads fail with CodeStale. It must be at least
+	// 500 ms. Zero means DefaultMaxStaleness, and a negative value means no limit.
 	MaxStaleness time.Duration
 }
 
-// Mirror is a local copy of a part of the state, which follows the cluster. Any goroutine may
-// read it.
+// Mirror is a local copy of part of the state that is kept up to date. It is safe for
+// concurrent use.
 //
-// A read returns the state at one log index, never an earlier one than before. It reflects every
-// call that has returned through the same Client, and waits a round trip if that is not yet
-// known. Values have the types of [Client.Get], except that an empty table may be a slice or a
-// map. The mirror never changes a value that it has returned, and neither may the caller.
+// A read returns the state at a single log index, which never decreases. It reflects every
+// call that has completed through the same Client, waiting for a round trip if necessary.
+// Values have the same types as with [Client.Get], except that an empty table may be a
+// slice or a map. The mirror never modifies a value that it has returned, and neither may
+// the caller.
 //
-// Reads fail with CodeStale while the mirror is partitioned from the cluster, and recover by
-// themselves. Other errors are final: CodeNotFound after a drop of the object, CodeDenied if the
-// user has lost access or the nodes belong to another cluster, as they do after a restore.
+// Reads fail with CodeStale while the mirror is partitioned from the cluster, and recover
+// automatically. Other errors are permanent: CodeNotFound if the object was dropped, and
+// CodeDenied if the user has lost access or the nodes belong to another cluster, as after a
+// restore.
 type Mirror struct {
 	c      *Client
 	maxAge time.Duration
@@ -44,16 +46,17 @@ type Mirror struct {
 
 	mu      sync.Mutex
 	tree    tree
-	pending []Change // of whole calls; applying them at the next read copies each table once
+	pending []Change // changes of whole calls, deferred to the next read so that each table is copied once
 	index   uint64
-	current time.Time // zero until it is loaded
+	current time.Time // when the mirror was last known to be current; zero until loaded
 	outage  error
 	err     error
-	// Closed and cleared at the next change, and at the next change or progress.
+	// Both channels are closed and cleared at the next change, and advanced also on
+	// progress.
 	changed, advanced chan struct{}
 }
 
-// Mirror loads a mirror, which must be closed. ctx only bounds the loading.
+// Mirror loads a mirror, which the caller must close. ctx applies only to the initial load.
 func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
 	m := &Mirror{c: c, maxAge: cmp.Or(o.MaxStaleness, DefaultMaxStaleness), done: make(chan struct{})}
 	if m.maxAge < 0 {
@@ -153,14 +156,14 @@ func notify(event *chan struct{}) {
 	}
 }
 
-// Get returns the value at a path below the mirrored one, or nil if there is none. Once a table
-// has been returned, its next change copies it; so read a large one by its keys.
+// Get returns the value at a path below the mirrored one, or nil if there is none. A table
+// that has been returned is copied when it next changes, so read large tables by key.
 func (m *Mirror) Get(ctx context.Context, path ...any) (any, error) {
 	value, _, err := m.GetWithIndex(ctx, path...)
 	return value, err
 }
 
-// GetWithIndex is Get that also returns the log index that the value reflects.
+// GetWithIndex is like Get but also returns the log index that the value reflects.
 func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, index uint64, err error) {
 	if path, err = decodedKeys(path); err != nil {
 		return nil, 0, err
@@ -193,15 +196,15 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	return m.tree.get(path), m.index, nil
 }
 
-// Age returns how long ago the mirror was last known to have everything that was committed.
+// Age returns the time since the mirror was last known to be current.
 func (m *Mirror) Age() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return time.Since(m.current)
 }
 
-// Changed returns a channel that is closed when the value next changes or is reloaded, or when
-// the mirror has ended. To miss nothing, call it before the read.
+// Changed returns a channel that is closed when the value next changes or is reloaded, or
+// when the mirror stops. To avoid missing a change, call it before reading.
 func (m *Mirror) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// A client that left a near node, for example during an election, would stay with a
-// distant one for good. So while its node is not near, it tries the given addresses again.
+// A client that left a nearby node, for example during an election, would otherwise stay on
+// a distant one for good. So while its node is distant, it redials the configured
+// addresses.
 const (
-	// nearerMin, doubled up to nearerMax, is the time between two searches.
+	// The interval between searches doubles from nearerMin up to nearerMax.
 	nearerMin = 5 * time.Second
 	nearerMax = 5 * time.Minute
 )
 
-// planNearer schedules the first search after k was put to use; c.mu is held.
+// planNearer schedules the first search after k becomes current. The caller holds c.mu.
 func (c *Client) planNearer(k *conn) {
 	c.nearerAt, c.nearerWait = 0, nearerMin
 	if k.connectTime > headStart {
@@ -23,8 +24,8 @@ func (c *Client) planNearer(k *conn) {
 	}
 }
 
-// seekNearer searches in the background, and switches to a node that connects in less
-// than half the time and has a leader; c.mu is held.
+// seekNearer searches in the background, and switches to a node that connects in less than
+// half the time and has a leader. The caller holds c.mu.
 func (c *Client) seekNearer() {
 	cur := c.cur
 	addrs := slices.DeleteFunc(slices.Clone(c.cfg.Addrs), func(a string) bool { return cur != nil && a == cur.addr })

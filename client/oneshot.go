@@ -8,9 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A client that makes a single call spends most of its time on what precedes the call.
-// With Config.OneShot the hello, the status and the description share one round trip,
-// and the session is opened by the same commit as the call.
+// A client that makes a single call spends most of its time on setup. With Config.OneShot
+// the hello, the status and the description share one round trip, and the session is opened
+// by the same commit as the call.
 
 // chosenSessionsSince is the first machine version that lets a client choose a session id.
 const chosenSessionsSince = 2
@@ -18,7 +18,7 @@ const chosenSessionsSince = 2
 // prefetchQuery costs the same however many instances there are.
 var prefetchQuery = command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 100})
 
-// prefetch is the response to the request for the description that followed the hello.
+// prefetch holds the response to the description request that was sent with the hello.
 type prefetch struct {
 	done chan struct{}
 	outcome
@@ -35,7 +35,8 @@ func appendPrefetch(b []byte) []byte {
 	return b
 }
 
-// startPrefetch opens the requests that went out with k's hello; c.mu is held.
+// startPrefetch registers the requests that were sent with k's hello. The caller holds
+// c.mu.
 func (c *Client) startPrefetch(k *conn) {
 	k.sentAhead = 2
 	c.learn(k)
@@ -48,9 +49,9 @@ func (c *Client) startPrefetch(k *conn) {
 }
 
 // Prefetched returns the description that a client with Config.OneShot requested while it
-// connected. It is a stale read: unless it comes from the leader, it may well lack a deploy
-// that was acknowledged a moment ago. It lists at most 100 instances, and fails against nodes
-// older than wire protocol 5.
+// connected. It is a stale read: unless it comes from the leader, it may miss a recent
+// deploy. It lists at most 100 instances, and fails against nodes older than wire protocol
+// 5.
 func (c *Client) Prefetched(ctx context.Context) (d Description, fromLeader bool, err error) {
 	p := c.prefetch
 	if p == nil {
@@ -79,13 +80,14 @@ func (c *Client) chooseSession() bool {
 	if !c.cfg.OneShot || c.chosen || c.seenIndex == 0 {
 		return false
 	}
-	c.chosen = true // if the cluster refuses it, the next one is opened as usual
+	c.chosen = true // if the cluster rejects the id, the next session is opened as usual
 	c.sess = &session{id: 1 + rand.Uint64N(1<<53-1), unconfirmed: c.seenIndex}
 	return true
 }
 
-// confirm sends the command that opens a chosen session. It precedes every attempt of a
-// call until one has succeeded; the cluster makes sure that a session never opens twice.
+// confirm sends the command that opens a session with a chosen id. It precedes every
+// attempt of a call until it has succeeded; the cluster ensures that a session never opens
+// twice.
 func (c *Client) confirm(k *conn, s *session) {
 	open := command.AppendOpenChosen(nil, s.id, s.unconfirmed)
 	c.start(k, request{op: wire.OpPropose, payload: open, opens: true, done: func(_ command.Result, err error) {

@@ -14,8 +14,8 @@ func isOutsider(s *NodeStatus) bool {
 	return s.Cluster != "" && (s.Role == "joining" || s.Role == "removed")
 }
 
-// membersBeside returns the outsider and the members according to the most advanced node
-// among all known addresses. If no member responds, the outsider's own list is used.
+// membersBeside returns the outsider plus the members listed by the most up-to-date node at
+// any known address. If no member responds, it uses the outsider's own list.
 func (c *Client) membersBeside(ctx context.Context, outsider *NodeStatus) []Member {
 	c.mu.Lock()
 	addrs, network := c.addrs, statusRoundTrips*c.roundTrip()

@@ -7,11 +7,11 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// presizeMax bounds the entries for which room is made before they have arrived.
+// presizeMax limits the capacity that is allocated for entries that have not arrived yet.
 const presizeMax = 1 << 20
 
-// readPages decodes a value from its first page and those that next returns, as DecodeValues
-// would decode all of it.
+// readPages decodes a paginated value into the same types as DecodeValues. page is the
+// first page, and next returns the following ones.
 func readPages(page []byte, next func() ([]byte, error), depth int) (any, error) {
 	var table any
 	for {

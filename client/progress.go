@@ -8,20 +8,21 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Progress reports how far a watch has come.
+// Progress reports how far a watch has advanced.
 type Progress struct {
 	Index uint64 // everything up to this log index has been yielded
-	Seq   uint64 // of a topic: and every event up to this number
-	// Current is a time at which a quorum has confirmed that nothing later was committed.
+	Seq   uint64 // for a topic, every event up to this sequence number has been yielded
+	// Current is a time at which nothing later had been committed, as confirmed by a
+	// quorum.
 	Current time.Time
 }
 
-// clockDrift is how much faster than the node's clock this host's may run.
+// clockDrift is the most by which this host's clock may run faster than the node's.
 const clockDrift = 1.01
 
-// progress handles a Progress frame. The time of its arrival proves nothing, since it may have
-// waited in a buffer. So the time at which the watch was current starts at the request, and
-// advances by the node's clock.
+// progress handles a Progress frame. The arrival time proves nothing, since the frame may
+// have waited in a buffer. Instead, w.current starts when the request is sent and advances
+// by the elapsed time that the node reports.
 func (w *watch) progress(frame []byte) error {
 	p, err := wire.DecodeProgress(frame)
 	if err != nil {
@@ -44,9 +45,10 @@ func (w *watch) progress(frame []byte) error {
 	return nil
 }
 
-// noteResponse records whether the request may have been slow to arrive. That delay would stay in
-// the age of all its progress, so progress repeats the request: less and less often, in case the
-// network is always slow. Late progress after a quick response is a backlog, which clears itself.
+// noteResponse records whether the request may have been delayed. Such a delay would
+// inflate the age of all later progress, so progress resubscribes, with backoff in case the
+// network is always slow. Late progress after a quick response is just a backlog, which
+// clears by itself.
 func (w *watch) noteResponse() {
 	if w.slow = w.o.OnProgress != nil && w.late(); !w.slow {
 		w.repeatAfter = 0
@@ -61,10 +63,11 @@ func (w *watch) late() bool {
 type WatchSync struct {
 	mu    sync.Mutex
 	index uint64
-	wake  chan struct{} // nil while the watch has no node
+	wake  chan struct{} // nil while the watch is disconnected
 }
 
-// Request has OnProgress called as soon as the watch has passed a log index. It does not block.
+// Request asks for a call to OnProgress as soon as the watch has passed index. It does not
+// block.
 func (s *WatchSync) Request(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +98,7 @@ func (w *watch) serveSync(k *conn, id uint64) (stop func()) {
 			s.mu.Unlock()
 			if spec.Sync > sent {
 				id, sent = id+1, spec.Sync
-				_ = k.sendWatch(wire.Request{ID: id}, spec) // the reader sees a broken connection too
+				_ = k.sendWatch(wire.Request{ID: id}, spec) // the reader reports a broken connection
 			}
 		}
 	}()

@@ -8,33 +8,31 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Limits of a client.
 const (
-	// inFlightMax bounds the open requests; one more fails with CodeOverloaded.
+	// inFlightMax limits the open requests. Further ones fail with CodeOverloaded.
 	inFlightMax = 1 << 16
-	// payloadBytesMax bounds one request: a node takes no larger frame.
+	// payloadBytesMax limits the size of a request, since nodes reject larger frames.
 	payloadBytesMax = 64 << 20
-	// openBytesMax bounds the payloads of all open requests, of which the client
-	// holds copies until they are on the socket.
+	// openBytesMax limits the total payload of open requests, which the client buffers.
 	openBytesMax = 256 << 20
-	// A node answers CodeTimeout itself when the time of a request is over. The
-	// client gives up a little later, as that answer knows more.
+	// graceMax is how long the client waits beyond a request's timeout for the node's own
+	// CodeTimeout response, which is more informative.
 	graceMax = 200 * time.Millisecond
-	// silenceMax is for how long a connection with open requests may bring
-	// nothing, once one of them is overdue, before it is given up.
+	// silenceMax is how long a connection with an overdue request may be silent before it
+	// is closed.
 	silenceMax = 3 * time.Second
 )
 
-// A request is open from Do until its done was called.
+// A request is open from the call to Do until its callback runs.
 type request struct {
 	op        wire.Op
 	mode      wire.Mode
 	timeoutMs uint32
 	deadline  int64
-	// end is the position in the connection's stream behind the request's frame:
-	// while the connection has written less, no node can have seen it.
+	// end is the stream offset just after the request's frame. Until the connection has
+	// written that many bytes, no node can have seen the request.
 	end     uint64
-	payload []byte // of a call of a session: without its head
+	payload []byte // for a session call, excludes the command header
 	done    func(command.Result, error)
 	left    <-chan struct{} // closed when the caller no longer waits; may be nil
 
@@ -42,31 +40,31 @@ type request struct {
 	// would wait for earlier calls.
 	renews bool
 
-	opens bool          // a session
-	limit int64         // the time of the call, without the grace
-	spent time.Duration // of the call's time, by Exec's earlier requests
-	// tryEnd is when another node may be tried; of a call that pauses: the pause ends.
+	opens bool          // the request opens a session
+	limit int64         // the deadline without the grace period
+	spent time.Duration // part of the call's timeout that Exec's earlier attempts have used
+	// tryEnd is when the current attempt may move to another node, or when the backoff
+	// ends.
 	tryEnd int64
-	// Of a call of a session, see session.go:
-	sess    *session // nil: none, or not yet
+	// State of a session call; see session.go.
+	sess    *session // nil until the request joins a session, if it ever does
 	serial  uint64
 	kind    command.Kind
 	backoff Backoff
-	maybe   bool // a try may have been carried out
-	renewed bool // it was in a session that had expired
+	maybe   bool // an attempt may have been executed
+	renewed bool // the call has already been moved out of an expired session
 }
 
-// abandoned stands in the slot of a request that ended before its answer came,
-// so that its id is not given to another.
+// abandoned occupies the slot of a request that ended before its response arrived, so that
+// the id is not reused.
 var abandoned = new(request)
 
-// repeatable tells whether a request may be sent again after it may have been
-// carried out.
+// repeatable reports whether r is idempotent, and so can be resent even if it may have run.
 func (r *request) repeatable() bool {
 	return r.opens || r.renews || r.op == wire.OpQuery || r.op == wire.OpStatus || r.op == wire.OpCheck
 }
 
-// A finished request and how it ended.
+// finished is the outcome of a request whose callback has yet to run.
 type finished struct {
 	done   func(command.Result, error)
 	result command.Result
@@ -80,21 +78,21 @@ func (f *finished) call() {
 	f.done(f.result, f.err)
 }
 
-// Requests of Do and Exec. What else a node can be asked has a method of its own.
+// Operations for Do and Exec. All other operations have their own methods.
 const (
 	OpPropose Op = wire.OpPropose // a call, encoded by EncodeCall
-	OpQuery   Op = wire.OpQuery   // the call of a query method, encoded by EncodeQuery
+	OpQuery   Op = wire.OpQuery   // a query, encoded by EncodeQuery
 )
 
-// Do sends a request and returns at once. done is called exactly once, on a
-// goroutine of the client that reads answers: it may call Do, but must not wait
-// for anything. Its error is an *Error, nil when the result's code is OK. The
-// result's bytes stay valid; payload must not change until done was called.
+// Do sends a request without waiting for the response. done is called exactly once, on one
+// of the client's goroutines; it may call Do, but must not block. Its error is nil or an
+// *Error. The result's bytes stay valid after done returns. payload must not be modified
+// until done is called.
 //
-// timeout 0 is the Config's, and mode counts for queries only. A call becomes one of the
-// client's session: an answer that is lost is asked for again until the time is over.
-// Answers by which nothing happened, such as overloaded and no_leader, are given as they
-// come; Code.Repeatable tells them, and a Backoff how long to wait.
+// A zero timeout means Config.Timeout, and mode applies only to queries. Calls join the
+// client's session, so they are retried until the timeout if a response is lost. Unlike
+// Exec, Do does not retry errors that had no effect, such as overloaded and no_leader. Use
+// Code.Repeatable to recognise them and a Backoff to pace the retries.
 func (c *Client) Do(op Op, mode Mode, timeout time.Duration, payload []byte, done func(Result, error)) {
 	c.do(request{op: op, mode: mode, payload: payload, done: done}, timeout)
 }
@@ -125,8 +123,8 @@ func (c *Client) do(r request, timeout time.Duration) {
 	c.start(c.cur, r, timeout)
 }
 
-// start opens a request on a connection, nil for the next there will be; c.mu is
-// held, as in all below.
+// start opens a request on k or, if k is nil, on the next connection. The caller holds
+// c.mu, as for all methods below.
 func (c *Client) start(k *conn, want request, timeout time.Duration) {
 	r := c.newRequest()
 	*r = want
@@ -150,12 +148,12 @@ func (c *Client) start(k *conn, want request, timeout time.Duration) {
 	}
 }
 
-// millis is a timeout as the wire has it.
+// millis converts a timeout to milliseconds for the wire, rounding up.
 func millis(d time.Duration) uint32 {
 	return uint32(min(max((d+time.Millisecond-1).Milliseconds(), 1), math.MaxUint32))
 }
 
-// wakeAt has the keeper look at the deadlines then at the latest.
+// wakeAt makes the keep goroutine check deadlines no later than at.
 func (c *Client) wakeAt(at int64) {
 	if at < c.nextDeadline {
 		c.nextDeadline = at
@@ -173,7 +171,7 @@ func (c *Client) newRequest() *request {
 	return new(request)
 }
 
-// end takes an open request out of the accounts and says how it ended.
+// end releases an open request and returns its outcome.
 func (c *Client) end(r *request, err error) finished {
 	c.open--
 	c.openBytes -= len(r.payload)
@@ -190,11 +188,11 @@ func (c *Client) end(r *request, err error) finished {
 	return f
 }
 
-// endLater has done called by the keeper: a caller of Do must not find itself
-// inside its own callback.
+// endLater defers done to the keep goroutine, so that Do never runs a callback on the
+// caller's stack.
 func (c *Client) endLater(done func(command.Result, error), err error) {
 	f := finished{done: done, err: err}
-	if c.closed { // the keeper is gone
+	if c.closed { // the keep goroutine has exited
 		go f.call()
 		return
 	}
@@ -230,8 +228,8 @@ func (c *Client) expire() {
 	c.nextDeadline = next
 }
 
-// due takes out of a list the requests whose time has come; next is then at the
-// latest when that of another one comes.
+// due removes and returns the requests in list that are due. It lowers *next to the
+// earliest time among the rest.
 func due(list *[]*request, now int64, next *int64, at func(*request) int64) (over []*request) {
 	all := *list
 	*list = nil
@@ -246,7 +244,7 @@ func due(list *[]*request, now int64, next *int64, at func(*request) int64) (ove
 	return over
 }
 
-// notEntered is the error of a call that found no place in the session.
+// notEntered returns the error for a call that timed out waiting to join the session.
 func (c *Client) notEntered(s *session) *Error {
 	switch {
 	case s.id != 0:
@@ -257,12 +255,12 @@ func (c *Client) notEntered(s *session) *Error {
 	return errorf(CodeNoLeader, "no session could be opened in time; nothing happened")
 }
 
-// expireOn ends what is overdue on a connection, or tries it elsewhere, and
-// returns when the next request there is due.
+// expireOn fails or retries the overdue requests on k, and returns when the next one is
+// due.
 func (c *Client) expireOn(k *conn, now int64) (next int64) {
 	next = math.MaxInt64
 	overdue, long := false, false
-	for i := range k.slots { // what is sent meanwhile comes behind
+	for i := range k.slots { // the loop may send requests, which grows k.slots
 		r := k.slots[i]
 		if r == nil || r == abandoned {
 			continue
@@ -272,13 +270,13 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 			next = min(next, now+int64(cancelEvery))
 		}
 		if r.sess == nil && !r.renews && r.tryEnd <= now && r.tryEnd < r.deadline {
-			// A read that takes long would take as long elsewhere, and to begin it again
-			// would be in vain. So it only leaves a node that says nothing at all.
+			// A slow read would be just as slow elsewhere, so it moves only if the node is
+			// completely silent.
 			long, r.tryEnd = true, min(now+int64(tryMin), r.deadline)
 		}
 		if r.tryEnd <= now && r.end > k.answered && now-k.heard.Load() < int64(tryMin) && k.answered > 0 {
-			// Earlier requests are still being answered: it waits its turn on a slow link,
-			// and a retry would only add to the queue.
+			// Responses to earlier requests are still arriving: the request is waiting its
+			// turn on a slow link, and a retry would only add to the queue.
 			r.tryEnd = min(now+int64(tryMin), r.deadline)
 		}
 		if r.tryEnd > now {
@@ -297,14 +295,15 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 		c.ended = append(c.ended, c.end(r, overdueError(r, k.addr)))
 	}
 	silence := time.Duration(now - k.heard.Load())
-	if overdue && silence > silenceMax || long && k.silent(now) { // what may be repeated goes on elsewhere
+	if overdue && silence > silenceMax || long && k.silent(now) { // settle moves retryable requests to another node
 		k.fail(errorf(CodeTimeout, "no response for %v", silence.Round(time.Second)))
 	}
 	return next
 }
 
-// silent tells whether nothing has come for silenceMax after the node was asked for its
-// status, for which it waits for its disk at most. If something has, it is asked again.
+// silent reports whether a status probe has gone unanswered for silenceMax. A healthy node
+// responds quickly, waiting at most for its disk. If no probe is outstanding, silent sends
+// one.
 func (k *conn) silent(now int64) bool {
 	if k.asked > k.heard.Load() {
 		return now-k.asked >= int64(silenceMax)

@@ -129,7 +129,7 @@ func scanTable(table any, dst reflect.Value) error {
 	return nil
 }
 
-// entriesOf returns the entries of a table in any of the forms that DecodeValues gives it.
+// entriesOf returns the entries of a table in any of the forms that DecodeValues produces.
 func entriesOf(table any) map[any]any {
 	entries := map[any]any{}
 	switch table := table.(type) {
@@ -168,7 +168,7 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 	for k, v := range entries {
 		key, _ := k.(string)
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == key })
-		if i < 0 { // UserID also takes user_id
+		if i < 0 { // match user_id to UserID
 			loose := strings.ReplaceAll(key, "_", "")
 			i = slices.IndexFunc(fields, func(f field) bool { return entries[f.name] == nil && strings.EqualFold(f.name, loose) })
 		}

@@ -10,35 +10,34 @@ import (
 )
 
 const (
-	// What may be sent again is left to a node for a part of its time only, so that
-	// another node can be tried: a third, but not less than tryMin plus the time on the
-	// network: tryRoundTrips round trips, and the payload at a megabyte a second.
+	// An attempt at a retryable request gets only part of the timeout, to leave time for
+	// another node: a third, but at least tryMin plus the network time. That is estimated
+	// as tryRoundTrips round trips plus the payload at 1 MB/s.
 	tryPart       = 3
 	tryMin        = time.Second
 	tryRoundTrips = 3
 	tryPerByte    = time.Microsecond
 )
 
-// A session makes further tries of a call safe: the cluster carries out a serial
-// once and answers every try with the first result. All is guarded by the
-// Client's mu.
+// A session makes retries safe: the cluster executes each sequence number (serial) once,
+// and returns the first result to every retry. All fields are guarded by Client.mu.
 type session struct {
 	id     uint64 // 0 until it is open
-	serial uint64 // given last
-	// unconfirmed is not 0 while a session with a chosen id is not known to be open: it is
-	// a log index from before the choice.
+	serial uint64 // last sequence number assigned
+	// unconfirmed is a log index from before the client chose the session's id. It is 0
+	// once the session is known to be open, or if the cluster assigned the id.
 	unconfirmed uint64
-	// floor is the highest serial up to which all have ended. It goes with every
-	// call, and the cluster forgets the results up to it; what was given up below
-	// it can't happen any more.
+	// floor is the sequence number up to which all calls have ended. It is sent with every
+	// call. The cluster then discards the results up to it, and no longer runs abandoned
+	// calls up to it.
 	floor uint64
-	// ended has a bit for each serial above the floor, at its place modulo
-	// command.SessionWindow.
+	// ended is a bitmap of the calls above floor that have ended, indexed by sequence
+	// number modulo command.SessionWindow.
 	ended   [command.SessionWindow / 64]uint64
-	waiting []*request // for the session to be open, or for room in the window
+	waiting []*request // calls waiting for the session to open, or for room in the window
 }
 
-// over notes that a serial needs no answer any more.
+// over marks a sequence number as ended and advances the floor.
 func (s *session) over(serial uint64) {
 	i := serial % command.SessionWindow
 	s.ended[i/64] |= 1 << (i % 64)
@@ -52,8 +51,8 @@ func (s *session) over(serial uint64) {
 	}
 }
 
-// forSession tells whether a request is to be one of a session. If so it drops the head of
-// its command: each try is sent with a head of its own.
+// forSession reports whether r belongs in a session. If so, it strips the command's header,
+// since each attempt is sent with a new one.
 func (r *request) forSession() bool {
 	if r.renews || r.op != wire.OpPropose && r.op != wire.OpDeploy {
 		return false
@@ -66,8 +65,7 @@ func (r *request) forSession() bool {
 	return true
 }
 
-// enter gives a request a place in the session and sends it, at once or when
-// there is room.
+// enter adds a request to the session and sends it as soon as the window has room.
 func (c *Client) enter(r *request) {
 	switch s := c.sess; {
 	case c.closed:
@@ -92,7 +90,7 @@ func (c *Client) give(s *session, r *request) {
 	c.again(r)
 }
 
-// admit sends what waits and has room now.
+// admit sends as many waiting calls as fit in the window.
 func (c *Client) admit(s *session) {
 	for len(s.waiting) > 0 && s.room() {
 		r := s.waiting[0]
@@ -102,7 +100,7 @@ func (c *Client) admit(s *session) {
 	}
 }
 
-// openSession asks for a session. Those that wait for it fail with the request.
+// openSession requests a new session. If that fails, so do the calls waiting for it.
 func (c *Client) openSession() {
 	s := new(session)
 	c.sess = s
@@ -122,7 +120,7 @@ func (c *Client) openSession() {
 		code, why := CodeOf(err), "malformed response from the node"
 		var e *Error
 		if errors.As(err, &e) {
-			why = e.Message // its code becomes that of the call
+			why = e.Message // without the code, which the calls' error adds again
 		}
 		if code == CodeTimeout || code == CodeOK {
 			code = CodeNoLeader // the calls have not been sent
@@ -131,7 +129,7 @@ func (c *Client) openSession() {
 	}}, c.cfg.Timeout)
 }
 
-// endAll ends all that wait for a session.
+// endAll fails all calls that are waiting for s.
 func (c *Client) endAll(s *session, err error) {
 	for _, r := range s.waiting {
 		c.ended = append(c.ended, c.end(r, err))
@@ -140,8 +138,7 @@ func (c *Client) endAll(s *session, err error) {
 	c.kick()
 }
 
-// beginTry notes when another node may be tried, and returns for how long this one may
-// keep the request.
+// beginTry sets r.tryEnd for a new attempt, and returns the timeout to send to the node.
 func (c *Client) beginTry(r *request) time.Duration {
 	now := c.now()
 	left := time.Duration(r.limit - now)
@@ -158,15 +155,14 @@ func (c *Client) beginTry(r *request) time.Duration {
 	}
 	r.tryEnd = min(now+int64(try+min(graceMax, try/10)), r.deadline)
 	c.wakeAt(r.tryEnd)
-	if r.sess == nil { // expireOn says when it leaves the node
+	if r.sess == nil { // expireOn decides when to move it to another node
 		return left
 	}
 	return try
 }
 
-// unsettled takes an answer to a call of a session that doesn't say what came of
-// the call. It says true when there will be another try, else it may change the
-// answer to what the caller is to know.
+// unsettled handles a response that may leave the outcome of a session call unknown. It
+// reports whether the call will be retried. If not, it may rewrite res for the caller.
 func (k *conn) unsettled(r *request, res *command.Result) bool {
 	c := k.c
 	if res.Code == CodeSession {
@@ -190,8 +186,8 @@ func (k *conn) unsettled(r *request, res *command.Result) bool {
 	return false
 }
 
-// sessionLost takes the answer that the cluster has no such session. A call that
-// was not tried before certainly didn't happen and goes into a new one.
+// sessionLost handles a CodeSession response. A call with no earlier attempt has certainly
+// not run, so it moves to a new session. sessionLost reports whether it did.
 func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	s := r.sess
 	if c.sess == s {
@@ -213,7 +209,8 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	return again
 }
 
-// retry has a call tried again after a pause, if there is time.
+// retry schedules another attempt after a backoff, and reports whether there was time for
+// one.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
 	at := now + int64(jitter(r.backoff.Next()))

@@ -9,16 +9,18 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// upgradePoll is how often DeployAtStart checks the machine version while it waits for it.
+// upgradePoll is how often DeployAtStart checks the machine version while waiting for an
+// upgrade.
 const upgradePoll = time.Second
 
-// DeployAtStart deploys the scripts that a program ships with, and is safe to call at each of
-// its starts: it deploys a new or edited script, and skips one that a later deploy has
-// replaced. name identifies the program across restarts, such as a node's name. report gets
-// the lines of the deploy's report; those about skipped scripts begin with "warning: ".
+// DeployAtStart deploys the scripts that a program ships with, and is safe to call on every
+// start: it deploys new and edited scripts, and skips any that a later deploy has replaced.
+// name identifies the program across restarts, like a node's name. report receives each
+// line of the deploy's report; lines about skipped scripts begin with "warning: ".
 //
-// A cluster at machine version 1 can't tell the two apart. It gets only the scripts that it
-// lacks, and DeployAtStart waits for its upgrade or the end of ctx.
+// A cluster at machine version 1 can't tell an edited script from a replaced one. It gets
+// only the missing scripts, and DeployAtStart then waits until it is upgraded or ctx is
+// done.
 func (c *Client) DeployAtStart(ctx context.Context, name string, scripts []Script, report func(line string)) error {
 	offer := func() error {
 		lines, _, err := c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendStartup(nil, name, scripts)))
@@ -50,7 +52,7 @@ func (c *Client) upgraded(ctx context.Context) bool {
 	return err == nil && s.Machine >= command.Startup.Since()
 }
 
-// deployLacking deploys the scripts of whose names the described cluster has none.
+// deployLacking deploys the scripts whose names do not appear in d.
 func (c *Client) deployLacking(ctx context.Context, d *Description, scripts []Script, report func(string)) error {
 	var lacking []Script
 	for _, s := range scripts {

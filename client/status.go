@@ -15,56 +15,58 @@ import (
 )
 
 const (
-	// statusTimeout is how long a member has to say that it is alive.
+	// statusTimeout is how long a member has to respond to a status request.
 	statusTimeout = 1500 * time.Millisecond
-	// statusRoundTrips are added to it: TCP, TLS, the hello and the request.
+	// statusRoundTrips round trips are added to statusTimeout: TCP, TLS, hello and request.
 	statusRoundTrips = 4
-	// statusAtOnce bounds how many members are asked at a time.
+	// statusAtOnce limits the number of concurrent status requests.
 	statusAtOnce = 32
 	// relayAfter is how long a direct request to a member may take before the connected
 	// node is asked to relay one as well.
 	relayAfter = 300 * time.Millisecond
 )
 
-// Status is the cluster at a glance, in JSON as `syncsh status --json` prints it.
+// Status is an overview of the cluster. Its JSON form is the output of `syncsh status
+// --json`.
 type Status struct {
-	Healthy   bool         `json:"healthy"` // Health is that
+	Healthy   bool         `json:"healthy"` // whether Health is Healthy
 	Cluster   string       `json:"cluster"`
-	Leader    string       `json:"leader"` // its name; empty when there is none that answers
+	Leader    string       `json:"leader"` // the leader's name; empty if no leader responds
 	Term      uint64       `json:"term"`
 	Voters    int          `json:"voters"`
-	Tolerates int          `json:"tolerates"` // how many more voters may fail, of those that follow the leader and have caught up
+	Tolerates int          `json:"tolerates"` // how many more healthy, caught-up voters can fail without losing the quorum
 	Index     StatusIndex  `json:"index"`
 	Nodes     []StatusNode `json:"nodes"`
 	Health    Health       `json:"health"`
-	Why       string       `json:"why,omitempty"` // it is not healthy
+	Why       string       `json:"why,omitempty"` // why the cluster is not healthy
 
-	Backup *BackupStatus `json:"backup,omitempty"` // the newest that any member knows; nil if none has a schedule
-	State  *Usage        `json:"state,omitempty"`  // at the node that has applied most; nil if none reports it
+	Backup *BackupStatus `json:"backup,omitempty"` // newest backup known to any member; nil if none has a schedule
+	State  *Usage        `json:"state,omitempty"`  // from the most up-to-date node; nil if none reports it
 
-	Machine int `json:"machine_version,omitempty"` // in force
-	// UpgradeHeldBy lists what keeps the machine version below the highest that a member runs.
+	Machine int `json:"machine_version,omitempty"` // machine version in effect
+	// UpgradeHeldBy lists the members that keep the cluster from upgrading to the highest
+	// machine version that any member supports.
 	UpgradeHeldBy []UpgradeBlocker `json:"upgrade_held_by,omitempty"`
 	FailedTimers  int              `json:"failed_timers,omitempty"` // see Client.Timers
 	Migrating     int              `json:"migrating,omitempty"`     // see Client.Migrations
 }
 
-// Health is how well a cluster is.
+// Health is the overall condition of a cluster.
 type Health string
 
 const (
 	Healthy   Health = "healthy"
-	Degraded  Health = "degraded"  // it serves, and a member is missing or has an alarm
-	Unhealthy Health = "unhealthy" // calls are not taken, or the states of its voters differ
+	Degraded  Health = "degraded"  // serving, but a member is missing, lagging or has an alarm
+	Unhealthy Health = "unhealthy" // refusing calls, or the voters' states have diverged
 )
 
-// StatusIndex is how far the cluster is.
+// StatusIndex holds the highest log indexes that any member reports.
 type StatusIndex struct {
 	Commit  uint64 `json:"commit"`
 	Applied uint64 `json:"applied"`
 }
 
-// StatusNode is one member.
+// StatusNode is the status of one member.
 type StatusNode struct {
 	Name          string  `json:"name"`
 	ID            string  `json:"id"`
@@ -75,7 +77,7 @@ type StatusNode struct {
 	Applied       uint64  `json:"applied"`
 	Digest        string  `json:"digest"`
 	DigestIndex   uint64  `json:"digest_index"`
-	Alive         bool    `json:"alive"` // it answered
+	Alive         bool    `json:"alive"` // whether the node responded
 	Diverged      bool    `json:"diverged"`
 	Version       string  `json:"version"`
 	Durability    string  `json:"durability"`
@@ -84,47 +86,48 @@ type StatusNode struct {
 	LogBytes      uint64  `json:"log_bytes"`
 	UptimeSeconds float64 `json:"uptime_seconds"`
 
-	Leader      string           `json:"leader,omitempty"`       // whom it follows; empty when it hears no leader
+	Leader      string           `json:"leader,omitempty"`       // the leader that the node follows; empty if it has none
 	AgreedIndex uint64           `json:"agreed_index,omitempty"` // last index at which a majority of the voters had the same digest
-	Undecided   bool             `json:"undecided,omitempty"`    // voters differ, and no digest is that of a majority
-	Divergence  *wire.Divergence `json:"divergence,omitempty"`   // the last one since the node started
-	DiskFull    string           `json:"disk_full,omitempty"`    // why the node takes no calls into the log
-	Alarms      []Alarm          `json:"alarms,omitempty"`       // all that somebody has to look at
+	Undecided   bool             `json:"undecided,omitempty"`    // the voters' digests differ and none has a majority
+	Divergence  *wire.Divergence `json:"divergence,omitempty"`   // latest divergence since the node started
+	DiskFull    string           `json:"disk_full,omitempty"`    // why the node refuses writes; empty while there is disk space
+	Alarms      []Alarm          `json:"alarms,omitempty"`       // everything that needs an operator's attention
 
-	CatchingUp bool   `json:"catching_up,omitempty"` // it replays its log, or trails the leader's
-	Deploying  bool   `json:"deploying,omitempty"`   // it has yet to deploy its startup files
-	LogMissing string `json:"log_missing,omitempty"` // which file of its data directory is gone
-	Via        string `json:"via,omitempty"`         // the node that relayed its status, if the caller can't reach it
+	CatchingUp bool   `json:"catching_up,omitempty"` // the node is replaying its log or lagging behind the leader
+	Deploying  bool   `json:"deploying,omitempty"`   // the node has not deployed its startup files yet
+	LogMissing string `json:"log_missing,omitempty"` // the file that is missing from the data directory
+	Via        string `json:"via,omitempty"`         // the node that relayed this status, if the client can't reach the member
 
 	// PeerRoundTripsMs is the round-trip time from this node to each other member, by name.
 	PeerRoundTripsMs  map[string]float64 `json:"peer_round_trips_ms,omitempty"`
-	ElectionTimeoutMs int64              `json:"election_timeout_ms,omitempty"` // in force
+	ElectionTimeoutMs int64              `json:"election_timeout_ms,omitempty"` // election timeout in effect
 
 	Arch     string `json:"arch,omitempty"`            // operating system and architecture
-	Machine  int    `json:"machine_version,omitempty"` // of the semantics of scripts, in force
-	FilesMax int    `json:"files_max,omitempty"`       // how many files its process may have open
-	// RoundTripMs is how long its answer took. ClockOffsetMs is its wall clock less
-	// that of the caller, wrong by at most half of the round trip; nil when it did not say.
+	Machine  int    `json:"machine_version,omitempty"` // machine version in effect
+	FilesMax int    `json:"files_max,omitempty"`       // the process's limit on open files
+	// RoundTripMs is how long the status request took. ClockOffsetMs is the node's wall
+	// clock minus the client's, accurate to half the round trip, or nil if the node
+	// reported no clock.
 	RoundTripMs   float64  `json:"round_trip_ms,omitempty"`
 	ClockOffsetMs *float64 `json:"clock_offset_ms,omitempty"`
 
-	Keys []string `json:"keys,omitempty"` // marks of the cluster's keys that it knows
+	Keys []string `json:"keys,omitempty"` // fingerprints of the cluster keys that the node has
 
-	Backup *BackupStatus `json:"backup,omitempty"` // if it has a backup schedule
+	Backup *BackupStatus `json:"backup,omitempty"` // nil without a backup schedule
 
-	Memory []HolderUsage `json:"memory,omitempty"` // its memory budget
+	Memory []HolderUsage `json:"memory,omitempty"` // the parts of the node's memory budget
 
-	Calls *wire.Calls `json:"calls,omitempty"` // of StatusWithCalls
+	Calls *wire.Calls `json:"calls,omitempty"` // set only by StatusWithCalls
 }
 
-// timed is what a node said, and when it was asked and answered.
+// timed is a node's status with the times of the request and the response.
 type timed struct {
 	*NodeStatus
 	asked, answered time.Time
 	via             string // see StatusNode.Via
 }
 
-// NodeStatus asks the connected node for its status.
+// NodeStatus returns the status of the connected node.
 func (c *Client) NodeStatus(ctx context.Context) (*NodeStatus, error) { return c.nodeStatus(ctx, nil) }
 
 func (c *Client) nodeStatus(ctx context.Context, ask []byte) (*NodeStatus, error) {
@@ -148,13 +151,13 @@ func decodeStatus(res command.Result) (*NodeStatus, error) {
 		return nil, err
 	}
 	if s.Members == nil {
-		s.Members = []Member{} // in JSON it is a list also while there is no cluster
+		s.Members = []Member{} // an empty list in JSON, not null
 	}
 	slices.SortFunc(s.Members, func(x, y Member) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID)) })
 	return s, nil
 }
 
-// Members lists the members as the connected node knows them.
+// Members lists the members known to the connected node.
 func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	s, err := c.NodeStatus(ctx)
 	if err != nil {
@@ -163,12 +166,12 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	return s.Members, nil
 }
 
-// Status asks every member at its own address, or through the connected node if that
-// address can't be reached from here.
+// Status collects the status of every member. It contacts each one directly, or through the
+// connected node if the member's address is unreachable.
 func (c *Client) Status(ctx context.Context) (*Status, error) { return c.status(ctx, 0) }
 
-// StatusWithCalls is Status, and tells what each member has counted of the calls of
-// its clients. Members older than this question don't.
+// StatusWithCalls is like Status but includes each member's call statistics, except from
+// older members that don't keep any.
 func (c *Client) StatusWithCalls(ctx context.Context) (*Status, error) {
 	return c.status(ctx, wire.AskCalls)
 }
@@ -186,8 +189,8 @@ func (c *Client) status(ctx context.Context, ask uint64) (*Status, error) {
 	return aggregate(first, c.askAll(ctx, own, ask)), nil
 }
 
-// askAll asks the members that first knows; nil stands for one that did not
-// answer.
+// askAll returns the status of each member that first lists, or nil for one that did not
+// respond.
 func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed {
 	c.mu.Lock()
 	network := statusRoundTrips * c.roundTrip()
@@ -216,7 +219,7 @@ func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed 
 // node, whose status is first, can reach it.
 func (c *Client) askMember(ctx context.Context, first *NodeStatus, m Member, ask uint64) *timed {
 	check := func(s *timed, err error) *timed {
-		if err != nil || s.ID != m.ID || s.Cluster != first.Cluster { // another node may have taken the address over
+		if err != nil || s.ID != m.ID || s.Cluster != first.Cluster { // another node may have taken over the address
 			return nil
 		}
 		return s
@@ -235,7 +238,7 @@ func (c *Client) askMember(ctx context.Context, first *NodeStatus, m Member, ask
 	return cmp.Or(<-direct, relayed)
 }
 
-// askThrough has the connected node relay the request.
+// askThrough requests a member's status through the connected node.
 func (c *Client) askThrough(ctx context.Context, first *NodeStatus, m Member, ask uint64) (*timed, error) {
 	id, err := strconv.ParseUint(m.ID, 16, 64)
 	if err != nil {
@@ -250,7 +253,7 @@ func (c *Client) askThrough(ctx context.Context, first *NodeStatus, m Member, as
 	return &timed{s, asked, time.Now(), first.Name}, err
 }
 
-// askNode asks one node over a connection of its own.
+// askNode requests a node's status over a new connection.
 func (c *Client) askNode(ctx context.Context, addr string, ask []byte) (*timed, error) {
 	k, err := c.openConn(ctx, addr, nil)
 	if err != nil {
@@ -260,7 +263,7 @@ func (c *Client) askNode(ctx context.Context, addr string, ask []byte) (*timed, 
 	return k.status(ctx, ask)
 }
 
-// status asks over a connection that is not in use.
+// status requests the node's status. k must not be in use for other requests.
 func (k *conn) status(ctx context.Context, ask []byte) (*timed, error) {
 	defer context.AfterFunc(ctx, func() { k.nc.Close() })()
 	b, mark := wire.BeginFrame(nil)
@@ -288,8 +291,8 @@ func (k *conn) status(ctx context.Context, ask []byte) (*timed, error) {
 	return &timed{NodeStatus: s, asked: asked, answered: answered}, nil
 }
 
-// aggregate makes one picture of what the members say: answers[i] is of
-// first.Members[i]. The newest term knows the leader.
+// aggregate combines the members' statuses, where answers[i] is that of first.Members[i].
+// The leader is taken from the node with the highest term.
 func aggregate(first *NodeStatus, answers []*timed) *Status {
 	newest := first
 	for _, a := range answers {
@@ -319,8 +322,8 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 			if n.LogMissing == "" {
 				withData++
 			}
-			// A node that is cut off from the others may still answer clients: it counts
-			// when it hears the leader.
+			// A partitioned node may still respond to clients, so count it only if it
+			// follows the current leader.
 			if n.Alive && !n.Diverged && n.LogMissing == "" && n.Leader != "" && n.Leader == newest.Leader && n.Term == newest.Term {
 				able++
 				if !n.CatchingUp && n.DiskFull == "" {
@@ -337,9 +340,9 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	return s
 }
 
-// judge says how well the cluster is, for all commands. alone: no majority of the voters
-// follows the leader; dataLost: no majority has a data directory; waits: why there is no
-// cluster yet.
+// judge sets the cluster's health, so that all commands agree on it. alone means that the
+// leader has no quorum, and dataLost that a quorum has lost its data directories. waits
+// explains why there is no cluster yet.
 func (s *Status) judge(alone, dataLost bool, waits string) {
 	var worst, bad []string
 	switch {
@@ -388,8 +391,8 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 	s.Why = strings.Join(append(worst, bad...), ", ")
 }
 
-// statusNode is one member's line. Of one that does not answer only what the
-// configuration says is known; a voter is shown as a follower.
+// statusNode builds the StatusNode of a member. If the member did not respond, only its
+// configuration is known, and a voter is shown as a follower.
 func statusNode(m Member, a *timed) StatusNode {
 	if a == nil {
 		role := m.Role

@@ -32,7 +32,7 @@ func fieldsOf(t reflect.Type) []field {
 		return known.([]field)
 	}
 	fields := appendFields(nil, t, nil, []reflect.Type{t})
-	// As in Go, the shallowest field of a name hides the others.
+	// As in Go, the shallowest field with a given name hides the others.
 	slices.SortStableFunc(fields, func(a, b field) int {
 		return cmp.Or(strings.Compare(a.name, b.name), cmp.Compare(len(a.index), len(b.index)))
 	})
@@ -41,8 +41,8 @@ func fieldsOf(t reflect.Type) []field {
 	return fields
 }
 
-// appendFields appends the fields of t, and in place of an untagged embedded struct its fields.
-// outer are the structs being visited, since one may embed a pointer to itself.
+// appendFields appends the fields of t, flattening untagged embedded structs. outer lists
+// the structs being visited, since a struct may embed a pointer to itself.
 func appendFields(fields []field, t reflect.Type, path []int, outer []reflect.Type) []field {
 	for i := range t.NumField() {
 		f, index := t.Field(i), append(slices.Clip(path), i)

@@ -20,12 +20,14 @@ func (c *Client) Timers(ctx context.Context) (TimerList, error) {
 	return decodeOne(res, command.DecodeTimerList)
 }
 
-// RetryTimers makes a failed timer, or AllTimers, fire again. It returns how many will.
+// RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers.
+// It returns the number rescheduled.
 func (c *Client) RetryTimers(ctx context.Context, id uint64) (uint64, error) {
 	return c.resolveTimers(ctx, command.RetryTimers, id)
 }
 
-// DiscardTimers deletes a failed timer, or AllTimers. It returns how many it deleted.
+// DiscardTimers deletes the failed timer with the given id, or all of them for AllTimers.
+// It returns the number deleted.
 func (c *Client) DiscardTimers(ctx context.Context, id uint64) (uint64, error) {
 	return c.resolveTimers(ctx, command.DiscardTimers, id)
 }

@@ -5,14 +5,15 @@ import (
 	"slices"
 )
 
-// tree is a decoded value that is changed by path. It changes its tables in place, but copies
-// one first if get may have returned it.
+// tree is a decoded value that can be updated by path. Tables are modified in place, but
+// copied first if get may have returned them.
 type tree struct {
 	root any
 	own  owned
 }
 
-// owned is non-nil for a table that no reader has, and has an entry for each such table in it.
+// owned tracks the tables that no reader can see. It is non-nil for such a table, and has
+// an entry for each such table nested in it.
 type owned map[any]owned
 
 func (t *tree) get(path []any) any {
@@ -56,7 +57,7 @@ func cloneTable(table any) any {
 	return entriesOf(table)
 }
 
-// entry returns the value at a key of what may be a table.
+// entry returns table[key], or nil if table is not a table.
 func entry(table, key any) any {
 	switch t := table.(type) {
 	case []any:
@@ -73,7 +74,8 @@ func entry(table, key any) any {
 	return nil
 }
 
-// withEntry sets or removes an entry, and returns the table in the form that its keys now have.
+// withEntry sets or removes an entry, and returns the table as the Go type that fits its
+// keys.
 func withEntry(table, key, value any) any {
 	if value == nil && entry(table, key) == nil {
 		return table

@@ -15,9 +15,9 @@ import (
 //		Code      Code
 //		Message   string
 //		Traceback string
-//		Value     []byte // msgpack, nil when the error was just a message
+//		Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 //		Index     uint64
-//		Cause     error // of a call that the client cut short: the error of its context
+//		Cause     error // the context's error, if the client interrupted the call
 //	}
 //
 //	func (e *Error) Error() string
@@ -53,25 +53,25 @@ type Op = wire.Op
 // Result is the response to a request. [DecodeValues] decodes its Values.
 //
 //	type Result struct {
-//		Index  uint64 // log index of the command; for a query the index of the version read
+//		Index  uint64 // log index of the command or, for a query, of the state that it read
 //		Code   Code
-//		Values []byte // OK: msgpack array of the returned values
-//		// Otherwise:
+//		Values []byte // for CodeOK: msgpack array of the return values
+//		// For any other code:
 //		Message   string
 //		Traceback string // script names and lines; empty when there is none
-//		Value     []byte // the value given to error(), msgpack; nil when it was just the message
+//		Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 //
-//		Times *Times // of a call that was to be measured, when it was
+//		Times *Times // latency breakdown, if it was requested and measured
 //	}
 //
 //	func (r Result) Err() error
 //
 //	type Times struct {
 //		Queue     int64 // from the request's arrival until it was in a log entry
-//		Replicate int64 // from then until a majority had that entry
+//		Replicate int64 // from then until a quorum had that entry
 //		Fsync     int64 // how long the leader's own write of the entry took
-//		Apply     int64 // from the end of Replicate until it was carried out
-//		Forward   int64 // at a node that is not the leader, and on the way between the two
+//		Apply     int64 // from the end of Replicate until the call was executed
+//		Forward   int64 // time on the forwarding node, and between it and the leader
 //	}
 type Result = command.Result
 
@@ -97,9 +97,9 @@ type Script = command.Script
 //
 //	type Object struct {
 //		Name      string
-//		Prototype string // the object whose methods it has; empty when it has its own
+//		Prototype string // the object that it inherits its methods from; empty if it has its own
 //		Version   int
-//		Script    string // name of the script that defines it; empty when no script does any more
+//		Script    string // name of the script that defines it; empty if no script does any more
 //		Doc       string
 //		Methods   []Method // sorted by name
 //	}
@@ -107,9 +107,9 @@ type Script = command.Script
 //	type Method struct {
 //		Name   string
 //		Kind   MethodKind
-//		Params []string // "..." last when it takes more
+//		Params []string // ends with "..." if the method is variadic
 //		Doc    string   // its --- comment, lines joined by \n
-//		Line   int      // of the definition in the object's script
+//		Line   int      // line of the definition in the object's script
 //	}
 //
 //	type MethodKind uint8
@@ -138,7 +138,7 @@ type UserInfo = command.UserInfo
 //
 //	type TimerList struct {
 //		Pending uint64
-//		Failed  uint64 // kept; Timers may list fewer
+//		Failed  uint64 // failed timers that are retained; Timers may list fewer
 //		Evicted uint64 // failed timers that were dropped to make room for others
 //		Timers  []FailedTimer
 //	}
@@ -172,10 +172,10 @@ type MigrationList = command.MigrationList
 //
 //	type Migration struct {
 //		Object   string
-//		From, To uint64 // versions
-//		Steps    uint64 // that have succeeded
-//		Cursor   []byte // what the last of them returned, in msgpack
-//		Error    string // of the step that failed
+//		From, To uint64 // object versions
+//		Steps    uint64 // number of successful steps
+//		Cursor   []byte // return value of the last successful step, in msgpack
+//		Error    string // error of the failed step, if any
 //	}
 type Migration = command.Migration
 
@@ -195,7 +195,7 @@ type Migration = command.Migration
 //		DigestIndex   uint64
 //		Diverged      bool
 //		Version       string
-//		Machine       int    // of the semantics of scripts, in force
+//		Machine       int    // machine version in effect, which determines how scripts behave
 //		Durability    string // fsync, async, memory
 //		SnapshotIndex uint64
 //		LogFirst      uint64
@@ -204,75 +204,75 @@ type Migration = command.Migration
 //		Members       []Member
 //
 //		AgreedIndex uint64 // last index at which a majority of the voters had the same digest
-//		Undecided   bool   // voters differ, and no digest is that of a majority
+//		Undecided   bool   // the voters' digests differ and none has a majority
 //		Divergence  *Divergence
 //		Waits       string  // why the node has no cluster yet
-//		DiskFull    string  // why no calls are taken; empty while there is space
-//		Alarms      []Alarm // all that somebody has to look at, also of the fields above
+//		DiskFull    string  // why writes are refused; empty while there is disk space
+//		Alarms      []Alarm // everything that needs attention, including the conditions above
 //
 //		NotReady   string  // why clients should use another node
-//		CatchingUp bool    // it replays its log, or trails the leader's
-//		LagSeconds float64 // how long it has been behind
-//		LogMissing string  // which file of its data directory is gone
-//		Deploying  bool    // it has yet to deploy its startup files
+//		CatchingUp bool    // the node is replaying its log or lagging behind the leader
+//		LagSeconds float64 // how long the node has been lagging
+//		LogMissing string  // the file that is missing from the data directory
+//		Deploying  bool    // the node has not deployed its startup files yet
 //
-//		Arch     string // operating system and architecture, as linux/amd64
-//		ClockMs  int64  // the wall clock when the node answered, Unix time
-//		FilesMax int    // how many files its process may have open
+//		Arch     string // operating system and architecture, such as linux/amd64
+//		ClockMs  int64  // wall clock at the time of the response, in Unix time
+//		FilesMax int    // the process's limit on open files
 //
-//		Keys []string // marks of the cluster's keys that the node knows
+//		Keys []string // fingerprints of the cluster keys that the node has
 //
-//		ElectionTimeoutMs int64 // in force
+//		ElectionTimeoutMs int64 // election timeout in effect
 //
-//		MachineMax   int    // highest that its program runs; 0 stands for 1
+//		MachineMax   int    // highest machine version that the binary supports; 0 means 1
 //		UpgradeError string // why this leader's state machine refuses the upgrade
 //		FailedTimers int
 //		Migrating    int // objects whose stepwise migration is running
 //
-//		State *Usage // nil: the node has none yet, or is too old to report it
+//		State *Usage // nil if the node has no state yet, or is too old to report it
 //
-//		Memory []HolderUsage // its memory budget
+//		Memory []HolderUsage // the parts of the node's memory budget
 //
-//		Backup *BackupStatus // if it has a backup schedule
+//		Backup *BackupStatus // nil without a backup schedule
 //
-//		Calls *Calls // if asked for
+//		Calls *Calls // nil unless requested
 //	}
 //
 //	func (s *NodeStatus) Ready() bool
 //
 //	type Divergence struct {
-//		Count          uint64 // since the node started
+//		Count          uint64 // divergences since the node started
 //		After          uint64
 //		At             uint64
-//		OwnDigest      string // at At
+//		OwnDigest      string // the node's digest at index At
 //		MajorityDigest string
-//		HealedBy       uint64 // index of the snapshot that replaced the state; 0: none yet
+//		HealedBy       uint64 // index of the snapshot that replaced the state, or 0 if none has yet
 //	}
 //
 //	type Calls struct {
 //		Counts []CallCount
-//		// Dropped are the latencies of methods that gave their counters to others, as in
-//		// CallCount: with them the sum of all latencies never shrinks.
+//		// Dropped holds the latencies of methods whose counters were evicted, in the format of
+//		// CallCount.Latency. It keeps the total histogram from ever decreasing.
 //		Dropped []uint64
-//		Slowest []CallSample // of the last minute, slowest first
-//		Failed  []CallSample // the last ones, newest first
+//		Slowest []CallSample // slowest calls of the last minute, slowest first
+//		Failed  []CallSample // most recent failures, newest first
 //	}
 //
 //	type CallCount struct {
 //		Object string
 //		Method string
-//		Calls  uint64 // answered
-//		Failed uint64 // of them with an error
-//		// Latency has pairs of a bucket and the calls that took so long, from the
-//		// arrival of the request to the answer.
+//		Calls  uint64 // completed calls
+//		Failed uint64 // completed calls that returned an error
+//		// Latency is a histogram of the time from request to response, as (bucket, count)
+//		// pairs.
 //		Latency []uint64
 //	}
 //
 //	type CallSample struct {
 //		Object  string
 //		Method  string
-//		Micros  int64 // it took
-//		AgoMs   int64 // since its end
+//		Micros  int64 // duration of the call
+//		AgoMs   int64 // time since the call ended
 //		Code    string
 //		Message string
 //	}
@@ -285,9 +285,9 @@ type NodeStatus = wire.NodeStatus
 //		ID    string
 //		Addr  string
 //		Role  string // voter, learner, observer
-//		Alive bool   // gossip's opinion
+//		Alive bool   // according to gossip
 //
-//		RoundTripMs float64 // from the reporting node
+//		RoundTripMs float64 // measured from the reporting node
 //	}
 type Member = wire.MemberStatus
 
@@ -295,7 +295,7 @@ type Member = wire.MemberStatus
 //
 //	type Alarm struct {
 //		Name  string // such as disk_full
-//		Text  string // of the last time
+//		Text  string // describes the latest occurrence
 //		Count uint64
 //	}
 type Alarm = wire.Alarm
@@ -303,9 +303,9 @@ type Alarm = wire.Alarm
 // Usage is the size of the replicated state, its quota and its largest objects.
 //
 //	type Usage struct {
-//		Bytes   int64         // of objects and timers
-//		Quota   int64         // the setting state_bytes; 0: none
-//		Objects []ObjectUsage // the largest, in descending order
+//		Bytes   int64         // total size of objects and timers
+//		Quota   int64         // the state_bytes setting; 0 if there is no quota
+//		Objects []ObjectUsage // the largest objects, in descending order of size
 //	}
 //
 //	type ObjectUsage struct {
@@ -319,7 +319,7 @@ type Usage = wire.Usage
 //	type HolderUsage struct {
 //		Name  string
 //		Bytes int64
-//		Limit int64  // 0: none
+//		Limit int64  // 0 if unlimited
 //		Shed  uint64 // items that were refused or evicted
 //	}
 type HolderUsage = wire.HolderUsage
@@ -329,13 +329,13 @@ type HolderUsage = wire.HolderUsage
 //	type BackupStatus struct {
 //		Location string
 //		Index    uint64
-//		Verified bool // false if it was only seen in the store, after all nodes restarted
+//		Verified bool // false if it was only found in the store after all nodes restarted
 //
-//		// Unix times: when it was taken, and when it was last found to hold the current state.
+//		// When the backup was taken and when it was last confirmed to be current, in Unix time.
 //		TakenMs   int64
 //		CheckedMs int64
 //
-//		// The time since those two, by the clock of the reporting node.
+//		// The time elapsed since TakenMs and CheckedMs, by the reporting node's clock.
 //		AgeSeconds        float64
 //		CheckedAgeSeconds float64
 //	}

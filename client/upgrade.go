@@ -12,7 +12,8 @@ type UpgradeBlocker struct {
 	Why  string `json:"why"`
 }
 
-// addMachine adds what the members report of the state machine: answers[i] is of members[i].
+// addMachine fills in the state machine's fields, where answers[i] is the status of
+// members[i].
 func (s *Status) addMachine(members []Member, answers []*timed) {
 	highest := 0
 	for _, a := range answers {

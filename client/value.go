@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// valueDepthMax bounds the nesting of arguments; it also ends a map or slice
-// that contains itself. The machine's own limit is lower than the codec's.
+// valueDepthMax limits the nesting of arguments, which also stops cyclic maps and slices.
+// The state machine's own limit is lower than the codec's.
 const valueDepthMax = 128
 
 // EncodeArgs encodes arguments as Call does: an array of values.
@@ -30,7 +30,7 @@ func EncodeQuery(object, method string, args ...any) ([]byte, error) {
 	return appendCallArgs(command.AppendQuery(make([]byte, 0, callBytes), object, method, []byte{}), args)
 }
 
-// callBytes is enough for most calls, which are encoded with one allocation then.
+// callBytes is an initial capacity that lets most calls be encoded with one allocation.
 const callBytes = 64
 
 func appendArgs(b []byte, args []any) ([]byte, error) {
@@ -84,8 +84,8 @@ func hasHole(r *codec.Reader) bool {
 	return false
 }
 
-// appendValue appends one value in its canonical encoding. The types are those of
-// the package comment.
+// appendValue appends the canonical encoding of v. The package comment lists the supported
+// types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > valueDepthMax {
 		return nil, fmt.Errorf("nested deeper than %d", valueDepthMax)
@@ -123,15 +123,14 @@ func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	return nil, fmt.Errorf("a value of Go type %s can't be sent", v.Type())
 }
 
-// inexact refuses what a float64 can't hold: silently another number would be
-// stored.
+// inexact returns the error for an integer that a float64 would silently round.
 func inexact(n any) error {
 	return fmt.Errorf("%d is not exactly representable as a Lua number (a 64-bit float); send it as a string", n)
 }
 
 func appendSequence(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if v.Type().Elem().Kind() == reflect.Uint8 {
-		if v.Kind() == reflect.Array { // only the bytes of a variable can be had
+		if v.Kind() == reflect.Array { // Bytes requires an addressable array
 			p := reflect.New(v.Type()).Elem()
 			p.Set(v)
 			v = p
@@ -148,18 +147,18 @@ func appendSequence(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	return b, nil
 }
 
-// A pair of a map on its way out.
+// A pair is an encoded map entry with its sort key.
 type pair struct {
 	rank   int // booleans, then numbers, then strings
 	number float64
-	key    []byte // encoded; for a string without its head
+	key    []byte // the encoded key; for a string, only its contents
 	whole  []byte // key and value, encoded
 }
 
-// appendMap sorts as pairs does in scripts: booleans, numbers ascending, strings
-// bytewise.
+// appendMap appends a map in the order of Lua's pairs: booleans, then numbers ascending,
+// then strings bytewise.
 func appendMap(b []byte, v reflect.Value, depth int) ([]byte, error) {
-	if v.Type() == reflect.TypeFor[map[string]any]() && v.CanInterface() { // what decoding yields: several times faster
+	if v.Type() == reflect.TypeFor[map[string]any]() && v.CanInterface() { // fast path for the type that decoding produces
 		m := v.Interface().(map[string]any)
 		b = codec.AppendMapLen(b, len(m))
 		for _, k := range slices.Sorted(maps.Keys(m)) {
@@ -268,12 +267,11 @@ func readValue(r *codec.Reader, depth int) any {
 	case codec.KindMap:
 		return readMap(r, depth)
 	}
-	r.Raw() // nil, or says what is wrong
+	r.Raw() // consumes a nil, or records the decoding error
 	return nil
 }
 
-// readMap gives a map[string]any when all keys are strings, else a
-// map[any]any.
+// readMap returns a map[string]any if all keys are strings, and a map[any]any otherwise.
 func readMap(r *codec.Reader, depth int) any {
 	n := r.MapLen()
 	named := make(map[string]any, min(n, 64))

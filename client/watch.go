@@ -14,40 +14,42 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// aliveTimeout is for how long a node that is watched may say nothing: a quiet
-// one says every second that it lives.
+// aliveTimeout is how long a watch waits for any frame. An idle node sends one every
+// second.
 const aliveTimeout = 5 * time.Second
 
 // TopicAll watches the events of all topics.
 const TopicAll = "*"
 
-// WatchOptions say what to watch: an object's state, a place below it, or a topic.
+// WatchOptions select what to watch: an object's state, a path in it, or a topic.
 type WatchOptions struct {
 	Object string
-	Path   []any // keys below the object's state; none: all of it
+	Path   []any // keys below the object's state; empty for the whole state
 
-	Topic string // instead of an object: what calls emit
-	// Resume begins with the events after the log index From, which the cluster
-	// must still keep, instead of with the next one. Of a place it makes no
-	// difference but that From must not be ahead of the log: the value that the
-	// watch begins with has all changes in it.
+	Topic string // watch the events of this topic instead of an object
+	// Resume starts with the events after log index From instead of the next event. The
+	// cluster must still retain them. For a path, Resume only checks that From is not ahead
+	// of the log, because the initial value already includes all earlier changes.
 	Resume bool
 	From   uint64
-	// AfterEvent, if it is not 0, begins with the events after the one with this Seq
-	// instead: one call can emit several at its index.
+	// AfterEvent, if not 0, starts after the event with this Seq instead. It is more
+	// precise than From, since one call can emit several events at the same index.
 	AfterEvent uint64
 
-	// OnStart, if set, is called once, when the watch has begun: it tells all that happens
-	// after the index. seq is that of the last event of a topic up to there.
+	// OnStart, if set, is called once when the watch has started. The watch yields
+	// everything after index. For a topic, seq is the sequence number of the last event up
+	// to that index.
 	OnStart func(index, seq uint64)
-	// Timeout is for how long no node may be there to watch, 0: that of the client.
+	// Timeout is how long the watch may be without a usable node. The default is
+	// Config.Timeout.
 	Timeout time.Duration
-	// OnOutage, if set, is called when that time is over, once in an outage, and a watch
-	// that has begun goes on. Without it the watch ends then.
+	// OnOutage, if set, is called once per outage when Timeout expires, and a watch that
+	// has started keeps retrying. If OnOutage is nil, the watch fails instead.
 	OnOutage func(why error)
 
-	// The remaining options are what a [Mirror] is built on. They need a node of this release
-	// or a later one; with an older one, OnProgress is never called and UntilDropped fails.
+	// The remaining options are the building blocks of a [Mirror]. They require a node
+	// newer than release 0.2; with an older one, OnProgress is never called and
+	// UntilDropped fails.
 
 	// OnProgress, if set, is called between events: once the watch has begun, then at every
 	// Heartbeat (default 1s, at least 100ms) while the node is current, and when Sync requests it.
@@ -58,17 +60,17 @@ type WatchOptions struct {
 	UntilDropped bool
 }
 
-// WatchKind says what a WatchEvent is.
+// WatchKind is the kind of a WatchEvent.
 type WatchKind uint8
 
 // Kinds of a WatchEvent.
 const (
-	WatchValue   WatchKind = iota + 1 // the whole Value at Index, in JSON "picture"; what was told before is out of date
+	WatchValue   WatchKind = iota + 1 // the whole Value at Index, replacing all earlier updates; "picture" in JSON
 	WatchChanged                      // the Changes that one call made at Index
 	WatchEmitted                      // an Event of the topic
-	// WatchLagged says that the watch took too long to be told all: changes from
-	// Index on are left out. Of a place its whole value follows, of a topic nothing is
-	// lost: the events follow.
+	// WatchLagged means that the watch fell behind and the node skipped changes from Index
+	// on. For a path, the whole value follows. For a topic nothing is lost: the skipped
+	// events follow.
 	WatchLagged
 )
 
@@ -76,30 +78,30 @@ func (k WatchKind) String() string {
 	return [...]string{"", "picture", "change", "event", "lagged"}[k]
 }
 
-// WatchEvent is what a watch sees.
+// WatchEvent is one update from a watch.
 type WatchEvent struct {
 	Kind    WatchKind
-	Index   uint64 // in the log
-	Value   any    // of a WatchValue; nil: nothing is there
+	Index   uint64 // log index
+	Value   any    // for WatchValue; nil if the path has no value
 	Changes []Change
 	Event   Event
 }
 
-// Change is one place that a call has given another value.
+// Change is a new value that a call has stored at one path.
 type Change struct {
-	Path    []any // keys below what is watched; none: all of it
+	Path    []any // relative to the watched path; empty if the whole value changed
 	Value   any
-	Removed bool // nothing is there any more
+	Removed bool // the entry was deleted
 }
 
-// Event was emitted by a method.
+// Event is an event emitted by a method.
 type Event struct {
-	Seq           uint64 // 1, 2, ... in the order of all events of the cluster
+	Seq           uint64 // cluster-wide sequence number, starting at 1
 	Object, Topic string
 	Values        []any
 }
 
-// errStop ends a watch whose user has had enough.
+// errStop ends a watch when the caller breaks out of the loop.
 var errStop = errors.New("stopped")
 
 // Watch returns an iterator over the changes at a state path, or the events of a topic. For a
@@ -148,7 +150,8 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 	}
 }
 
-// watch runs a watch until it fails. start, if not nil, is where that of a topic has begun.
+// watch runs a watch until it fails. If start is not nil, it is the position of a topic
+// watch that has already started.
 func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yield func(WatchEvent) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -164,28 +167,30 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yie
 	return w.run(ctx)
 }
 
-// watch is a Watch that runs.
+// watch is the state of a running Watch.
 type watch struct {
 	c     *Client
 	o     WatchOptions
 	spec  wire.Watch
 	mode  Mode
 	began bool
-	blind bool // OnOutage was called since a node was lost
+	blind bool // OnOutage has been called for the current outage
 	yield func(WatchEvent) error
-	last  string    // address that was asked last
-	again bool      // the same node is to be asked first
-	seen  uint64    // last index that was told
-	live  time.Time // when frames began to follow
-	// The watch was known to be current at this time, elapsed after the last request.
+	last  string    // most recently used address
+	again bool      // reconnect to the same node first
+	seen  uint64    // highest index that has been yielded
+	live  time.Time // when the node started streaming frames
+	// current is when the watch was last known to be current, and elapsed is the node's
+	// measure of the time from the last request until then.
 	current time.Time
 	elapsed time.Duration
-	since   time.Time // when a node was lost, or the watch began
-	// answered: the node that was asked last has, and not only refused the connection.
+	since   time.Time // when the watch started or last heard from a node
+	// answered is set if the last node responded to the request, as opposed to refusing the
+	// connection.
 	answered bool
 
 	slow        bool          // the last response took more than two heartbeats
-	repeatAfter time.Duration // how long a slow request is kept
+	repeatAfter time.Duration // how long to tolerate a delayed request before resubscribing
 }
 
 func (w *watch) prepare() error {
@@ -205,7 +210,7 @@ func (w *watch) prepare() error {
 	if o.OnProgress != nil || o.Topic != "" { // progress keeps the cursor of a quiet topic from expiring
 		w.spec.HeartbeatMs = uint64(millis(cmp.Or(max(o.Heartbeat, 0), time.Second)))
 	}
-	if o.OnProgress != nil { // the first progress rests on the read
+	if o.OnProgress != nil { // the first progress report relies on this read being current
 		w.mode = Linearizable
 	}
 	if o.Topic != "" {
@@ -222,7 +227,7 @@ func (w *watch) prepare() error {
 	return err
 }
 
-// run watches at one node after the other.
+// run runs the watch, failing over from node to node.
 func (w *watch) run(ctx context.Context) error {
 	var backoff Backoff
 	for first := true; ; first = false {
@@ -244,14 +249,14 @@ func (w *watch) run(ctx context.Context) error {
 				w.o.OnOutage(err)
 			}
 		}
-		// The first try after a loss is made at once. But a node that takes watches and ends
-		// them must not be asked in a loop.
+		// Reconnect immediately after losing a watch that lasted. Otherwise back off, or a
+		// node that accepts watches and ends them would cause a busy loop.
 		if first || w.live.After(live) && w.since.Sub(w.live) > reconnectMax {
 			backoff = Backoff{}
 			continue
 		}
 		pause := jitter(backoff.Next())
-		if !w.blind { // the outage is reported in time
+		if !w.blind { // don't delay the report of the outage
 			pause = min(pause, w.o.Timeout-time.Since(w.since))
 		}
 		if !w.c.pause(ctx, pause) {
@@ -260,8 +265,8 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// final tells whether another node would say the same. One that refuses the
-// connection speaks for itself only.
+// final reports whether every node would return the same error. A refused connection says
+// nothing about other nodes.
 func (w *watch) final(err error) bool {
 	e := (*Error)(nil)
 	w.c.mu.Lock()
@@ -269,7 +274,7 @@ func (w *watch) final(err error) bool {
 	return w.c.denied != nil && err == w.c.denied || errors.As(err, &e) && (e.Code != CodeDenied || w.answered) && e.Code.Retry() == command.Never
 }
 
-// atNode watches at one node until that ends. Its error is never nil.
+// atNode runs the watch on one node until it fails. It never returns nil.
 func (w *watch) atNode(ctx context.Context) error {
 	w.answered = false
 	k, err := w.connect(ctx)
@@ -291,8 +296,8 @@ func (w *watch) atNode(ctx context.Context) error {
 	}
 }
 
-// connect finds a node: the one that the client uses, and after a loss the one
-// behind that which was asked last.
+// connect dials the client's current node first or, after a failure, the next address after
+// the one used last.
 func (w *watch) connect(ctx context.Context) (*conn, error) {
 	c := w.c
 	c.mu.Lock()
@@ -316,9 +321,9 @@ func (w *watch) connect(ctx context.Context) (*conn, error) {
 	return k, err
 }
 
-// ask sends the request and takes the answer. live says that frames follow.
+// ask sends the watch request and handles the response. live reports whether frames follow.
 func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
-	timeout := max(w.o.Timeout/tryPart, tryMin) // then another node is asked
+	timeout := max(w.o.Timeout/tryPart, tryMin) // leave time to try another node
 	k.quietMax = timeout + graceMax
 	spec := w.spec
 	if k.node.Version < wire.WatchOptionsSince {
@@ -352,7 +357,7 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	if err := res.Err(); err != nil {
 		return false, err
 	}
-	// From now on the watch must not go back, whatever the client's mode is.
+	// A later subscription must not go back in time, whatever the client's mode.
 	w.mode = Linearizable
 	if w.o.Topic != "" {
 		if live, err = w.replay(res); live {
@@ -409,7 +414,7 @@ func (w *watch) nextPage(k *conn) ([]byte, error) {
 	return page, err
 }
 
-// replay tells the kept events of an answer.
+// replay yields the retained events in a response.
 func (w *watch) replay(res command.Result) (live bool, err error) {
 	r, err := wire.DecodeReplay(res.Values)
 	if err != nil {
@@ -424,7 +429,7 @@ func (w *watch) replay(res command.Result) (live bool, err error) {
 	return r.Live, nil
 }
 
-// event tells an event and remembers it: the watch goes on behind it.
+// event yields an event and advances the resume position past it.
 func (w *watch) event(e wire.Event) error {
 	values, err := DecodeValues(e.Values)
 	if err != nil {
@@ -437,7 +442,7 @@ func (w *watch) event(e wire.Event) error {
 	return w.yield(WatchEvent{Kind: WatchEmitted, Index: e.Index, Event: Event{e.Seq, e.Object, e.Topic, values}})
 }
 
-// follow tells what happens until the node ends the watch or is lost.
+// follow yields updates until the node ends the watch or the connection fails.
 func (w *watch) follow(k *conn, id uint64) error {
 	k.quietMax = aliveTimeout
 	for {
@@ -462,7 +467,7 @@ func (w *watch) follow(k *conn, id uint64) error {
 			}
 		case wire.FrameProgress:
 			err = w.progress(frame)
-		case wire.FrameReply: // to a Sync
+		case wire.FrameReply: // response to a Sync request
 		case wire.FrameWatchEnd:
 			return w.over(frame)
 		case wire.FrameRefuse:
@@ -477,7 +482,7 @@ func (w *watch) follow(k *conn, id uint64) error {
 	}
 }
 
-// changed tells what one call did.
+// changed yields the changes made by one call.
 func (w *watch) changed(frame []byte) error {
 	_, index, changes, err := wire.DecodeChange(frame)
 	if err != nil {
@@ -500,7 +505,7 @@ func (w *watch) changed(frame []byte) error {
 	return w.yield(e)
 }
 
-// over handles the last frame of a watch. Its error is never nil.
+// over handles the last frame of a watch. It never returns nil.
 func (w *watch) over(frame []byte) error {
 	end, err := wire.DecodeWatchEnd(frame)
 	if err != nil {

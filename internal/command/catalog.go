@@ -9,15 +9,15 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// CatalogQuery requests a description whose size follows the number of prototypes. It has
-// the scripts, the objects that they define, the named objects, and the first Others of
-// the remaining ones.
+// CatalogQuery requests a description whose size depends on the number of prototypes, not
+// instances. It contains the scripts, the objects that they define, the objects in Names,
+// and the first Others of the remaining objects.
 type CatalogQuery struct {
 	// Since, unless 0, makes the result empty if nothing was deployed, created or dropped
 	// after that index.
 	Since uint64
-	// Code is that of an earlier result. If it is still current, the description has only
-	// the named objects.
+	// Code is the Code of an earlier result. If it is still current, the description
+	// contains only the objects in Names.
 	Code   uint64
 	Others int
 	Names  []string
@@ -29,7 +29,6 @@ const AllObjects = math.MaxInt32
 // catalogNamesMax bounds CatalogQuery.Names.
 const catalogNamesMax = 64
 
-// AppendCatalogQuery appends a Catalog query.
 func AppendCatalogQuery(b []byte, q CatalogQuery) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, queryLengths[Catalog]), uint64(Catalog), q.Since, q.Code, uint64(q.Others))
 	return appendStrings(b, q.Names)
@@ -46,9 +45,9 @@ func DecodeCatalogQuery(d *codec.Decoder) (CatalogQuery, error) {
 	return q, r.End()
 }
 
-// CatalogResult is the response to a Catalog query. Its values are
-// [code, partial, [object...], [script...]]. An object is as in a Description, or just
-// [name, prototype] if it differs from that prototype in nothing else.
+// CatalogResult is the response to a Catalog query. Its values are [code, partial,
+// [object...], [script...]]. An object is encoded as in a Description, or as just [name,
+// prototype] if all its other fields equal the prototype's.
 type CatalogResult struct {
 	Description
 	Code    uint64 // a hash of the scripts, never 0
@@ -70,7 +69,7 @@ func AppendCatalogResult(b []byte, c CatalogResult) []byte {
 	return appendScripts(b, c.Scripts)
 }
 
-// prototypes are the objects with methods of their own, by name.
+// prototypes returns the objects that define their own methods, by name.
 func (d *Description) prototypes() map[string]Object {
 	found := map[string]Object{}
 	for _, o := range d.Objects {
@@ -81,8 +80,8 @@ func (d *Description) prototypes() map[string]Object {
 	return found
 }
 
-// DecodeCatalogResult reads the values of a result that has some. Instances share the
-// Methods of their prototype.
+// DecodeCatalogResult decodes the values of a non-empty result. Instances share the Methods
+// of their prototype.
 func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	r := codec.NewReader(values)
 	r.Array(4)
@@ -113,8 +112,8 @@ func (o Object) Instance(name string) Object {
 	return o
 }
 
-// Unsupported reports whether err is how a node rejects a kind of query that it doesn't
-// know. To a user it says denied, so the error may also be a real denial.
+// Unsupported reports whether err is a node's rejection of an unknown query kind. Users get
+// CodeDenied in that case, so the error may also be a real denial.
 func Unsupported(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && (e.Code == CodeDenied || e.Code == CodeBadArgument && strings.Contains(e.Message, "query kind"))

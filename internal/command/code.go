@@ -2,51 +2,51 @@ package command
 
 import "fmt"
 
-// Code says how a command or query ended. The names are stable: scripts and
-// other programs compare them.
+// Code classifies the result of a command or query. The names are stable, because scripts
+// and other programs compare them.
 type Code uint8
 
 const (
 	CodeOK          Code = 0
 	CodeScript      Code = 1  // the method raised an error
-	CodeBudget      Code = 2  // a limit was hit
+	CodeBudget      Code = 2  // a resource limit was exceeded
 	CodeNotFound    Code = 3  // no such object or method
-	CodeBadArgument Code = 4  // arguments, script or command are not acceptable
-	CodeOverloaded  Code = 5  // a bounded queue is full, or the disk
-	CodeNoLeader    Code = 6  // no leader could be asked
-	CodeTimeout     Code = 7  // no answer in time
-	CodeDenied      Code = 8  // not allowed
-	CodeDiverged    Code = 9  // the asked replica is out of service
+	CodeBadArgument Code = 4  // invalid arguments, script or command
+	CodeOverloaded  Code = 5  // a bounded queue or the disk is full
+	CodeNoLeader    Code = 6  // no leader was reachable
+	CodeTimeout     Code = 7  // no response before the timeout
+	CodeDenied      Code = 8  // permission denied
+	CodeDiverged    Code = 9  // the replica is out of service
 	CodeClosed      Code = 10 // the node is stopping
-	CodeSession     Code = 11 // the session has expired or never was
-	CodeHappened    Code = 12 // the call happened before; its result was too large to be kept
-	CodeForgotten   Code = 13 // what came of this call of a session is no longer known
+	CodeSession     Code = 11 // the session has expired or never existed
+	CodeHappened    Code = 12 // the call has already run, and its result was too large to keep
+	CodeForgotten   Code = 13 // the result of this session call has been discarded
 	CodeMismatch    Code = 14 // the session has used this sequence number for a different request
 
 	// CodeStale is raised by a client's mirror that is not known to be current. No node sends it.
 	CodeStale Code = 255
 )
 
-// Outcome is what a caller knows of the effects of its call.
+// Outcome is what a caller knows about the effect of its call.
 type Outcome uint8
 
 const (
-	Unknown  Outcome = iota // it may have happened, or may still
-	Nothing                 // the call changed nothing; of a session: this try
-	Happened                // once
+	Unknown  Outcome = iota // the call may have run, or may still run
+	Nothing                 // the call had no effect; in a session, this covers only this attempt
+	Happened                // the call ran exactly once
 )
 
-// Retry says whether the same call may end otherwise if it is tried again.
+// Retry says whether and where retrying a call may give a different result.
 type Retry uint8
 
 const (
 	Never     Retry = iota
-	Anywhere        // later: other nodes would ask the same leader
-	Elsewhere       // at another node
+	Anywhere        // retry later; other nodes would reach the same leader
+	Elsewhere       // retry on another node
 )
 
-// codes is what each code means for a caller. After an outcome that is unknown
-// only what may happen twice, or is of a session, can be tried again.
+// codes defines what each code means for a caller. After an unknown outcome, only
+// idempotent requests and session calls may be retried.
 var codes = [...]struct {
 	name    string
 	outcome Outcome
@@ -63,7 +63,7 @@ var codes = [...]struct {
 	CodeDenied:      {"denied", Nothing, Never},
 	CodeDiverged:    {"diverged", Nothing, Elsewhere},
 	CodeClosed:      {"closed", Nothing, Elsewhere},
-	CodeSession:     {"session", Nothing, Never}, // but in a new session
+	CodeSession:     {"session", Nothing, Never}, // except in a new session
 	CodeHappened:    {"happened", Happened, Never},
 	CodeForgotten:   {"forgotten", Unknown, Never},
 	CodeMismatch:    {"mismatch", Nothing, Never},
@@ -79,15 +79,15 @@ func (c Code) String() string {
 	return fmt.Sprintf("code_%d", uint8(c))
 }
 
-// Outcome is what is known of the effects of a call that ended so.
+// Outcome returns what is known about the effect of a call that ended with c.
 func (c Code) Outcome() Outcome {
 	if int(c) < len(codes) {
 		return codes[c].outcome
 	}
-	return Unknown // of a later version
+	return Unknown // a code from a later release
 }
 
-// Retry says whether a further try may help.
+// Retry returns whether and where a retry may succeed.
 func (c Code) Retry() Retry {
 	if int(c) < len(codes) {
 		return codes[c].retry
@@ -95,22 +95,21 @@ func (c Code) Retry() Retry {
 	return Never
 }
 
-// Repeatable tells whether every call may be tried again after the code: this try did
-// nothing, and another may do more.
+// Repeatable reports whether the request had no effect and a retry may succeed.
 func (c Code) Repeatable() bool { return c.Outcome() == Nothing && c.Retry() != Never }
 
-// Settles tells whether the answer to a further try says what came of the call, whatever
-// an earlier try did that got no answer. The right to call, or the session, may have ended
-// after that one.
+// Settles reports whether a retry that ends with c determines the call's outcome, even if
+// an earlier attempt got no response. CodeDenied and CodeSession do not, because the
+// permission or the session may have ended after that attempt ran.
 func (c Code) Settles() bool { return c.Retry() == Never && c != CodeDenied && c != CodeSession }
 
-// Unsettled is the result of a call of which an earlier try got no answer, when the last
-// one ended with a code that doesn't settle it.
+// Unsettled returns the result of a call whose outcome is unknown because an earlier
+// attempt got no response. last is the error message of the final attempt.
 func Unsettled(last string) Result {
 	return Result{Code: CodeTimeout, Message: "an earlier attempt got no response, and the last one failed with: " + last + "; outcome unknown"}
 }
 
-// ParseCode finds the code of an error by its name.
+// ParseCode returns the error code with the given name.
 func ParseCode(name string) (Code, bool) {
 	for c := CodeScript; int(c) < len(codes); c++ {
 		if codes[c].name == name {

@@ -1,9 +1,8 @@
-// Package command is what a client asks of the cluster, as bytes: commands,
-// which go through the log, queries, which don't, and results. The bytes of a
-// command that a client has encoded go unchanged through the nodes into the log
-// and to the machine of every replica.
+// Package command encodes and decodes commands, which go through the log, queries, which
+// don't, and their results. A command that a client has encoded passes unchanged through
+// the nodes and the log to the state machine of every replica.
 //
-// docs/FORMATS.md has the byte tables.
+// docs/FORMATS.md specifies the encodings.
 package command
 
 import (
@@ -15,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Kind of a command in the log.
+// Kind is the kind of a log command. In the layouts below, serial is the sequence number.
 type Kind uint8
 
 const (
@@ -25,16 +24,15 @@ const (
 	Drop    Kind = 4 // [4, session, serial, object]
 	Setting Kind = 5 // [5, session, serial, name, value]
 	Tick    Kind = 6 // [6, 0, 0] proposed by a leader when a replicated timer is due
-	Open    Kind = 7 // [7, 0, 0] opens a session; its id is the one value of the result
+	Open    Kind = 7 // [7, 0, 0] opens a session and returns its id
 	// Upgrade is 8, see below.
-	SetUser Kind = 9 // [9, session, serial, name, public key, node key, [right...]]; without keys: removes the user
+	SetUser Kind = 9 // [9, session, serial, name, public key, node key, [permission...]]; empty keys remove the user
 	// By is 10, see below.
-	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips what a later one has replaced
+	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips scripts replaced by a later deploy
 	Timers  Kind = 12 // [12, session, serial, action, id]: retries or discards failed timers
 	Replace Kind = 13 // [13, session, serial, [[name, source]...], [[name, hash]...]]: a Deploy, if the deployed scripts have these hashes
 )
 
-// String names the command in the log.
 func (k Kind) String() string {
 	if name, ok := kindNames[k]; ok {
 		return name
@@ -53,8 +51,8 @@ func (k Kind) Deploys() bool { return k == Deploy || k == Startup || k == Replac
 // Warning is the prefix of the lines in a deploy's report that need attention.
 const Warning = "warning: "
 
-// Since is the first machine version that has commands of this kind. To earlier versions
-// they are unreadable, so a leader must not propose them.
+// Since returns the first machine version that supports k. Earlier versions cannot decode
+// the command, so a leader must not propose it to them.
 func (k Kind) Since() int {
 	switch {
 	case k == Replace:
@@ -65,17 +63,17 @@ func (k Kind) Since() int {
 	return 1
 }
 
-// QueryKind of a question that reads one version of the state.
+// QueryKind is the kind of a query, which reads a single version of the state.
 type QueryKind uint8
 
 const (
 	Query      QueryKind = 1 // [1, object, method, [arg...]]: a query method
 	Get        QueryKind = 2 // [2, object, [key...]]: the value at a path under the object's state
-	Describe   QueryKind = 3 // [3]: objects, methods, documentation, sources (see Description); [3, index]: nothing, if that is as it was then
+	Describe   QueryKind = 3 // [3]: objects, methods, documentation, sources (see Description); [3, index]: empty if unchanged since index
 	Settings   QueryKind = 4 // [4]: the replicated settings (see SettingInfo)
 	Explain    QueryKind = 5 // [5, object, method, [arg...]]: what the call would do (see Explanation)
-	Keys       QueryKind = 6 // [6, object, [key...], prefix]: the first text keys at the path that begin so
-	Users      QueryKind = 7 // [7]: who may log in (see UserInfo)
+	Keys       QueryKind = 6 // [6, object, [key...], prefix]: the first string keys at the path that have the prefix
+	Users      QueryKind = 7 // [7]: the users (see UserInfo)
 	ListTimers QueryKind = 8 // [8]: counts of timers, and the failed ones (see TimerList)
 
 	Page        QueryKind = 9  // some entries of the table at a path (see PageQuery)
@@ -89,23 +87,23 @@ const (
 	Deployments QueryKind = 15 // [15, with previous sources]: the last deploy of each script (see Deployment)
 )
 
-// Head is what every command starts with: [kind, session, serial, ...], or in a
-// session [kind, session, serial, acked, ...], one field more. Without that field
-// session and serial have no effect; scripts see the session as caller().
+// Head is the header of a command: [kind, session, serial, ...], or in a session [kind,
+// session, serial, acked, ...]. Without acked, the command is not deduplicated; scripts
+// still see the session as caller().
 type Head struct {
 	Kind    Kind
 	Session uint64
 	Serial  uint64
-	// In says whether the command is one of a session: it happens once however
-	// often it is in the log.
+	// In is set if the command belongs to a session, and so runs once no matter how often
+	// it appears in the log.
 	In bool
-	// Acked is the highest serial up to which the client has, or no longer wants,
-	// all answers. Their results are forgotten.
+	// Acked is the sequence number up to which the client has received or abandoned all
+	// responses. The state machine discards those results.
 	Acked uint64
 }
 
-// SessionWindow bounds the calls of a session between the oldest that has no answer and
-// the newest: the machine refuses more, and clients hold them back.
+// SessionWindow limits the distance between a session's oldest unacknowledged call and its
+// newest. The state machine rejects calls beyond it, so clients hold them back.
 const SessionWindow = 1024
 
 // Script is one file of a deploy. Name is the script's name without a path.
@@ -134,7 +132,6 @@ func appendArgs(b, args []byte) []byte {
 	return append(b, args...)
 }
 
-// AppendDeploy appends a deploy of scripts.
 func AppendDeploy(b []byte, session, serial uint64, scripts []Script) []byte {
 	return appendScripts(appendHead(b, 4, Head{Kind: Deploy, Session: session, Serial: serial}), scripts)
 }
@@ -153,27 +150,28 @@ func appendScripts(b []byte, scripts []Script) []byte {
 	return b
 }
 
-// AppendCreate appends the creation of an object with the methods of another.
+// AppendCreate appends a command that creates an object with the methods of prototype.
 func AppendCreate(b []byte, session, serial uint64, object, prototype string) []byte {
 	b = appendHead(b, 5, Head{Kind: Create, Session: session, Serial: serial})
 	b = codec.AppendString(b, object)
 	return codec.AppendString(b, prototype)
 }
 
-// AppendDrop appends the removal of an object and its state.
+// AppendDrop appends a command that removes an object and its state.
 func AppendDrop(b []byte, session, serial uint64, object string) []byte {
 	b = appendHead(b, 4, Head{Kind: Drop, Session: session, Serial: serial})
 	return codec.AppendString(b, object)
 }
 
-// AppendSetting appends the change of a replicated setting.
+// AppendSetting appends a command that changes a replicated setting.
 func AppendSetting(b []byte, session, serial uint64, name string, value float64) []byte {
 	b = appendHead(b, 5, Head{Kind: Setting, Session: session, Serial: serial})
 	b = codec.AppendString(b, name)
 	return codec.AppendNumber(b, value)
 }
 
-// AppendSetUser appends the change of a user; nil keys remove it.
+// AppendSetUser appends a command that creates or replaces a user, or with nil keys removes
+// one.
 func AppendSetUser(b []byte, session, serial uint64, name string, public, node []byte, rights []string) []byte {
 	b = appendHead(b, lengths[SetUser], Head{Kind: SetUser, Session: session, Serial: serial})
 	b = codec.AppendBytes(codec.AppendBytes(codec.AppendString(b, name), public), node)
@@ -188,26 +186,25 @@ func appendStrings(b []byte, texts []string) []byte {
 	return b
 }
 
-// AppendTick appends a tick.
 func AppendTick(b []byte) []byte { return appendHead(b, 3, Head{Kind: Tick}) }
 
-// AppendOpen appends the opening of a session.
+// AppendOpen appends a command that opens a session.
 func AppendOpen(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open}) }
 
-// CanBeIn tells whether a command can be made one of a session: it is one that a client
-// sends, and in no session yet.
+// CanBeIn reports whether the command can be added to a session: it is of a kind that
+// allows this, and has no session yet.
 func (h Head) CanBeIn() bool { return !h.In && h.Session == 0 && h.Kind != Tick && h.Kind != Open }
 
-// HeadBytesMax is the most that AppendHeadIn appends.
+// HeadBytesMax is the maximum number of bytes that AppendHeadIn appends.
 const HeadBytesMax = 1 + 1 + 3*9
 
-// AppendHeadIn appends the head of a command of a session. The fields that Split returns
-// are to follow.
+// AppendHeadIn appends the header of a session command. The caller then appends the fields
+// returned by Split.
 func AppendHeadIn(b []byte, kind Kind, session, serial, acked uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, lengths[kind]+1), uint64(kind), session, serial, acked)
 }
 
-// AppendIn appends an encoded command as one of a session; see Head.CanBeIn.
+// AppendIn appends an encoded command with a session header; see Head.CanBeIn.
 func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
 	h, fields, err := Split(cmd)
 	if err != nil || h.In {
@@ -216,10 +213,10 @@ func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
 	return append(AppendHeadIn(b, h.Kind, session, serial, acked), fields...)
 }
 
-// lengths of the command arrays by kind, for commands in no session.
+// lengths holds the array length of each kind of command outside a session.
 var lengths = [...]int{Call: 6, Deploy: 4, Create: 5, Drop: 4, Setting: 5, Tick: 3, Open: 3, SetUser: 7, Startup: 5, Timers: 5, Replace: 5}
 
-// DecodeHead reads the head of a command; d is left at the field after it.
+// DecodeHead decodes a command's header and leaves d at the next field.
 func DecodeHead(d *codec.Decoder) (Head, error) {
 	r := d.Reader()
 	n, k := r.Len(), r.Uint()
@@ -236,7 +233,7 @@ func DecodeHead(d *codec.Decoder) (Head, error) {
 	return h, r.Err()
 }
 
-// Split returns the head of a command and the encoded fields behind it.
+// Split returns a command's header and the encoded fields after it.
 func Split(cmd []byte) (h Head, fields []byte, err error) {
 	d := codec.NewDecoder(cmd)
 	if h, err = DecodeHead(&d); err != nil {
@@ -245,7 +242,8 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 	return h, cmd[d.Offset():], nil
 }
 
-// queryLengths of the arrays by kind. A Describe may have one field more.
+// queryLengths holds the array length of each kind of query. Describe may have one more
+// field.
 var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
@@ -262,7 +260,7 @@ func DecodeQueryKind(d *codec.Decoder) (QueryKind, error) {
 	return QueryKind(k), nil
 }
 
-// AppendQuery appends a call of a query method; args as for AppendCall.
+// AppendQuery appends a call to a query method. args is as for AppendCall.
 func AppendQuery(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Query, object, method, args)
 }
@@ -282,23 +280,23 @@ func AppendGet(b []byte, object string, keys []byte) []byte {
 	return appendArgs(b, keys)
 }
 
-// AppendDescribe appends a question for the description of all objects.
+// AppendDescribe appends a query for the description of all objects.
 func AppendDescribe(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(Describe))
 }
 
-// AppendDescribeSince appends the same question for a caller that has the answer as of an
-// index, not 0: there are no values if nothing has changed since.
+// AppendDescribeSince is like AppendDescribe, but the result has no values if nothing has
+// changed since index, which must not be 0.
 func AppendDescribeSince(b []byte, index uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Describe), index)
 }
 
-// AppendCancel appends the cancellation of a query, by the id of its request.
+// AppendCancel appends a query that cancels the query with the given request id.
 func AppendCancel(b []byte, request uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Cancel), request)
 }
 
-// DecodeCancel returns the request of a cancellation; ok says whether query is one.
+// DecodeCancel returns the request id in a Cancel query. ok is false for any other query.
 func DecodeCancel(query []byte) (request uint64, ok bool) {
 	if len(query) < 2 || query[1] != byte(Cancel) {
 		return 0, false
@@ -308,34 +306,33 @@ func DecodeCancel(query []byte) (request uint64, ok bool) {
 	return request, r.End() == nil
 }
 
-// AppendSettings appends a question for the replicated settings.
 func AppendSettings(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(Settings))
 }
 
-// AppendUsers appends a question for those who may log in.
 func AppendUsers(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(Users))
 }
 
-// The data of a log entry that carries commands: a batch.
+// A batch is the data of a log entry that carries commands:
 //
 //	[version 1, clock in ms, seed, n] followed by n binaries, one command each
 const (
 	batchVersion = 1
-	// BatchHeadBytesMax is the most that AppendBatchHead appends.
+	// BatchHeadBytesMax is the maximum number of bytes that AppendBatchHead appends.
 	BatchHeadBytesMax = 1 + 1 + 9 + 9 + 5
 )
 
-// BatchHead says when the leader made the batch, and seeds its randomness.
+// BatchHead is the header of a batch. It supplies the time and the random seed for its
+// commands.
 type BatchHead struct {
-	Clock int64  // leader's clock, milliseconds since 1970; the log clock is the highest seen so far
-	Seed  uint64 // drawn by the leader
+	Clock int64  // the leader's clock in Unix milliseconds; the log clock is the highest seen so far
+	Seed  uint64 // chosen at random by the leader
 	Count int    // number of commands; equals the entry's Span
 }
 
-// AppendBatchHead appends the head of a batch; AppendBytes of each command is to
-// follow.
+// AppendBatchHead appends a batch header. The caller then appends each command with
+// codec.AppendBytes.
 func AppendBatchHead(b []byte, h BatchHead) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, batchVersion)
@@ -343,11 +340,10 @@ func AppendBatchHead(b []byte, h BatchHead) []byte {
 	return codec.AppendUints(b, h.Seed, uint64(h.Count))
 }
 
-// clockMax is far in the future, and what the machine adds to it is still a whole number in
-// a float64.
+// clockMax is far in the future, yet low enough that the state machine can add delays to it
+// without losing float64 precision.
 const clockMax = 1 << 50
 
-// DecodeBatchHead reads the head of a batch.
 func DecodeBatchHead(d *codec.Decoder) (BatchHead, error) {
 	r := d.Reader()
 	r.Array(4)
@@ -366,17 +362,17 @@ func DecodeBatchHead(d *codec.Decoder) (BatchHead, error) {
 	return h, r.Err()
 }
 
-// Upgrade raises the version of the machine: [8, version]. A leader proposes it
-// once every member's build runs that version, as one that doesn't has to stop.
-// DecodeHead doesn't read it, so what clients send can't be one.
+// Upgrade raises the machine version: [8, version]. A leader proposes it only once every
+// member supports that version, because a member that doesn't has to stop. DecodeHead
+// rejects it, so clients cannot send one.
 const Upgrade Kind = 8
 
-// AppendUpgrade appends an upgrade.
 func AppendUpgrade(b []byte, version int) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Upgrade), uint64(version))
 }
 
-// DecodeUpgrade returns the version of an upgrade; ok says whether cmd is one.
+// DecodeUpgrade returns the version in an Upgrade command. ok is false for any other
+// command.
 func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 	r := codec.NewReader(cmd)
 	r.Array(2)
@@ -385,27 +381,27 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 	return version, r.End() == nil
 }
 
-// By is a command with the login of the user who sent it: [10, login, command binary].
-// The leader writes it, with the login that the user's node has put into the request.
-// DecodeHead doesn't read it, so that nobody can send one under another name. A command
-// without it is of a member, or of somebody with the cluster's key.
+// By wraps a command with the login of the user who sent it: [10, login, command binary].
+// The leader adds the wrapper, using the login that the user's node put in the request.
+// DecodeHead rejects it, so a client cannot impersonate another user. An unwrapped command
+// comes from a member or a holder of the cluster key.
 const By Kind = 10
 
-// UserOf is the name in a login, which access.User.Login has made.
+// UserOf returns the user name in a login created by access.User.Login.
 func UserOf(login string) string {
 	name, _, _ := strings.Cut(login, ":")
 	return name
 }
 
-// AppendBy appends a command of a user.
+// AppendBy appends cmd wrapped in a By command.
 func AppendBy(b []byte, login string, cmd []byte) []byte {
 	b = slices.Grow(b, 16+len(login)+len(cmd))
 	b = codec.AppendUint(codec.AppendArrayLen(b, 3), uint64(By))
 	return codec.AppendBytes(codec.AppendString(b, login), cmd)
 }
 
-// DecodeBy splits a command of the log into its user's login, empty if it is of none,
-// and what the user sent.
+// DecodeBy unwraps a By command. For any other command it returns an empty login and cmd
+// itself.
 func DecodeBy(cmd []byte) (login string, inner []byte) {
 	if len(cmd) < 2 || cmd[1] != byte(By) {
 		return "", cmd
@@ -415,7 +411,7 @@ func DecodeBy(cmd []byte) (login string, inner []byte) {
 	r.Uint()
 	login, inner = r.String(), r.Binary()
 	if r.End() != nil || login == "" {
-		return "", cmd // DecodeHead says what is wrong
+		return "", cmd // DecodeHead will report the error
 	}
 	return login, inner
 }

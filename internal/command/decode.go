@@ -10,7 +10,7 @@ import (
 // alias the encoded command.
 type Command struct {
 	Head
-	Login string // of the user who sent it; empty for a member or a holder of the cluster key
+	Login string // the sender; empty for a member or a holder of the cluster key
 
 	Object    string // Call, Create, Drop
 	Method    string // Call
@@ -19,7 +19,7 @@ type Command struct {
 
 	Scripts  []Script // Deploy, Startup, Replace
 	Node     string   // Startup
-	Expected []Script // Replace: each has its hash in place of its source
+	Expected []Script // Replace: Source holds the expected hash
 
 	Name  string  // Setting, SetUser
 	Value float64 // Setting
@@ -103,7 +103,7 @@ type Batch struct {
 	err error
 }
 
-// ReadBatch decodes the header of the batch in an entry that spans so many indexes.
+// ReadBatch decodes the batch header of a log entry that covers span indexes.
 func ReadBatch(data []byte, span uint32) (*Batch, error) {
 	b := &Batch{d: codec.NewDecoder(data)}
 	b.BatchHead, b.err = DecodeBatchHead(&b.d)
@@ -129,7 +129,8 @@ func (b *Batch) Commands() func(yield func(int, []byte) bool) {
 	}
 }
 
-// Err returns the error that ended the iteration, including bytes after the last command.
+// Err returns the error that ended the iteration. Bytes after the last command are an
+// error.
 func (b *Batch) Err() error { return b.err }
 
 // AppendBatch appends a batch of encoded commands; h.Count is ignored.

@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Hash is the SHA-256 of the source in hexadecimal, as sha256sum prints it.
+// Hash returns the SHA-256 of the source in hexadecimal, as sha256sum prints it.
 func (s Script) Hash() string {
 	sum := sha256.Sum256([]byte(s.Source))
 	return hex.EncodeToString(sum[:])
@@ -24,10 +24,10 @@ func AppendReplace(b []byte, read, scripts []Script) []byte {
 	return appendScripts(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), hashes)
 }
 
-// Conflict ends the error message of a Replace whose condition fails.
+// Conflict is the suffix of the error message of a Replace whose condition fails.
 const Conflict = " was changed by another deploy since it was read; nothing was deployed"
 
-// The parts of report lines that name what a deploy removes.
+// Markers of the lines in a deploy's report that describe a removal.
 const (
 	RemovesMethods = "removes methods "
 	RemovesObject  = "not defined any more, its state is kept"
@@ -42,7 +42,7 @@ func IsRemoval(line string) bool {
 // Deployment is the last deploy that changed a script or, together with it, one of its modules.
 type Deployment struct {
 	Script   string
-	Index    uint64 // in the log
+	Index    uint64 // log index of the deploy
 	Clock    int64  // Unix time in milliseconds
 	By       string // a user, "node NAME" for a startup file, or empty without a login
 	Previous string // the source that it replaced, if that was requested and is still kept
@@ -54,7 +54,6 @@ func AppendDeploymentsQuery(b []byte, withPrevious bool) []byte {
 	return codec.AppendBool(codec.AppendUint(codec.AppendArrayLen(b, 2), uint64(Deployments)), withPrevious)
 }
 
-// AppendDeployments appends the list as one value.
 func AppendDeployments(b []byte, list []Deployment) []byte {
 	b = codec.AppendArrayLen(b, len(list))
 	for _, d := range list {
@@ -64,7 +63,6 @@ func AppendDeployments(b []byte, list []Deployment) []byte {
 	return b
 }
 
-// DecodeDeployments reads what AppendDeployments wrote.
 func DecodeDeployments(d *codec.Decoder) ([]Deployment, error) {
 	r := d.Reader()
 	list := codec.List(r, func(r *codec.Reader) Deployment {

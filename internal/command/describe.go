@@ -21,26 +21,26 @@ func (k MethodKind) String() string {
 	return [...]string{"unknown", "replicated", "query", "local"}[k&3]
 }
 
-// Method of an object, as its script defines it.
+// Method describes a method of an object.
 type Method struct {
 	Name   string
 	Kind   MethodKind
-	Params []string // "..." last when it takes more
+	Params []string // ends with "..." if the method is variadic
 	Doc    string   // its --- comment, lines joined by \n
-	Line   int      // of the definition in the object's script
+	Line   int      // line of the definition in the object's script
 }
 
-// Object that is deployed.
+// Object describes a deployed object.
 type Object struct {
 	Name      string
-	Prototype string // the object whose methods it has; empty when it has its own
+	Prototype string // the object that it inherits its methods from; empty if it has its own
 	Version   int
-	Script    string // name of the script that defines it; empty when no script does any more
+	Script    string // name of the script that defines it; empty if no script does any more
 	Doc       string
 	Methods   []Method // sorted by name
 }
 
-// Description answers a Describe query: its result has one value, this array:
+// Description is the response to a Describe query. It is encoded as one value:
 //
 //	[[[name, prototype, version, script, doc, [[name, kind, [param...], doc, line]...]]...], [[script name, source]...]]
 type Description struct {
@@ -48,7 +48,7 @@ type Description struct {
 	Scripts []Script // in deploy order
 }
 
-// Object finds an object.
+// Object returns the object with the given name.
 func (d *Description) Object(name string) (Object, bool) {
 	i, found := slices.BinarySearchFunc(d.Objects, name, func(o Object, name string) int { return strings.Compare(o.Name, name) })
 	if !found {
@@ -57,7 +57,7 @@ func (d *Description) Object(name string) (Object, bool) {
 	return d.Objects[i], true
 }
 
-// ObjectNames are sorted.
+// ObjectNames returns the names of the objects, sorted.
 func (d *Description) ObjectNames() []string {
 	names := make([]string, len(d.Objects))
 	for i, o := range d.Objects {
@@ -66,7 +66,7 @@ func (d *Description) ObjectNames() []string {
 	return names
 }
 
-// Method finds a method.
+// Method returns the method with the given name.
 func (o *Object) Method(name string) (Method, bool) {
 	i := slices.IndexFunc(o.Methods, func(m Method) bool { return m.Name == name })
 	if i < 0 {
@@ -75,7 +75,7 @@ func (o *Object) Method(name string) (Method, bool) {
 	return o.Methods[i], true
 }
 
-// MethodNames are sorted.
+// MethodNames returns the names of the methods, sorted.
 func (o *Object) MethodNames() []string {
 	names := make([]string, len(o.Methods))
 	for i, m := range o.Methods {
@@ -84,7 +84,6 @@ func (o *Object) MethodNames() []string {
 	return names
 }
 
-// AppendDescription appends the description as one value.
 func AppendDescription(b []byte, d Description) []byte {
 	b = codec.AppendArrayLen(b, 2)
 	b = codec.AppendArrayLen(b, len(d.Objects))
@@ -112,7 +111,6 @@ func appendObject(b []byte, o Object) []byte {
 	return b
 }
 
-// DecodeDescription reads what AppendDescription wrote.
 func DecodeDescription(d *codec.Decoder) (Description, error) {
 	r := d.Reader()
 	r.Array(2)
@@ -135,7 +133,7 @@ func readMethod(r *codec.Reader) Method {
 	}
 }
 
-// DecodeScripts reads the list of scripts of a Deploy.
+// DecodeScripts decodes the list of scripts in a Deploy command.
 func DecodeScripts(d *codec.Decoder) ([]Script, error) {
 	ahead := *d
 	if n, err := ahead.ArrayLen(); err == nil && n > scriptsMax {
@@ -146,8 +144,9 @@ func DecodeScripts(d *codec.Decoder) ([]Script, error) {
 	return scripts, r.Err()
 }
 
-// scriptsMax bounds the scripts of a deploy before they are read: an empty one is
-// three bytes, and ten times as much in memory. The machine has a limit of its own.
+// scriptsMax limits the number of scripts before they are decoded, because an empty script
+// takes three bytes on the wire but ten times as many in memory. The state machine has its
+// own limit.
 const scriptsMax = 10_000
 
 func readScript(r *codec.Reader) Script {
@@ -165,7 +164,6 @@ type SettingInfo struct {
 	Most    float64 `json:"most"`
 }
 
-// AppendSettingInfos appends the settings as one value.
 func AppendSettingInfos(b []byte, infos []SettingInfo) []byte {
 	b = codec.AppendArrayLen(b, len(infos))
 	for _, s := range infos {
@@ -178,7 +176,6 @@ func AppendSettingInfos(b []byte, infos []SettingInfo) []byte {
 	return b
 }
 
-// DecodeSettingInfos reads what AppendSettingInfos wrote.
 func DecodeSettingInfos(d *codec.Decoder) ([]SettingInfo, error) {
 	r := d.Reader()
 	infos := codec.List(r, func(r *codec.Reader) SettingInfo {
@@ -188,14 +185,13 @@ func DecodeSettingInfos(d *codec.Decoder) ([]SettingInfo, error) {
 	return infos, r.Err()
 }
 
-// UserInfo is a user who may log in. The result of a Users query has one value, an
-// array of [name, [right...]].
+// UserInfo describes a user. The result of a Users query has one value, an array of [name,
+// [permission...]].
 type UserInfo struct {
 	Name   string   `json:"name"`
 	Rights []string `json:"rights"`
 }
 
-// AppendUserInfos appends the users as one value.
 func AppendUserInfos(b []byte, infos []UserInfo) []byte {
 	b = codec.AppendArrayLen(b, len(infos))
 	for _, u := range infos {
@@ -204,7 +200,6 @@ func AppendUserInfos(b []byte, infos []UserInfo) []byte {
 	return b
 }
 
-// DecodeUserInfos reads what AppendUserInfos wrote.
 func DecodeUserInfos(d *codec.Decoder) ([]UserInfo, error) {
 	r := d.Reader()
 	infos := codec.List(r, func(r *codec.Reader) UserInfo {

@@ -2,7 +2,7 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// AppendExplain appends a question what a call would do.
+// AppendExplain appends a query for what a call would do.
 func AppendExplain(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Explain, object, method, args)
 }
@@ -13,8 +13,8 @@ func AppendExplainAs(b []byte, user, object, method string, args []byte) []byte 
 	return appendArgs(codec.AppendString(codec.AppendString(codec.AppendString(b, user), object), method), args)
 }
 
-// AppendKeys appends a question for the text keys at a path that begin with a
-// prefix. keys is as in AppendGet.
+// AppendKeys appends a query for the string keys at a path that begin with prefix. keys is
+// as for AppendGet.
 func AppendKeys(b []byte, object string, keys []byte, prefix string) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, uint64(Keys))
@@ -23,52 +23,51 @@ func AppendKeys(b []byte, object string, keys []byte, prefix string) []byte {
 	return codec.AppendString(b, prefix)
 }
 
-// Explanation answers an Explain query: its result has one value, this array:
+// Explanation is the response to an Explain query. It is encoded as one value:
 //
-//	[result binary, clock, [steps, of, bytes, of], [change...], left out, [event...], [timer...], cancelled, [printed...]]
+//	[result binary, clock, [steps, limit, bytes, limit], [change...], left out, [event...], [timer...], cancelled, [printed...]]
 type Explanation struct {
-	Result    []byte // an encoded Result, as the call would have
-	Clock     int64  // what now() said, in ms
+	Result    []byte // the encoded Result that the call would return
+	Clock     int64  // the value of now(), in milliseconds
 	Steps     Charge
 	Bytes     Charge
 	Changes   []Changed
-	LeftOut   uint64 // changes that are not among them, there being too many
+	LeftOut   uint64 // number of changes omitted because there were too many
 	Events    []Emitted
 	Timers    []TimerSet
-	Cancelled uint64 // timers that were waiting
+	Cancelled uint64 // number of pending timers that the call would cancel
 	Prints    []string
 }
 
-// Charge is what was used of a budget.
+// Charge is the amount used of a budget, and its limit.
 type Charge struct{ Used, Most uint64 }
 
-// Changed is a place of the state that has another value afterwards.
+// Changed is a state path whose value the call would change.
 type Changed struct {
 	Path     []byte // msgpack array of keys, the object's name first
 	Old, New Seen
 }
 
-// Seen is what is at a place.
+// Seen is the value at a path.
 type Seen struct {
-	Value    []byte // msgpack; nil: nothing
-	TooLarge bool   // to be told
+	Value    []byte // msgpack; nil if there is no value
+	TooLarge bool   // the value was omitted because of its size
 }
 
-// Emitted is an event.
+// Emitted is an event that the call would emit.
 type Emitted struct {
 	Object, Topic string
 	Values        []byte // msgpack array
 }
 
-// TimerSet is a replicated timer.
+// TimerSet is a replicated timer that the call would set.
 type TimerSet struct {
 	ID             uint64
 	Object, Method string
 	Args           []byte // msgpack array
-	Due            int64  // ms of the log clock
+	Due            int64  // log clock, in milliseconds
 }
 
-// AppendExplanation appends the explanation as one value.
 func AppendExplanation(b []byte, e *Explanation) []byte {
 	b = codec.AppendArrayLen(b, 9)
 	b = codec.AppendBytes(b, e.Result)
@@ -98,7 +97,7 @@ func AppendExplanation(b []byte, e *Explanation) []byte {
 	return b
 }
 
-// appendSeen appends [] for nothing, [value], or false for a value that is not told.
+// appendSeen appends [value], [] if there is no value, or false if it is too large.
 func appendSeen(b []byte, s Seen) []byte {
 	switch {
 	case s.TooLarge:
@@ -109,7 +108,8 @@ func appendSeen(b []byte, s Seen) []byte {
 	return append(codec.AppendArrayLen(b, 1), s.Value...)
 }
 
-// DecodeExplanation reads what AppendExplanation wrote; its bytes alias d's.
+// DecodeExplanation decodes the output of AppendExplanation. Its byte slices alias d's
+// buffer.
 func DecodeExplanation(d *codec.Decoder) (e Explanation, err error) {
 	r := d.Reader()
 	r.Array(9)

@@ -2,7 +2,7 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// InSteps ends the line of a deploy's report about a migration that continues after the deploy.
+// InSteps is the suffix of a report line about a migration that continues after the deploy.
 const InSteps = "migrating in steps"
 
 // AppendListMigrations appends a query whose result has one value, a MigrationList.
@@ -20,13 +20,12 @@ type MigrationList struct {
 // Migration is the progress of one object.
 type Migration struct {
 	Object   string
-	From, To uint64 // versions
-	Steps    uint64 // that have succeeded
-	Cursor   []byte // what the last of them returned, in msgpack
-	Error    string // of the step that failed
+	From, To uint64 // object versions
+	Steps    uint64 // number of successful steps
+	Cursor   []byte // return value of the last successful step, in msgpack
+	Error    string // error of the failed step, if any
 }
 
-// AppendMigrationList appends a list as one value.
 func AppendMigrationList(b []byte, l MigrationList) []byte {
 	b = codec.AppendArrayLen(codec.AppendUints(codec.AppendArrayLen(b, 3), l.Pending, l.Failed), len(l.Migrations))
 	for _, m := range l.Migrations {
@@ -36,7 +35,6 @@ func AppendMigrationList(b []byte, l MigrationList) []byte {
 	return b
 }
 
-// DecodeMigrationList reads what AppendMigrationList wrote.
 func DecodeMigrationList(d *codec.Decoder) (MigrationList, error) {
 	r := d.Reader()
 	r.Array(3)

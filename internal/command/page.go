@@ -12,7 +12,7 @@ type Order uint8
 
 const (
 	InPairsOrder Order = 0 // the sequence 1..n, then the other keys ascending
-	Ascending    Order = 1 // as table.range
+	Ascending    Order = 1 // the order of table.range
 	Descending   Order = 2
 )
 
@@ -35,22 +35,22 @@ func (p Path) Append(b []byte) []byte {
 type PageQuery struct {
 	Object string
 	Path   Path
-	// Cursor, unless 0, has the node keep the version it read if the page is not the
-	// last. The client picks the number; it is valid on that connection only.
+	// If Cursor is not 0, the node retains the version that it read until the last page.
+	// The client picks the number, which is valid only on that connection.
 	Cursor uint64
-	// Index is the version to read, that of the first page; 0 is the current one.
+	// Index is the version to read: the index of the first page, or 0 for the current
+	// version.
 	Index uint64
 	Order Order
-	Key   []byte // where to start, encoded; nil: at the first entry
+	Key   []byte // encoded key to start at; nil for the first entry
 	After bool   // Key itself is skipped; InPairsOrder always skips it
 	// A page ends after Entries entries, or with the one that takes it past Bytes.
 	Entries, Bytes int
 }
 
-// AllEntries is the PageQuery.Entries of a page that only its size limits.
+// AllEntries is the PageQuery.Entries for a page that is limited only by its size.
 const AllEntries = math.MaxInt32
 
-// AppendPageQuery appends a Page query.
 func AppendPageQuery(b []byte, q PageQuery) []byte {
 	b = codec.AppendUint(codec.AppendArrayLen(b, queryLengths[Page]), uint64(Page))
 	b = q.Path.Append(codec.AppendString(b, q.Object))
@@ -80,23 +80,23 @@ func AppendCloseCursor(b []byte, cursor uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(CloseCursor), cursor)
 }
 
-// TablePage is the response to a Page query. Its values are [value] if the path
-// leads to no table, else [length, size, array, more, [key, value, key, value...]].
+// TablePage is the response to a Page query. Its values are [length, size, array, more,
+// [key, value, key, value...]], or [value] if the value at the path is not a table.
 type TablePage struct {
-	Scalar []byte // the encoded value if it is no table; the other fields are zero then
-	Length int    // of the table's sequence
-	Size   int    // entries of the whole table
+	Scalar []byte // the encoded value if it is not a table; the other fields are then zero
+	Length int    // length of the table's sequence
+	Size   int    // number of entries in the whole table
 	Array  bool   // the whole table is encoded as an array, not as a map
 	More   bool   // further entries may follow, or the last one lacks its value
-	// Entries ends with one whose Value is nil if that is a table too large for the
-	// page: it is read with queries of its own.
+	// If the last entry's Value is nil, it is a table too large for the page, and must be
+	// read with separate queries.
 	Entries []Entry
 }
 
 // Entry is an encoded key with its encoded value.
 type Entry struct{ Key, Value []byte }
 
-// AppendPageHead appends the values of a page up to its n entries.
+// AppendPageHead appends the header of a page. The caller then appends its n entries.
 func AppendPageHead(b []byte, length, size int, array, more bool, n int) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, 5), uint64(length), uint64(size))
 	return codec.AppendArrayLen(codec.AppendBool(codec.AppendBool(b, array), more), 2*n)

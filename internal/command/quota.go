@@ -1,5 +1,5 @@
 package command
 
-// DerivedQuota is the name under which the leader sets the default of state_bytes, with a
-// Setting command. It is not listed among the settings.
+// DerivedQuota is the name of the hidden setting through which the leader sets the default
+// quota, which applies while state_bytes is not set.
 const DerivedQuota = "state_bytes_derived"

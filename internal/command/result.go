@@ -4,36 +4,35 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Result answers a command or a query.
+// Result is the response to a command or a query.
 //
-// On the wire and in memory of the machine: [index, code, payload]. payload is
-// for OK the array of returned values, else [message, traceback, value]. A fourth
-// value says where the time went, see Times.
+// It is encoded as [index, code, payload], both on the wire and in the state machine. For
+// CodeOK the payload is the array of return values, otherwise [message, traceback, value].
+// An optional fourth value holds the Times.
 type Result struct {
-	Index  uint64 // log index of the command; for a query the index of the version read
+	Index  uint64 // log index of the command or, for a query, of the state that it read
 	Code   Code
-	Values []byte // OK: msgpack array of the returned values
-	// Otherwise:
+	Values []byte // for CodeOK: msgpack array of the return values
+	// For any other code:
 	Message   string
 	Traceback string // script names and lines; empty when there is none
-	Value     []byte // the value given to error(), msgpack; nil when it was just the message
+	Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 
-	Times *Times // of a call that was to be measured, when it was
+	Times *Times // latency breakdown, if it was requested and measured
 }
 
-// AppendOK appends a result with its values, an encoded msgpack array (nil: no
-// values).
+// AppendOK appends a successful result. values is an encoded msgpack array, or nil for
+// none.
 func AppendOK(b []byte, index uint64, values []byte) []byte {
 	return appendArgs(AppendOKHead(b, index), values)
 }
 
-// AppendOKHead appends a result up to its values; the caller appends their
-// array.
+// AppendOKHead appends the header of a successful result. The caller then appends the
+// values.
 func AppendOKHead(b []byte, index uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 3), index, uint64(CodeOK))
 }
 
-// AppendError appends a result that is an error.
 func AppendError(b []byte, index uint64, code Code, message, traceback string, value []byte) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, 3), index, uint64(code))
 	b = codec.AppendArrayLen(b, 3)
@@ -45,7 +44,7 @@ func AppendError(b []byte, index uint64, code Code, message, traceback string, v
 	return append(b, value...)
 }
 
-// DecodeResult reads a result; its byte slices alias the decoder's.
+// DecodeResult decodes a result. Its byte slices alias d's buffer.
 func DecodeResult(d *codec.Decoder) (Result, error) {
 	r := d.Reader()
 	res := ReadResult(r)
@@ -68,22 +67,21 @@ func ReadResult(r *codec.Reader) (res Result) {
 	return res
 }
 
-// Error is a Result that is not OK, as a Go error.
+// Error is a failed Result as a Go error.
 type Error struct {
 	Code      Code
 	Message   string
 	Traceback string
-	Value     []byte // msgpack, nil when the error was just a message
+	Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 	Index     uint64
-	Cause     error // of a call that the client cut short: the error of its context
+	Cause     error // the context's error, if the client interrupted the call
 }
 
-// Unwrap returns the Cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
 func (e *Error) Error() string { return e.Code.String() + ": " + e.Message }
 
-// Err is nil for an OK result, else an *Error.
+// Err returns nil if the code is CodeOK, and an *Error otherwise.
 func (r Result) Err() error {
 	if r.Code == CodeOK {
 		return nil

@@ -2,18 +2,18 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// AppendOpenChosen appends the opening of a session whose id the client has drawn, at
-// random from 1 to 2^53-1. before is an index that was applied before it did so. The
-// command may be repeated. Machine version 1 ignores the choice.
+// AppendOpenChosen appends a command that opens a session with an id that the client chose
+// at random from 1 to 2^53-1. before is an index that was applied before the choice. The
+// command is idempotent. Machine version 1 ignores the chosen id.
 func AppendOpenChosen(b []byte, id, before uint64) []byte {
 	return appendHead(b, 3, Head{Kind: Open, Session: id, Serial: before})
 }
 
-// AppendOpenOrdered appends the opening of an ordered session: a call of it runs only once
-// the call before it has succeeded. Machine version 1 opens an ordinary session instead.
+// AppendOpenOrdered appends a command that opens an ordered session, in which a call runs
+// only if the previous one succeeded. Machine version 1 opens an ordinary session instead.
 func AppendOpenOrdered(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open, Serial: 1}) }
 
-// OpensOrdered reports whether h is that of AppendOpenOrdered.
+// OpensOrdered reports whether h is the header of a command that opens an ordered session.
 func (h Head) OpensOrdered() bool { return h.Kind == Open && h.Session == 0 && h.Serial == 1 }
 
 // AppendOpened appends the result of an Open: [id], or [id, true] for an ordered session.
@@ -24,13 +24,13 @@ func AppendOpened(b []byte, index, id uint64, ordered bool) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), id)
 }
 
-// OpenedOrdered reports whether the result of an Open is that of an ordered session.
+// OpenedOrdered reports whether res is the result of opening an ordered session.
 func OpenedOrdered(res Result) bool {
 	r := codec.NewReader(res.Values)
 	return r.Len() == 2
 }
 
-// OpenedSession is the id in the result of an Open, or 0 if there is none.
+// OpenedSession returns the session id in the result of an Open, or 0 if there is none.
 func OpenedSession(res Result) uint64 {
 	r := codec.NewReader(res.Values)
 	r.Len()
@@ -45,10 +45,11 @@ func Succeeded(result []byte) bool {
 	return Code(r.Uint()) == CodeOK && r.Err() == nil
 }
 
-// SessionID is the id of the session that the command at index opens under machine version
-// 2, in a batch with this seed. Its low 32 bits are random, so that a client that outlives
-// its cluster finds no session of its id in the next one. The low bits of the index above
-// them order the sessions of one second by age. It is below 2^53, and never 0.
+// SessionID returns the id of the session that the command at index opens, in a batch with
+// this seed, since machine version 2. The low 32 bits are random, so that a client that
+// outlives its cluster does not match a session in the next one. The bits above them come
+// from the index, and order the sessions of one second by age. The id is below 2^53 and
+// never 0.
 func SessionID(seed, index uint64) uint64 {
 	z := seed + index*0x9e3779b97f4a7c15 // splitmix64
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

@@ -10,7 +10,8 @@ const (
 	DiscardTimers TimerAction = 2
 )
 
-// AppendTimers appends a command for the failed timer of an id, or with id 0 for all.
+// AppendTimers appends a command that acts on the failed timer with the given id, or on all
+// if id is 0.
 func AppendTimers(b []byte, action TimerAction, id uint64) []byte {
 	return codec.AppendUints(appendHead(b, lengths[Timers], Head{Kind: Timers}), uint64(action), id)
 }
@@ -23,7 +24,7 @@ func AppendListTimers(b []byte) []byte {
 // TimerList counts a cluster's timers and lists the failed ones.
 type TimerList struct {
 	Pending uint64        `json:"pending"`
-	Failed  uint64        `json:"failed"`  // kept; Timers may list fewer
+	Failed  uint64        `json:"failed"`  // failed timers that are retained; Timers may list fewer
 	Evicted uint64        `json:"evicted"` // failed timers that were dropped to make room for others
 	Timers  []FailedTimer `json:"timers"`
 }
@@ -41,7 +42,6 @@ type FailedTimer struct {
 	Missing bool `json:"method_missing"`
 }
 
-// AppendTimerList appends a list as one value.
 func AppendTimerList(b []byte, l TimerList) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, 4), l.Pending, l.Failed, l.Evicted)
 	b = codec.AppendArrayLen(b, len(l.Timers))
@@ -53,7 +53,6 @@ func AppendTimerList(b []byte, l TimerList) []byte {
 	return b
 }
 
-// DecodeTimerList reads what AppendTimerList wrote.
 func DecodeTimerList(d *codec.Decoder) (TimerList, error) {
 	r := d.Reader()
 	r.Array(4)

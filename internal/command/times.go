@@ -2,18 +2,17 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// Times says where a call that was to be measured spent its time, by the clocks
-// of the nodes, in microseconds. Queue, Replicate and Apply follow one another at
-// the leader; Fsync lies within Replicate.
+// Times is the latency breakdown of a timed call, in microseconds by the nodes' clocks.
+// Queue, Replicate and Apply are consecutive phases on the leader; Fsync is part of
+// Replicate.
 type Times struct {
 	Queue     int64 // from the request's arrival until it was in a log entry
-	Replicate int64 // from then until a majority had that entry
+	Replicate int64 // from then until a quorum had that entry
 	Fsync     int64 // how long the leader's own write of the entry took
-	Apply     int64 // from the end of Replicate until it was carried out
-	Forward   int64 // at a node that is not the leader, and on the way between the two
+	Apply     int64 // from the end of Replicate until the call was executed
+	Forward   int64 // time on the forwarding node, and between it and the leader
 }
 
-// Add adds what another call took.
 func (t *Times) Add(u Times) {
 	t.Queue += u.Queue
 	t.Replicate += u.Replicate
@@ -22,18 +21,17 @@ func (t *Times) Add(u Times) {
 	t.Forward += u.Forward
 }
 
-// Total is the time that the call was at nodes.
+// Total returns the time that the call spent in the cluster.
 func (t Times) Total() int64 { return t.Queue + t.Replicate + t.Apply + t.Forward }
 
 func (t *Times) parts() [5]*int64 {
 	return [...]*int64{&t.Queue, &t.Replicate, &t.Fsync, &t.Apply, &t.Forward}
 }
 
-// A result with times is one of four values: [index, code, payload, times].
+// resultTimed is the length of a result with times: [index, code, payload, times].
 const resultTimed = 4
 
-// AppendTimed appends an encoded result with its times, in place of those that it
-// may have.
+// AppendTimed appends an encoded result with the times t, replacing any that it has.
 func AppendTimed(b, result []byte, t Times) ([]byte, error) {
 	d := codec.NewDecoder(result)
 	r := d.Reader()
@@ -53,7 +51,7 @@ func AppendTimed(b, result []byte, t Times) ([]byte, error) {
 	return b, nil
 }
 
-// readResultLen reads the head of a result.
+// readResultLen reads and validates the array length of a result.
 func readResultLen(r *codec.Reader) int {
 	n := r.Len()
 	if n != 3 && n != resultTimed {
@@ -63,7 +61,7 @@ func readResultLen(r *codec.Reader) int {
 }
 
 func readTimes(r *codec.Reader) *Times {
-	const usMax = 1 << 50 // some thirty years: they are added up
+	const usMax = 1 << 50 // about 35 years, so that sums cannot overflow
 	t := new(Times)
 	r.Array(len(t.parts()))
 	for _, p := range t.parts() {

@@ -1,7 +1,7 @@
 package wire
 
-// AlarmRemedies has the name of every alarm below, and what doctor advises for it.
-// The alarms that raft raises about a peer's messages (raft.AlarmKind) have no remedy of their own.
+// AlarmRemedies maps the name of each alarm below to the advice that doctor prints. Alarms
+// that raft raises about a peer's messages (raft.AlarmKind) have no entry.
 var AlarmRemedies = map[string]string{}
 
 func alarm(name, remedy string) string {

@@ -4,33 +4,29 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// BackupChunkBytesMax bounds one part of a backup.
+// BackupChunkBytesMax is the maximum size of one part of a backup.
 const BackupChunkBytesMax = 1 << 20
 
-// BackupRead is the payload of an OpBackup: [backup, offset, length]. With
-// Backup 0 the asked node takes a dump and keeps it open; otherwise it reads
-// from one that it keeps open.
+// BackupRead is the payload of an OpBackup: [backup, offset, length]. If Backup is 0, the
+// node takes a snapshot and keeps it open. Otherwise it reads from that open snapshot.
 type BackupRead struct {
 	Backup uint64
 	Offset uint64
 	Length uint32
 }
 
-// Backup is a dump that a node keeps open, its file as it is on the node's disk:
-// [backup, index, bytes, sum].
+// Backup describes a snapshot file that a node keeps open: [backup, index, bytes, sum].
 type Backup struct {
-	Backup uint64 // for BackupRead
+	Backup uint64 // handle to pass in BackupRead
 	Index  uint64
 	Bytes  uint64
-	Sum    [16]byte // of the file
+	Sum    [16]byte // checksum of the file
 }
 
-// AppendBackupRead appends the payload of an OpBackup.
 func AppendBackupRead(b []byte, r BackupRead) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 3), r.Backup, r.Offset, uint64(r.Length))
 }
 
-// DecodeBackupRead reads what AppendBackupRead wrote.
 func DecodeBackupRead(payload []byte) (BackupRead, error) {
 	r := codec.NewReader(payload)
 	r.Array(3)
@@ -38,13 +34,12 @@ func DecodeBackupRead(payload []byte) (BackupRead, error) {
 	return read, r.End()
 }
 
-// AppendBackup appends the values that answer the beginning of a backup.
+// AppendBackup appends the values of the response that starts a backup.
 func AppendBackup(b []byte, v Backup) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, 4), v.Backup, v.Index, v.Bytes)
 	return codec.AppendBytes(b, v.Sum[:])
 }
 
-// DecodeBackup reads what AppendBackup wrote.
 func DecodeBackup(values []byte) (Backup, error) {
 	r := codec.NewReader(values)
 	r.Array(4)
@@ -52,12 +47,12 @@ func DecodeBackup(values []byte) (Backup, error) {
 	return v, r.End()
 }
 
-// AppendBackupPart appends the values that answer a read of a backup.
+// AppendBackupPart appends the values of the response to a backup read.
 func AppendBackupPart(b, part []byte) []byte {
 	return codec.AppendBytes(codec.AppendArrayLen(b, 1), part)
 }
 
-// DecodeBackupPart reads what AppendBackupPart wrote; it aliases the values.
+// DecodeBackupPart decodes the output of AppendBackupPart. The result aliases values.
 func DecodeBackupPart(values []byte) ([]byte, error) {
 	r := codec.NewReader(values)
 	r.Array(1)

@@ -1,17 +1,17 @@
 package wire
 
-// BackupStatus is what a node that has a backup schedule knows of the cluster's newest
-// scheduled backup. Location is empty until it knows of one.
+// BackupStatus describes the cluster's newest scheduled backup, as known to a node with a
+// backup schedule. Location is empty until the node knows of one.
 type BackupStatus struct {
 	Location string `msgpack:"location" json:"location"`
 	Index    uint64 `msgpack:"index" json:"index"`
-	Verified bool   `msgpack:"verified" json:"verified"` // false if it was only seen in the store, after all nodes restarted
+	Verified bool   `msgpack:"verified" json:"verified"` // false if it was only found in the store after all nodes restarted
 
-	// Unix times: when it was taken, and when it was last found to hold the current state.
+	// When the backup was taken and when it was last confirmed to be current, in Unix time.
 	TakenMs   int64 `msgpack:"taken_ms" json:"taken_ms"`
 	CheckedMs int64 `msgpack:"checked_ms" json:"checked_ms"`
 
-	// The time since those two, by the clock of the reporting node.
+	// The time elapsed since TakenMs and CheckedMs, by the reporting node's clock.
 	AgeSeconds        float64 `msgpack:"age_seconds" json:"age_seconds"`
 	CheckedAgeSeconds float64 `msgpack:"checked_age_seconds" json:"checked_age_seconds"`
 }

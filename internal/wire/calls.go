@@ -8,21 +8,19 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// What a status may be asked to tell beside what it always tells.
+// Flags of a status request.
 const (
-	AskCalls  = 1 // NodeStatus.Calls
-	AskMember = 2 // the status of another member, whose id follows: the node relays the request
+	AskCalls  = 1 // include NodeStatus.Calls
+	AskMember = 2 // relay the request to the member whose id follows
 )
 
-// AppendStatusAsk appends the payload of an OpStatus that asks for more; nodes
-// that don't know it ignore it.
+// AppendStatusAsk appends the payload of an OpStatus with flags. Older nodes ignore it.
 func AppendStatusAsk(b []byte, ask uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), ask)
 }
 
-// DecodeStatusAsk reads the payload of an OpStatus: empty, or an array whose
-// first value says what is asked for. What a newer client says behind it is
-// skipped, as a node that is older than the question skips all of it.
+// DecodeStatusAsk returns the flags in the payload of an OpStatus, which is empty or an
+// array that starts with them. For forward compatibility, further values are skipped.
 func DecodeStatusAsk(payload []byte) (ask uint64, err error) {
 	if len(payload) == 0 {
 		return 0, nil
@@ -44,7 +42,7 @@ func AppendStatusRelay(b []byte, ask uint64, member raft.ID) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), ask|AskMember, uint64(member))
 }
 
-// DecodeStatusRelay returns the member that such a payload names, or 0.
+// DecodeStatusRelay returns the member that the payload of an OpStatus names, or 0.
 func DecodeStatusRelay(payload []byte) raft.ID {
 	r := codec.NewReader(payload)
 	if r.Len() < 2 || r.Uint()&AskMember == 0 {
@@ -53,48 +51,49 @@ func DecodeStatusRelay(payload []byte) raft.ID {
 	return raft.ID(r.Uint())
 }
 
-// Calls is what clients asked a node to call, and how that ended, since the node
-// started. A call that went on to the leader counts where it came from.
+// Calls holds statistics on the client calls that a node has received since it started. A
+// forwarded call is counted by the node that received it, not by the leader.
 type Calls struct {
 	Counts []CallCount `msgpack:"counts" json:"counts"`
-	// Dropped are the latencies of methods that gave their counters to others, as in
-	// CallCount: with them the sum of all latencies never shrinks.
+	// Dropped holds the latencies of methods whose counters were evicted, in the format of
+	// CallCount.Latency. It keeps the total histogram from ever decreasing.
 	Dropped []uint64     `msgpack:"dropped,omitempty" json:"dropped,omitempty"`
-	Slowest []CallSample `msgpack:"slowest" json:"slowest"` // of the last minute, slowest first
-	Failed  []CallSample `msgpack:"failed" json:"failed"`   // the last ones, newest first
+	Slowest []CallSample `msgpack:"slowest" json:"slowest"` // slowest calls of the last minute, slowest first
+	Failed  []CallSample `msgpack:"failed" json:"failed"`   // most recent failures, newest first
 }
 
-// CallCount counts the calls of one method. Without a method it counts reads of
-// the object's fields; without an object, all for which there was no counter.
+// CallCount counts the calls to one method. If Method is empty, it counts reads of the
+// object's fields. If Object is empty, it counts all calls that have no counter of their
+// own.
 type CallCount struct {
 	Object string `msgpack:"object" json:"object"`
 	Method string `msgpack:"method" json:"method"`
-	Calls  uint64 `msgpack:"calls" json:"calls"`   // answered
-	Failed uint64 `msgpack:"failed" json:"failed"` // of them with an error
-	// Latency has pairs of a bucket and the calls that took so long, from the
-	// arrival of the request to the answer.
+	Calls  uint64 `msgpack:"calls" json:"calls"`   // completed calls
+	Failed uint64 `msgpack:"failed" json:"failed"` // completed calls that returned an error
+	// Latency is a histogram of the time from request to response, as (bucket, count)
+	// pairs.
 	Latency []uint64 `msgpack:"latency" json:"latency"`
 }
 
-// CallSample is one call.
+// CallSample describes a single call.
 type CallSample struct {
 	Object  string `msgpack:"object" json:"object"`
 	Method  string `msgpack:"method" json:"method"`
-	Micros  int64  `msgpack:"us" json:"us"`         // it took
-	AgoMs   int64  `msgpack:"ago_ms" json:"ago_ms"` // since its end
+	Micros  int64  `msgpack:"us" json:"us"`         // duration of the call
+	AgoMs   int64  `msgpack:"ago_ms" json:"ago_ms"` // time since the call ended
 	Code    string `msgpack:"code" json:"code"`
 	Message string `msgpack:"message,omitempty" json:"message,omitempty"`
 }
 
-// Latencies are counted in buckets: one for each microsecond up to 7, then eight
-// for each power of two. What takes longer than the last one counts there.
+// Latency histograms have one bucket per microsecond up to 7, then eight per power of two.
+// The last bucket also counts all longer latencies.
 const (
 	latencyBits    = 3
 	latencyBitsMax = 27 // 134 s
 	LatencyBuckets = (latencyBitsMax - latencyBits + 1) << latencyBits
 )
 
-// LatencyBucket is where a latency counts.
+// LatencyBucket returns the histogram bucket for a latency.
 func LatencyBucket(micros int64) int {
 	v := uint64(max(micros, 0))
 	if v < 1<<latencyBits {
@@ -104,7 +103,7 @@ func LatencyBucket(micros int64) int {
 	return min(e<<latencyBits|int(v>>(e-1))&(1<<latencyBits-1), LatencyBuckets-1)
 }
 
-// LatencyOf is the latency in the middle of a bucket, in microseconds.
+// LatencyOf returns the midpoint of a bucket, in microseconds.
 func LatencyOf(bucket int) float64 {
 	if bucket < 1<<latencyBits {
 		return float64(bucket)
@@ -114,7 +113,7 @@ func LatencyOf(bucket int) float64 {
 	return float64(from) + float64(uint64(1)<<(e-1)-1)/2
 }
 
-// AddLatency adds the pairs of a CallCount to buckets.
+// AddLatency adds the pairs of a CallCount.Latency to buckets.
 func AddLatency(buckets *[LatencyBuckets]uint64, pairs []uint64) error {
 	if len(pairs)%2 != 0 {
 		return fmt.Errorf("latency histogram has an odd number of values (%d)", len(pairs))

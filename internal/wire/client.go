@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// FrameType tells the type of a frame without reading the rest.
+// FrameType returns the type of a frame without decoding the rest.
 func FrameType(frame []byte) (uint64, error) {
 	d := codec.NewDecoder(frame)
 	if _, err := d.ArrayLen(); err != nil {
@@ -21,12 +21,12 @@ func FrameType(frame []byte) (uint64, error) {
 	return d.Uint()
 }
 
-// appendFrameHead appends the head of a frame of n values with its type.
+// appendFrameHead appends the array header and the type of a frame with n values.
 func appendFrameHead(b []byte, n int, frameType uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, n), frameType)
 }
 
-// openFrame reads the head of a frame that must be of this type and length.
+// openFrame reads a frame's header and fails r unless it has the given length and type.
 func openFrame(r *codec.Reader, n int, frameType uint64) {
 	r.Array(n)
 	if got := r.Uint(); got != frameType {
@@ -34,13 +34,13 @@ func openFrame(r *codec.Reader, n int, frameType uint64) {
 	}
 }
 
-// AppendHello appends a client's first frame; name is for people.
+// AppendHello appends a client's first frame. The name is only informational.
 func AppendHello(b []byte, name string) []byte {
 	b = appendVersions(appendFrameHead(b, 4, FrameHello), Spoken())
 	return codec.AppendString(b, name)
 }
 
-// DecodeHello reads what AppendHello wrote. The versions are not checked.
+// DecodeHello decodes a Hello frame. It does not check the versions.
 func DecodeHello(frame []byte) (theirs Versions, name string, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 4, FrameHello)
@@ -48,7 +48,7 @@ func DecodeHello(frame []byte) (theirs Versions, name string, err error) {
 	return theirs, name, r.End()
 }
 
-// AppendWelcome appends a node's answer to a Hello.
+// AppendWelcome appends a node's response to a Hello.
 func AppendWelcome(b []byte, w Welcome) []byte {
 	b = appendFrameHead(b, 7, FrameWelcome)
 	b = codec.AppendUint(b, uint64(w.Version))
@@ -58,7 +58,7 @@ func AppendWelcome(b []byte, w Welcome) []byte {
 	return codec.AppendUint(codec.AppendString(b, w.Build), w.Run)
 }
 
-// DecodeWelcome reads what AppendWelcome wrote. The version is not checked.
+// DecodeWelcome decodes a Welcome frame. It does not check the version.
 func DecodeWelcome(frame []byte) (Welcome, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 7, FrameWelcome)
@@ -69,12 +69,11 @@ func DecodeWelcome(frame []byte) (Welcome, error) {
 	return w, r.End()
 }
 
-// AppendRefuse appends the last frame of a connection that is not wanted.
+// AppendRefuse appends the last frame of a rejected connection.
 func AppendRefuse(b []byte, why Refusal) []byte {
 	return codec.AppendString(codec.AppendUint(appendFrameHead(b, 3, FrameRefuse), why.Reason), why.Text)
 }
 
-// DecodeRefuse reads what AppendRefuse wrote.
 func DecodeRefuse(frame []byte) (why Refusal, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 3, FrameRefuse)
@@ -82,7 +81,8 @@ func DecodeRefuse(frame []byte) (why Refusal, err error) {
 	return why, r.End()
 }
 
-// AppendRequest appends a client's request; its user is known from the connection.
+// AppendRequest appends a client's request. Login is omitted: the connection identifies the
+// user.
 func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r, nil) }
 
 // AppendSplitRequest appends a request whose payload is head followed by r.Payload.
@@ -96,8 +96,7 @@ func appendRequest(b []byte, r Request, head []byte) []byte {
 	return append(append(b, head...), r.Payload...)
 }
 
-// DecodeRequest reads what AppendRequest wrote. Payload aliases the frame and is
-// checked by whom it is for.
+// DecodeRequest decodes a Request frame. Payload aliases the frame and is not validated.
 func DecodeRequest(frame []byte) (Request, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 6, FrameRequest)
@@ -116,8 +115,7 @@ func readRequest(r *codec.Reader) Request {
 	return q
 }
 
-// AppendReply appends the answer to a request; result is an encoded
-// command.Result.
+// AppendReply appends the response to a request. result is an encoded command.Result.
 func AppendReply(b []byte, id uint64, result []byte) []byte {
 	return appendReply(b, FrameReply, id, result)
 }
@@ -128,7 +126,7 @@ func appendReply(b []byte, frameType, id uint64, result []byte) []byte {
 	return append(b, result...)
 }
 
-// DecodeReply reads what AppendReply wrote; the result aliases the frame.
+// DecodeReply decodes a Reply frame. The result aliases the frame.
 func DecodeReply(frame []byte) (id uint64, result command.Result, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 3, FrameReply)
@@ -137,8 +135,8 @@ func DecodeReply(frame []byte) (id uint64, result command.Result, err error) {
 	return id, result, r.End()
 }
 
-// AppendMemberChange appends the payload of an OpMember: learners that are to vote, and
-// members that go. A client adds nobody.
+// AppendMemberChange appends the payload of an OpMember: the learners to promote and the
+// members to remove. Clients cannot add members.
 func AppendMemberChange(b []byte, promote, remove []raft.ID) []byte {
 	b = codec.AppendArrayLen(b, 2)
 	for _, ids := range [][]raft.ID{promote, remove} {
@@ -150,7 +148,6 @@ func AppendMemberChange(b []byte, promote, remove []raft.ID) []byte {
 	return b
 }
 
-// DecodeMemberChange reads what AppendMemberChange wrote.
 func DecodeMemberChange(payload []byte) (change raft.ConfigChange, err error) {
 	r := codec.NewReader(payload)
 	r.Array(2)
@@ -159,13 +156,11 @@ func DecodeMemberChange(payload []byte) (change raft.ConfigChange, err error) {
 	return change, r.End()
 }
 
-// AppendTransfer appends the payload of an OpTransfer; id 0 leaves the choice to
-// the leader.
+// AppendTransfer appends the payload of an OpTransfer. If id is 0, the leader chooses.
 func AppendTransfer(b []byte, id raft.ID) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(id))
 }
 
-// DecodeTransfer reads what AppendTransfer wrote.
 func DecodeTransfer(payload []byte) (raft.ID, error) {
 	r := codec.NewReader(payload)
 	r.Array(1)
@@ -173,17 +168,17 @@ func DecodeTransfer(payload []byte) (raft.ID, error) {
 	return id, r.End()
 }
 
-// EncodeNodeStatus gives the binary that answers OpStatus.
+// EncodeNodeStatus encodes s for the response to an OpStatus.
 func EncodeNodeStatus(s *NodeStatus) ([]byte, error) { return msgpack.Marshal(s) }
 
-// DecodeStatusValues reads the values of an answer to OpStatus: that binary alone.
-// Fields it does not know are skipped, so a newer node may say more.
+// DecodeStatusValues decodes the values of the response to an OpStatus. It skips unknown
+// fields, so newer nodes can add some.
 func DecodeStatusValues(values []byte) (*NodeStatus, error) {
 	r := codec.NewReader(values)
 	r.Array(1)
 	b := r.Bytes()
 	inner := codec.NewReader(b)
-	inner.Raw() // bounded before the reflecting decoder sees it
+	inner.Raw() // check lengths and depth before the reflection-based decoder runs
 	if err := cmp.Or(r.End(), inner.End()); err != nil {
 		return nil, err
 	}

@@ -14,23 +14,23 @@ const (
 	magic         = "SYNCSH"
 	preambleBytes = len(magic) + 2
 
-	// FirstByte is what a connection in the clear begins with. No request of HTTP does.
+	// FirstByte is the first byte of an unencrypted connection. It tells one from an HTTP
+	// request.
 	FirstByte = 'S'
 
-	// FrameHeadBytes is the length in front of each frame's body.
+	// FrameHeadBytes is the size of the length prefix of a frame.
 	FrameHeadBytes = 4
 
-	// The Reader's chunks start small, so that a thousand idle connections cost
-	// little, and double up to a size of which a busy connection needs few.
+	// A Reader's chunks start small, so that idle connections are cheap, and double in size
+	// so that busy connections allocate rarely.
 	chunkBytesMin = 4 << 10
 	chunkBytesMax = 64 << 10
 )
 
 var (
-	// ErrPreamble is returned when the other side does not speak syncsh.
+	// ErrPreamble is returned when the other side does not speak the syncsh protocol.
 	ErrPreamble = errors.New("not a syncsh connection")
-	// ErrVersion is returned when the other side speaks no version of the protocol
-	// that this one does.
+	// ErrVersion is returned when the two sides have no protocol version in common.
 	ErrVersion = errors.New("no protocol version in common; upgrade the older side")
 	// ErrFrameLength is returned when a frame's length is 0 or above the limit.
 	ErrFrameLength = errors.New("invalid frame length")
@@ -41,7 +41,7 @@ func AppendPreamble(b []byte, role Role) []byte {
 	return append(append(b, magic...), byte(role), greeting)
 }
 
-// ReadPreamble reads the first bytes of a connection that was accepted.
+// ReadPreamble reads the first bytes of an accepted connection.
 func ReadPreamble(r io.Reader) (Role, error) {
 	var p [preambleBytes]byte
 	if n, err := io.ReadFull(r, p[:]); err != nil {
@@ -63,34 +63,34 @@ func ReadPreamble(r io.Reader) (Role, error) {
 	return role, nil
 }
 
-// BeginFrame appends room for a frame's length. The body is appended next, then
-// EndFrame is called with the mark.
+// BeginFrame appends a placeholder for a frame's length. The caller appends the body and
+// then passes mark to EndFrame.
 func BeginFrame(b []byte) (out []byte, mark int) {
 	return append(b, 0, 0, 0, 0), len(b)
 }
 
-// EndFrame fills in the length of the frame that was begun at mark.
+// EndFrame fills in the length of the frame that starts at mark.
 func EndFrame(b []byte, mark int) []byte {
 	binary.LittleEndian.PutUint32(b[mark:], uint32(len(b)-mark-FrameHeadBytes))
 	return b
 }
 
-// Reader cuts a stream into frames.
+// Reader splits a stream into frames.
 //
-// Frames are cut out of chunks that are never written to again, so a frame, and
-// what was decoded from it without copying, stays valid for ever. A frame that
-// is kept keeps its chunk. A frame too large for a chunk gets memory of its own,
-// which grows with the bytes that have arrived and not by the claimed length.
+// Frames are slices of chunks that are never overwritten, so a frame and anything that
+// aliases it stay valid indefinitely. Retaining a frame retains its chunk. A frame too
+// large for a chunk gets its own buffer, which grows with the bytes received, not with the
+// declared length.
 type Reader struct {
 	r        io.Reader
 	maxFrame int
-	chunk    []byte // chunk[start:end] was read and not yet given out
+	chunk    []byte // chunk[start:end] has been read but not yet returned
 	start    int
 	end      int
 	next     int   // size of the next chunk
-	err      error // came together with bytes; returned once these are used up
+	err      error // read error, deferred until the buffered bytes are consumed
 	hold     func(n, whole int) error
-	held     int // what hold was told last
+	held     int // the last n passed to hold
 }
 
 // NewReader returns a Reader of frames whose bodies have at most maxFrame bytes.
@@ -98,12 +98,13 @@ func NewReader(r io.Reader, maxFrame int) *Reader {
 	return &Reader{r: r, maxFrame: maxFrame, next: chunkBytesMin}
 }
 
-// SetMax changes the limit; a connection's is low until its hello was accepted.
+// SetMax changes the frame size limit. Connections use a low limit during the handshake.
 func (r *Reader) SetMax(maxFrame int) { r.maxFrame = maxFrame }
 
-// SetHold has the reader report the memory of an incomplete frame. It calls hold with n
-// bytes, and the size of the whole frame, before the frame gets more than a chunk, and with
-// zeros before it reads what follows. Next returns an error of hold.
+// SetHold registers a function that accounts for the memory of an incomplete frame. Before
+// a frame's buffer grows beyond one chunk, the reader calls hold with the new buffer size n
+// and the size of the whole frame. It calls hold with zeros before reading past that frame.
+// If hold fails, Next returns its error.
 func (r *Reader) SetHold(hold func(n, whole int) error) { r.hold = hold }
 
 // SkipRequest discards the request for which hold has just failed, and returns its id.
@@ -133,8 +134,8 @@ func (r *Reader) holds(n, whole int) (err error) {
 	return err
 }
 
-// Buffered tells whether Next will return without reading: a whole frame is
-// here, or a length that will be refused. A caller drains a burst with it.
+// Buffered reports whether Next can return without reading, because a whole frame or an
+// invalid length is buffered. Callers use it to drain a burst of frames.
 func (r *Reader) Buffered() bool {
 	have := r.end - r.start
 	if have < FrameHeadBytes {
@@ -144,7 +145,7 @@ func (r *Reader) Buffered() bool {
 	return err != nil || have-FrameHeadBytes >= n
 }
 
-// bodyBytes is the length of the frame whose head is here.
+// bodyBytes returns the body length of the next frame, whose prefix must be buffered.
 func (r *Reader) bodyBytes() (int, error) {
 	n := binary.LittleEndian.Uint32(r.chunk[r.start:])
 	if n == 0 || uint64(n) > uint64(r.maxFrame) {
@@ -153,8 +154,8 @@ func (r *Reader) bodyBytes() (int, error) {
 	return int(n), nil
 }
 
-// Next returns the body of the next frame, io.EOF when the stream ended between
-// two frames, and io.ErrUnexpectedEOF when it ended within one.
+// Next returns the body of the next frame. It returns io.EOF if the stream ends between
+// frames, and io.ErrUnexpectedEOF if it ends within one.
 func (r *Reader) Next() ([]byte, error) {
 	need := FrameHeadBytes
 	for {
@@ -180,7 +181,7 @@ func (r *Reader) Next() ([]byte, error) {
 	}
 }
 
-// fill reads once, towards a frame of need bytes with its head.
+// fill performs one read. need is the size of the current frame, including its prefix.
 func (r *Reader) fill(need int) error {
 	if r.err != nil {
 		return r.err
@@ -202,9 +203,9 @@ func (r *Reader) fill(need int) error {
 	return err
 }
 
-// room makes room for at least one byte behind end. The bytes of an unfinished
-// frame move to a new chunk when the frame does not fit in this one; a chunk
-// with little left is given up so that reads don't become small.
+// room ensures that at least one byte is free after r.end. A partial frame that does not
+// fit in this chunk moves to a new one. A nearly full chunk is abandoned to avoid small
+// reads.
 func (r *Reader) room(need int) error {
 	have := r.end - r.start
 	free := len(r.chunk) - r.end
@@ -215,7 +216,8 @@ func (r *Reader) room(need int) error {
 	size := r.next
 	r.next = min(2*r.next, chunkBytesMax)
 	if need > size {
-		// At most twice what is here: the claimed length alone allocates nothing.
+		// Grow to at most twice the bytes received, so a false length cannot force an
+		// allocation.
 		size = min(need, max(chunkBytesMax, 2*have))
 	}
 	if err := r.holds(size, need); err != nil {

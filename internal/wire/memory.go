@@ -4,6 +4,6 @@ package wire
 type HolderUsage struct {
 	Name  string `msgpack:"name" json:"name"`
 	Bytes int64  `msgpack:"bytes" json:"bytes"`
-	Limit int64  `msgpack:"limit" json:"limit"` // 0: none
+	Limit int64  `msgpack:"limit" json:"limit"` // 0 if unlimited
 	Shed  uint64 `msgpack:"shed" json:"shed"`   // items that were refused or evicted
 }

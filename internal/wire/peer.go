@@ -24,7 +24,7 @@ func helloFrame(bulk bool) uint64 {
 	return FramePeerHello
 }
 
-// DecodePeerHello reads what AppendPeerHello wrote. The versions are not checked.
+// DecodePeerHello decodes a PeerHello or BulkHello frame. It does not check the versions.
 func DecodePeerHello(frame []byte) (PeerHello, error) {
 	frameType, _ := FrameType(frame) // openFrame reports the error
 	bulk := frameType == FrameBulkHello
@@ -37,13 +37,12 @@ func DecodePeerHello(frame []byte) (PeerHello, error) {
 	return h, r.End()
 }
 
-// AppendPeerWelcome appends the answer to a PeerHello that is accepted, with the
-// version that both sides use from then on.
+// AppendPeerWelcome appends the response that accepts a PeerHello, with the negotiated
+// version.
 func AppendPeerWelcome(b []byte, version int) []byte {
 	return codec.AppendUint(appendFrameHead(b, 2, FramePeerWelcome), uint64(version))
 }
 
-// DecodePeerWelcome reads what AppendPeerWelcome wrote.
 func DecodePeerWelcome(frame []byte) (version int, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 2, FramePeerWelcome)
@@ -54,7 +53,7 @@ func DecodePeerWelcome(frame []byte) (version int, err error) {
 // LanesSince is the first protocol version with a bulk connection and pings.
 const LanesSince = 5
 
-// Since is the first protocol version that has a message.
+// Since returns the first protocol version that supports m.
 func (m PeerMessage) Since() int {
 	if m.Ping != nil {
 		return LanesSince
@@ -71,11 +70,11 @@ func (m PeerMessage) Since() int {
 	return greeting
 }
 
-// smallReplyBytes bounds the result of a forwarded request that overtakes bulk data.
+// smallReplyBytes is the largest result of a forwarded request that may overtake bulk data.
 const smallReplyBytes = 256
 
-// IsBulk reports whether a message takes the bulk connection: those that can be large,
-// and those that must stay in order with them.
+// IsBulk reports whether m is sent on the bulk connection, because it can be large or must
+// stay in order with messages that can.
 func (m PeerMessage) IsBulk() bool {
 	switch {
 	case m.Raft != nil:
@@ -86,8 +85,8 @@ func (m PeerMessage) IsBulk() bool {
 	return m.Forward != nil
 }
 
-// AppendPeer appends any peer frame after the hello. From is not sent. A message
-// without a part is a mistake of the caller.
+// AppendPeer appends any peer frame other than the hello. m.From is not sent. It panics if
+// m is empty.
 func AppendPeer(b []byte, m PeerMessage) []byte {
 	switch {
 	case m.Raft != nil:
@@ -119,8 +118,8 @@ func AppendPeer(b []byte, m PeerMessage) []byte {
 	panic("wire: empty peer message")
 }
 
-// DecodePeer reads what AppendPeer wrote. Byte slices in it alias the frame.
-// What it accepts is well-formed; whether it makes sense is for raft to say.
+// DecodePeer decodes a frame written by AppendPeer. Byte slices in m alias the frame. It
+// only checks that the message is well-formed; raft validates the contents.
 func DecodePeer(frame []byte) (m PeerMessage, err error) {
 	frameType, err := FrameType(frame)
 	if err != nil {
@@ -192,7 +191,7 @@ func readSum(r *codec.Reader) (sum [16]byte) {
 	return sum
 }
 
-// raftFields is the number of values of a FrameRaft:
+// raftFields is the number of values in a FrameRaft:
 //
 //	[18, kind, from, to, term, log index, log term, commit, flags, hint,
 //	 hint term, stream, round, sent, [entry...], snapshot chunk or nil]
@@ -256,8 +255,8 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 	return m, nil
 }
 
-// appendEntries appends [term, span, kind, data] of each entry. Their indexes
-// follow from the message's: a gap can't be written, and can't be read.
+// appendEntries appends [term, span, kind, data] for each entry. Indexes are implied by the
+// message's log index, so the encoding cannot express a gap.
 func appendEntries(b []byte, after raft.Index, entries []raft.Entry) []byte {
 	b = codec.AppendArrayLen(b, len(entries))
 	for i := range entries {
@@ -273,12 +272,12 @@ func appendEntries(b []byte, after raft.Index, entries []raft.Entry) []byte {
 	return b
 }
 
-// entriesAtOnce is for how many entries there is room before any was read.
+// entriesAtOnce caps the capacity that is allocated before any entry has been decoded.
 const entriesAtOnce = 256
 
 func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	n := r.Len()
-	if n > raft.AppendEntriesMax { // each takes more memory than bytes of a frame
+	if n > raft.AppendEntriesMax { // a decoded entry is larger than its encoding
 		r.Refuse(fmt.Errorf("message has %d entries, the limit is %d: %w", n, raft.AppendEntriesMax, codec.ErrRange))
 	}
 	if n == 0 || r.Err() != nil {
@@ -304,8 +303,8 @@ func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	return out
 }
 
-// appendChunk appends [index, term, bytes, sum, configuration, offset, length,
-// data]. The caller has filled in Data.
+// appendChunk appends [index, term, bytes, sum, configuration, offset, length, data]. The
+// caller must have filled in c.Data.
 func appendChunk(b []byte, c *raft.SnapshotChunk) []byte {
 	b = codec.AppendArrayLen(b, 8)
 	b = codec.AppendUints(b, uint64(c.Meta.Index), uint64(c.Meta.Term), c.Meta.Bytes)

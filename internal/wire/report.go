@@ -7,25 +7,25 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Report is what a member tells the leader about its own condition.
+// Report is a member's description of its own health, sent to the leader.
 type Report struct {
-	ClockMs  int64      // its wall clock, Unix time
-	Applied  raft.Index // by its state machine
-	Priority int        // for leadership
-	Expect   int        // the number of voters that it asks for as a new member; 0: none
-	Memory   int64      // bytes that its process may use; 0: unknown
+	ClockMs  int64      // wall clock, in Unix time
+	Applied  raft.Index // last index applied to the state machine
+	Priority int        // leadership priority
+	Expect   int        // number of voters that a new member requests, or 0
+	Memory   int64      // memory limit of the process in bytes, or 0 if unknown
 	Faulty   bool       // its disk is full, its state diverged, or its log may have lost entries
-	Slow     bool       // its disk is much slower than those of the others
-	Watched  bool       // it serves watches, and wants each commit at once; since version 6
+	Slow     bool       // its disk is much slower than the other members' disks
+	Watched  bool       // it serves watches and needs each commit immediately; since version 6
 }
 
-// Clock is the leader's log clock at a moment when its log ended at Index.
+// Clock is the leader's log clock at a time when its log ended at Index.
 type Clock struct {
 	Index raft.Index
 	Ms    int64
 }
 
-// The first protocol versions with reports and with clocks.
+// The protocol versions that introduced Report and Clock.
 const (
 	reportSince = 5
 	clockSince  = 6
@@ -33,10 +33,10 @@ const (
 
 // Limits of a Report.
 const (
-	PriorityMax = 1_000_000 // and its negative
+	PriorityMax = 1_000_000 // limits the absolute value
 	expectMax   = 128
 	memoryMax   = 1 << 50
-	clockMsMax  = 1 << 50 // and its negative; the limit of a log entry's clock
+	clockMsMax  = 1 << 50 // limits the absolute value, as for a log entry's clock
 )
 
 const (

@@ -2,15 +2,14 @@ package wire
 
 import "slices"
 
-// UsageObjectsMax is how many objects a Usage lists.
+// UsageObjectsMax is the maximum number of objects in a Usage.
 const UsageObjectsMax = 100
 
-// Usage is the size of the replicated state, in bytes that are counted the same way on
-// all nodes.
+// Usage is the size of the replicated state. All nodes count its bytes in the same way.
 type Usage struct {
-	Bytes   int64         `msgpack:"bytes" json:"bytes"`                     // of objects and timers
-	Quota   int64         `msgpack:"quota,omitempty" json:"quota,omitempty"` // the setting state_bytes; 0: none
-	Objects []ObjectUsage `msgpack:"objects" json:"objects"`                 // the largest, in descending order
+	Bytes   int64         `msgpack:"bytes" json:"bytes"`                     // total size of objects and timers
+	Quota   int64         `msgpack:"quota,omitempty" json:"quota,omitempty"` // the state_bytes setting; 0 if there is no quota
+	Objects []ObjectUsage `msgpack:"objects" json:"objects"`                 // the largest objects, in descending order of size
 }
 
 // ObjectUsage is the size of one object's state.

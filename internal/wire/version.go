@@ -7,27 +7,29 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Version of the protocol of clients and that of peers.
+// Version is the current version of the client and peer protocols.
 const Version = 6
 
-// greeting is the version of the preamble and of where hellos have their Versions. It
-// does not change: by it two sides find out that they can't talk.
+// greeting is the handshake version, which covers the preamble and the position of Versions
+// in a hello. It never changes, so that any two releases can detect that they are
+// incompatible.
 const greeting = 4
 
-// Versions of the protocol that a side speaks, both included.
+// Versions is an inclusive range of protocol versions.
 type Versions struct{ Lowest, Highest int }
 
-// oldest is the version of the first release. Released nodes and clients must keep working,
-// so it never rises.
+// oldest is the protocol version of the first release. It never increases, because released
+// nodes and clients must keep working.
 const oldest = 4
 
 // Spoken returns the protocol versions that this program supports: those of every release.
 //
-// What a version adds is sent only to a side that speaks it. docs/ARCHITECTURE.md lists
-// what a new message needs.
+// A message is only sent to a side whose version supports it. docs/ARCHITECTURE.md explains
+// how to add one.
 func Spoken() Versions { return Versions{oldest, Version + len(ahead)} }
 
-// ahead has a letter for each version that a test build is ahead of this one.
+// ahead is set with -ldflags in test builds. Each character raises the highest version by
+// one.
 var ahead string
 
 func (v Versions) String() string {
@@ -37,7 +39,7 @@ func (v Versions) String() string {
 	return fmt.Sprintf("%d-%d", v.Lowest, v.Highest)
 }
 
-// Pick is the version that this side and one that speaks theirs will use.
+// Pick returns the highest protocol version that both sides support.
 func Pick(theirs Versions) (int, error) {
 	own := Spoken()
 	if v := min(own.Highest, theirs.Highest); v >= own.Lowest && v >= theirs.Lowest {

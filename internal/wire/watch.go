@@ -7,31 +7,31 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Where the events of a watched topic begin.
+// Values of Watch.Start, which select the first event of a topic watch.
 const (
-	WatchNow         = 0 // with the next one
-	WatchAfterIndex  = 1 // with the first of a later log index
-	WatchAfterNumber = 2 // with the first of a higher number
+	WatchNow         = 0 // the next event
+	WatchAfterIndex  = 1 // the first event after log index Watch.After
+	WatchAfterNumber = 2 // the first event after sequence number Watch.After
 )
 
-// Kinds of what an OpWatch names.
+// Kinds of watch: a state path or a topic.
 const (
 	watchPlace = 1
 	watchTopic = 2
 )
 
-// Why a node ends a watch. The client asks again, of another node after
-// EndNoLeader.
+// Reasons for a node to end a watch. Except after EndDropped, the client resubscribes;
+// after EndNoLeader it uses another node.
 const (
-	EndLagged   = 1 // the client took its frames too slowly, or a change was too large
+	EndLagged   = 1 // the client read too slowly, or a change was too large
 	EndReplaced = 2 // a snapshot has replaced the state
-	EndNoLeader = 3 // the node hears no leader, is behind it, or out of service
+	EndNoLeader = 3 // the node has no leader, is lagging or is out of service
 	EndDropped  = 4 // the object of a watch with UntilDropped was dropped
 	endMax      = EndDropped
 )
 
-// WatchOptionsSince is the first protocol version with the options of a Watch, and with
-// the frames that they request.
+// WatchOptionsSince is the first protocol version with WatchOptions and the frames they
+// enable.
 const WatchOptionsSince = 6
 
 // Flags of a Watch.
@@ -40,26 +40,26 @@ const (
 	watchUntilDropped
 )
 
-// Watch is the payload of an OpWatch: a place of the state or a topic.
+// Watch is the payload of an OpWatch. It names a state path or a topic.
 type Watch struct {
 	Object    string
-	Keys      []byte // array of the keys below the object's state; nil: none
-	MustExist bool   // an object that is not there is an error, not nil
+	Keys      []byte // msgpack array of keys below the object's state; nil for the whole state
+	MustExist bool   // a missing object is an error instead of a nil value
 
-	Topic string // not empty: Object, Keys and MustExist have no meaning
+	Topic string // if set, Object, Keys and MustExist are ignored
 	Start uint64
-	After uint64 // of WatchAfterIndex and WatchAfterNumber
+	After uint64 // position for WatchAfterIndex and WatchAfterNumber
 
 	WatchOptions
 }
 
-// WatchOptions are what protocol version 6 adds to a Watch.
+// WatchOptions are the fields that protocol version 6 adds to a Watch.
 type WatchOptions struct {
-	Paged        bool   // the initial value comes in pages: the first in the reply, the others in frames
+	Paged        bool   // send the initial value in pages: the first in the reply, the rest in frames
 	UntilDropped bool   // dropping the object ends the watch
-	HeartbeatMs  uint64 // interval of Progress frames; 0: none
-	// Sync, unless 0, starts no watch. It requests a Progress frame for the watches of the
-	// connection as soon as they have passed this index.
+	HeartbeatMs  uint64 // interval between Progress frames; 0 disables them
+	// If Sync is not 0, the request starts no watch. Instead, the connection's watches send
+	// a Progress frame as soon as they have passed this index.
 	Sync uint64
 }
 
@@ -93,8 +93,8 @@ func AppendWatch(b []byte, w Watch) []byte {
 	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync)
 }
 
-// DecodeWatch reads what AppendWatch wrote. Keys aliases the payload, and is only checked
-// to be an array.
+// DecodeWatch decodes the payload of an OpWatch. Keys aliases the payload, and is only
+// checked to be an array.
 func DecodeWatch(payload []byte) (w Watch, err error) {
 	r := codec.NewReader(payload)
 	n := 4
@@ -118,13 +118,13 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 	return w, r.End()
 }
 
-// AppendPage appends a frame with a further page of an initial value: the values of a
-// Page query's result. The pages of a nested table precede the next one of its parent.
+// AppendPage appends a frame with the next page of an initial value, encoded like the
+// result of a Page query. The pages of a nested table precede the next page of its parent.
 func AppendPage(b []byte, request uint64, page []byte) []byte {
 	return append(codec.AppendUint(appendFrameHead(b, 3, FramePage), request), page...)
 }
 
-// DecodePage reads what AppendPage wrote; the page aliases the frame.
+// DecodePage decodes a Page frame. The page aliases the frame.
 func DecodePage(frame []byte) (request uint64, page []byte, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 3, FramePage)
@@ -132,21 +132,19 @@ func DecodePage(frame []byte) (request uint64, page []byte, err error) {
 	return request, page, r.End()
 }
 
-// Progress reports how far a watch has come.
+// Progress reports how far a watch has advanced.
 type Progress struct {
 	Request    uint64
 	Index, Seq uint64 // everything up to this log index and event number has been sent
-	// ElapsedMs after the node received the request, a quorum confirmed that nothing later
-	// was committed.
+	// ElapsedMs is the time from the arrival of the watch request until a quorum confirmed
+	// that nothing later was committed.
 	ElapsedMs uint64
 }
 
-// AppendProgress appends a Progress frame.
 func AppendProgress(b []byte, p Progress) []byte {
 	return codec.AppendUints(appendFrameHead(b, 5, FrameProgress), p.Request, p.Index, p.Seq, p.ElapsedMs)
 }
 
-// DecodeProgress reads what AppendProgress wrote.
 func DecodeProgress(frame []byte) (Progress, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 5, FrameProgress)
@@ -154,13 +152,13 @@ func DecodeProgress(frame []byte) (Progress, error) {
 	return p, r.End()
 }
 
-// Change is one place that a call has changed: where, below the watched place, and
-// the value that is there now, nil if none is. Both are msgpack.
+// Change is one change made by a call. Path is relative to the watched path, and Value is
+// nil if the entry was removed. Both are msgpack.
 type Change struct {
 	Path, Value []byte
 }
 
-// AppendChanges appends what one call has changed: [[[key...], value]...].
+// AppendChanges appends the changes made by one call: [[[key...], value]...].
 func AppendChanges(b []byte, changes []Change) []byte {
 	b = codec.AppendArrayLen(b, len(changes))
 	for _, c := range changes {
@@ -173,15 +171,15 @@ func AppendChanges(b []byte, changes []Change) []byte {
 	return b
 }
 
-// AppendChange appends a frame with what AppendChanges wrote. Many watches share
-// those bytes.
+// AppendChange appends a Change frame. changes is the output of AppendChanges, which is
+// encoded once and shared by many watches.
 func AppendChange(b []byte, request, index uint64, changes []byte) []byte {
 	b = appendFrameHead(b, 4, FrameChange)
 	b = codec.AppendUint(codec.AppendUint(b, request), index)
 	return append(b, changes...)
 }
 
-// DecodeChange reads what AppendChange wrote; the changes alias the frame.
+// DecodeChange decodes a Change frame. The changes alias the frame.
 func DecodeChange(frame []byte) (request, index uint64, changes []Change, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 4, FrameChange)
@@ -193,7 +191,7 @@ func DecodeChange(frame []byte) (request, index uint64, changes []Change, err er
 	return request, index, changes, r.End()
 }
 
-// Event was emitted by a call.
+// Event is an event emitted by a call.
 type Event struct {
 	Index, Seq    uint64
 	Object, Topic string
@@ -216,12 +214,12 @@ func readEvent(r *codec.Reader) Event {
 	}
 }
 
-// AppendEventFrame appends a frame with what AppendEvent wrote.
+// AppendEventFrame appends an Event frame. event is the output of AppendEvent.
 func AppendEventFrame(b []byte, request uint64, event []byte) []byte {
 	return append(codec.AppendUint(appendFrameHead(b, 3, FrameEvent), request), event...)
 }
 
-// DecodeEventFrame reads what AppendEventFrame wrote; the values alias the frame.
+// DecodeEventFrame decodes an Event frame. The values alias the frame.
 func DecodeEventFrame(frame []byte) (request uint64, e Event, err error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 3, FrameEvent)
@@ -229,15 +227,15 @@ func DecodeEventFrame(frame []byte) (request uint64, e Event, err error) {
 	return request, e, r.End()
 }
 
-// Replay is the answer to the watch of a topic: the kept events that it begins
-// with. When Live is false there are more: the client asks again, behind Last.
+// Replay is the response to a topic watch: the retained events that the watch starts with.
+// If Live is false there are more, and the client repeats the request starting after Last.
 type Replay struct {
 	Live   bool
-	Last   uint64 // number of the last event that the answer accounts for
+	Last   uint64 // sequence number of the last event that the response covers
 	Events []Event
 }
 
-// AppendReplay appends the values of the answer: [live, last, [event...]].
+// AppendReplay appends the values of the response: [live, last, [event...]].
 func AppendReplay(b []byte, r Replay) []byte {
 	b = codec.AppendBool(codec.AppendArrayLen(b, 3), r.Live)
 	b = codec.AppendArrayLen(codec.AppendUint(b, r.Last), len(r.Events))
@@ -247,7 +245,7 @@ func AppendReplay(b []byte, r Replay) []byte {
 	return b
 }
 
-// DecodeReplay reads what AppendReplay wrote; the events alias the values.
+// DecodeReplay decodes the output of AppendReplay. The events alias values.
 func DecodeReplay(values []byte) (Replay, error) {
 	r := codec.NewReader(values)
 	r.Array(3)
@@ -258,11 +256,10 @@ func DecodeReplay(values []byte) (Replay, error) {
 // WatchEnd is the last frame of a watch.
 type WatchEnd struct {
 	Request uint64
-	Index   uint64 // lagged: of the first change left out; replaced: of the snapshot
+	Index   uint64 // EndLagged: index of the first dropped change; EndReplaced: index of the snapshot
 	Reason  uint64
 }
 
-// Error implements error.
 func (e WatchEnd) Error() string {
 	return [...]string{"", "the watch fell behind", "the node installed a snapshot", "the node has no leader", "the object was dropped"}[e.Reason]
 }
@@ -272,7 +269,6 @@ func AppendWatchEnd(b []byte, e WatchEnd) []byte {
 	return codec.AppendUints(appendFrameHead(b, 4, FrameWatchEnd), e.Request, e.Index, e.Reason)
 }
 
-// DecodeWatchEnd reads what AppendWatchEnd wrote.
 func DecodeWatchEnd(frame []byte) (WatchEnd, error) {
 	r := codec.NewReader(frame)
 	openFrame(&r, 4, FrameWatchEnd)
@@ -280,11 +276,10 @@ func DecodeWatchEnd(frame []byte) (WatchEnd, error) {
 	return e, r.End()
 }
 
-// AppendAlive appends the frame that tells the client of a watch that nothing has
-// happened.
+// AppendAlive appends the keepalive frame of an idle watch.
 func AppendAlive(b []byte) []byte { return appendFrameHead(b, 1, FrameAlive) }
 
-// DecodeAlive reads what AppendAlive wrote.
+// DecodeAlive returns an error unless frame is a keepalive.
 func DecodeAlive(frame []byte) error {
 	r := codec.NewReader(frame)
 	openFrame(&r, 1, FrameAlive)

@@ -9,25 +9,25 @@ import (
 	"testing"
 )
 
-// Ports that tests choose lie below those that systems give to connections and to
-// listeners without a port (from 32768 on Linux, 49152 elsewhere): else one of them
-// may have the port of a node at the moment when that starts, or starts again.
+// Test ports are below the ephemeral range (from 32768 on Linux, 49152 elsewhere).
+// Otherwise an unrelated socket could take a node's port just before the node starts or
+// restarts.
 const (
 	portMin   = 20000
 	portMax   = 32000
 	blockSize = 50
 )
 
-// ports are those that this process may hand out. Each block is its own, among all
-// test processes of the machine, because it listens on the first port of it.
+// ports holds the ports that this process may hand out. The process reserves a block
+// against other test processes on the host by listening on its first port.
 var ports struct {
 	sync.Mutex
 	free   []int
 	blocks []net.Listener // open until the process ends
 }
 
-// Addrs returns loopback addresses whose TCP and UDP ports are free, and that no
-// other test uses until t ends: a node may stop there and start again.
+// Addrs returns n loopback addresses whose TCP and UDP ports are free. No other test gets
+// them until t ends, so a node can restart on the same address.
 func Addrs(t testing.TB, n int) []string {
 	t.Helper()
 	ports.Lock()
@@ -40,7 +40,7 @@ func Addrs(t testing.TB, n int) []string {
 		port := ports.free[0]
 		ports.free = ports.free[1:]
 		addr := fmt.Sprintf("127.0.0.1:%d", port)
-		if !unused(addr) { // by a program that is no test
+		if !unused(addr) { // taken by an unrelated program
 			continue
 		}
 		addrs = append(addrs, addr)
@@ -82,10 +82,10 @@ func unused(addr string) bool {
 		l.Close()
 		return false
 	}
-	p.Close() // first: a process with a copy of it has one of the other, too
+	p.Close() // close first, so that a child process that inherits p also inherits l
 	l.Close()
-	// A command that another test starts at this moment has, until it runs, a copy of all
-	// that this process has open: the port may be taken for some time yet.
+	// A child process that another test is starting holds copies of all our descriptors
+	// until it calls exec, so the port may stay in use for a moment.
 	for {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for what has to come. It is no measure of speed: the
-// machine may be busy with others.
+// Patience is how long a test waits for something that must happen. It is generous because
+// the host may be busy.
 const Patience = 5 * time.Minute
 
-// ForgetEnv removes the variables that stand for flags of syncsh, and hides saved
-// logins: the commands that a test starts are not to connect to the cluster of
-// whoever runs it. Nor do they get the settings of make test for the garbage collector.
+// ForgetEnv unsets the SYNCSH_ variables and hides saved logins, so that commands started
+// by a test do not connect to the developer's own cluster. It also unsets the garbage
+// collector settings of make test.
 func ForgetEnv() {
-	os.Setenv("XDG_CONFIG_HOME", "/nonexistent") //nolint:errcheck // it has a name
+	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") || name == "GOGC" || name == "GOMEMLIMIT" {
-			os.Unsetenv(name) //nolint:errcheck // it has a name
+			os.Unsetenv(name)
 		}
 	}
 }
 
-// Waiting is for packages whose tests wait for clocks most of the time: more of them run
-// at once than there are processors, unless -parallel says how many.
+// Waiting runs four tests in parallel regardless of the number of CPUs, unless -parallel is
+// set. It is for packages whose tests mostly wait for timers.
 func Waiting() {
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		p.Value.Set("4") //nolint:errcheck // it is a number
+		p.Value.Set("4")
 	}
 }

@@ -1,6 +1,5 @@
-// Package wiretest has a node that speaks the client protocol and does nothing
-// else, to which tests and benchmarks of clients give its answers, and addresses
-// for the nodes of tests.
+// Package wiretest provides a fake node with scripted responses for client tests and
+// benchmarks, and allocates addresses for test nodes.
 package wiretest
 
 import (
@@ -10,12 +9,12 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A Node listens on loopback. Its fields are set before Start.
+// A Node is a fake node that listens on loopback. Set its fields before calling Start.
 type Node struct {
-	Welcome wire.Welcome // Version 0 means the right one
-	Refuse  string       // when not empty every hello is answered with it
-	// Handle appends the answer to a request, a frame's body, or nothing when the
-	// answer comes later or never. One goroutine per connection calls it.
+	Welcome wire.Welcome // Version 0 means the current version
+	Refuse  string       // if set, every hello is refused with this message
+	// Handle appends the body of the response frame to b, or nothing to respond later or
+	// never. It is called from one goroutine per connection.
 	Handle func(c *Conn, r wire.Request, b []byte) []byte
 
 	listener net.Listener
@@ -35,7 +34,7 @@ type Conn struct {
 // Start listens and returns the address.
 func (n *Node) Start() (addr string, err error) { return n.StartAt("127.0.0.1:0") }
 
-// StartAt listens on an address.
+// StartAt is like Start but listens on addr.
 func (n *Node) StartAt(addr string) (string, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -65,7 +64,7 @@ func (n *Node) Drop() {
 	}
 }
 
-// Accepted is how many connections there were.
+// Accepted returns the number of connections accepted so far.
 func (n *Node) Accepted() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -146,7 +145,7 @@ func (n *Node) serve(c *Conn) {
 	}
 }
 
-// Send writes one frame; any goroutine may.
+// Send writes one frame. It is safe for concurrent use.
 func (c *Conn) Send(body []byte) error {
 	b, mark := wire.BeginFrame(nil)
 	b = wire.EndFrame(append(b, body...), mark)
