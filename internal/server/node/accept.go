@@ -45,7 +45,7 @@ func (n *Node) countClient() bool {
 		return true
 	}
 	n.clients.Add(-1)
-	n.log.Warn("too many connections: only probes and administrators get in", "limit", n.usersLimit(), "open_files", FilesMax(), "memory_allows", n.connectionsMax())
+	n.log.Warn("too many connections: accepting only health probes and administrators", "limit", n.usersLimit(), "open_files", FilesMax(), "memory_allows", n.connectionsMax())
 	return false
 }
 
@@ -59,7 +59,7 @@ func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	case n.countClient():
 		return func() { n.clients.Add(-1) }, nil
 	case c.user.Name != "" && !c.user.Rights.Allow(access.Need{Right: access.Admin}):
-		return nil, fmt.Errorf("node %s has %d clients, the most that its memory and open file limit allow", n.cfg.Name, n.usersLimit())
+		return nil, fmt.Errorf("node %s has %d clients, the maximum for its memory and open file limit", n.cfg.Name, n.usersLimit())
 	}
 	entry := &caller{Conn: c.socket} // a separate entry, which stays queued after the handshake
 	n.unproven.enter(entry, reserved, n.clientsLimit()-n.usersLimit())
@@ -153,7 +153,7 @@ func (n *Node) accept() {
 			if n.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			n.log.Warn("accept", "err", err) // usually transient, such as running out of file descriptors
+			n.log.Warn("failed to accept a connection", "err", err) // usually transient, such as running out of file descriptors
 			time.Sleep(TickInterval)
 			continue
 		}
@@ -206,7 +206,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 	case role == wire.RoleClient:
 		err = n.serveClient(c)
 	case c.user.Name != "":
-		err = fmt.Errorf("user %s is no member", c.user.Name)
+		err = fmt.Errorf("user %s is not a cluster member", c.user.Name)
 	case role == wire.RolePeer:
 		err = n.servePeer(c)
 	case role == wire.RoleGossip:

@@ -42,7 +42,7 @@ func (l *loop) checkConditions() {
 
 func (l *loop) haltedMigrations() string {
 	if halted := l.replica.Applied().Halted; halted > 0 {
-		return fmt.Sprintf("objects that are unavailable because a step of their migration failed: %d", halted)
+		return fmt.Sprintf("objects unavailable after a failed migration step: %d", halted)
 	}
 	return ""
 }
@@ -121,13 +121,13 @@ func (n *Node) addAlarms(s *wire.NodeStatus) {
 		s.Alarms = append(s.Alarms, wire.Alarm{Name: kind, Text: fmt.Sprintf(format, args...), Count: 1})
 	}
 	if s.Diverged {
-		is(wire.AlarmDiverged, "its state differs from that of a majority since index %d to %d: out of service until a snapshot has replaced it", s.Divergence.After+1, s.Divergence.At)
+		is(wire.AlarmDiverged, "state diverged from the majority between index %d and %d; out of service until a snapshot replaces it", s.Divergence.After+1, s.Divergence.At)
 	}
 	if s.Undecided {
-		is(wire.AlarmUndecided, "the states of the voters differ, and none is that of a majority")
+		is(wire.AlarmUndecided, "the voters' states differ, and none has a majority")
 	}
 	if s.Role == "removed" {
-		is(wire.AlarmRemoved, "it was removed from the cluster; to come back it needs an empty data directory")
+		is(wire.AlarmRemoved, "this node was removed from the cluster; rejoining requires an empty data directory")
 	}
 	if s.DiskFull != "" {
 		is(wire.AlarmDiskFull, "%s", s.DiskFull)

@@ -19,7 +19,7 @@ func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
 	r.SetHold(func(n, whole int) error {
 		if int64(whole) > all.Limit() {
 			return &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(
-				"a request of %d bytes exceeds this node's limit of %d; send less, or raise the setting message_bytes", whole, all.Limit())}
+				"a request of %d bytes exceeds this node's limit of %d; send less, or raise the message_bytes setting", whole, all.Limit())}
 		}
 		if !all.Take(int64(n - held)) {
 			return errTooManyRequests

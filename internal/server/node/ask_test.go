@@ -276,7 +276,7 @@ func TestNameOfALostVoter(t *testing.T) {
 	joined := reach(t, addrs[2])
 	awaitStatus(t, cl, "the new n3 to be caught up and not ready", func(*client.Status) bool {
 		own, err := joined.NodeStatus(ctx)
-		return err == nil && strings.Contains(own.NotReady, "does not vote yet")
+		return err == nil && strings.Contains(own.NotReady, "has not been promoted yet")
 	})
 	// It may have to catch up first.
 	for err := cl.ReplaceMember(ctx, old, again.ID().String()); err != nil; err = cl.ReplaceMember(ctx, old, again.ID().String()) {

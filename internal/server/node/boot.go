@@ -81,7 +81,7 @@ func (n *Node) loadDir() error {
 		return err
 	}
 	if t := n.recovered.Torn; t != nil {
-		n.log.Warn("unfinished write cut off the end of the log", "where", t.String(), "meaning", persist.TornMeaning)
+		n.log.Warn("truncated an incomplete write at the end of the log", "where", t.String(), "meaning", "expected after a crash; the write was not acknowledged, unless durability is async or the disk lost synced data")
 	}
 	for _, note := range n.recovered.Notes {
 		n.log.Warn("data directory", "note", note)
@@ -130,7 +130,7 @@ func (n *Node) startGossip() error {
 		HasData: n.recovered.HasData(), Build: n.cfg.Build, Generation: state.Generation, Promise: state.Promise, View: state.Promise,
 	}
 	if n.cfg.Expect > 0 && n.recovered.HasData() {
-		n.log.Info(n.cfg.Names.Expect+" is ignored: the node has data of a cluster", "cluster", n.Cluster())
+		n.log.Info(n.cfg.Names.Expect+" is ignored: the node already belongs to a cluster", "cluster", n.Cluster())
 	}
 	n.gossip, err = gossip.Start(gossip.Config{
 		Name: n.cfg.Name, Port: n.packets, Join: n.cfg.Join, Meta: meta, Logger: n.log,
@@ -320,7 +320,7 @@ func (l *loop) publishMeta() {
 	m.SaveTime = l.pace.typical
 	m.Role, m.Term, m.Leader = l.seen.role, l.seen.term, l.seen.leader
 	if err := l.gossip.SetMeta(m); err != nil {
-		l.log.Warn("gossip metadata", "err", err)
+		l.log.Warn("failed to publish gossip metadata", "err", err)
 	}
 }
 

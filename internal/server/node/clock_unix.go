@@ -18,7 +18,7 @@ func monotonic() time.Duration {
 	}
 	var t unix.Timespec
 	if err := unix.ClockGettime(clock, &t); err != nil {
-		panic("node: no clock that counts sleep: " + err.Error()) // available since Linux 2.6.39 and macOS 10.12
+		panic("node: failed to read the boot-time clock: " + err.Error()) // available since Linux 2.6.39 and macOS 10.12
 	}
 	return time.Duration(t.Nano())
 }

@@ -345,7 +345,7 @@ func (c *clientConn) readRequests(r *wire.Reader) error {
 		}
 		req, err := wire.DecodeRequest(frame)
 		if err != nil {
-			refuse(c.conn, wire.Refusal{Text: fmt.Sprintf("unreadable request: %v", err)})
+			refuse(c.conn, wire.Refusal{Text: fmt.Sprintf("malformed request: %v", err)})
 			return err
 		}
 		if from, allowed := c.admit(&req); allowed {

@@ -349,7 +349,7 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 		}
 	}
 	send(stopped, large[len(large)-1:])
-	if res := stopped.answer(); !strings.Contains(res.Message, "a status request of") {
+	if res := stopped.answer(); !strings.Contains(res.Message, "status: request of") {
 		t.Errorf("the completed request: %v, %q", res.Code, res.Message)
 	}
 	awaitThat(t, "its memory", func() bool { return n.arriving.Load() == 0 })

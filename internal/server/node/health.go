@@ -99,7 +99,7 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 	case s.CatchingUp:
 		return "it is catching up"
 	case l.replica.AwaitsVote():
-		return "it replaces a voter and does not vote yet"
+		return "it is replacing a voter and has not been promoted yet"
 	case s.Deploying:
 		return "it is deploying its startup files"
 	}

@@ -85,7 +85,7 @@ func (n *Node) rereadKeys() {
 			n.setAlarm(wire.AlarmKeyFile, why)
 		} else { // log once, not every second
 			n.guard.unread = why
-			n.log.Warn("the key file can't be read: the node keeps its current keys", "err", err)
+			n.log.Warn("failed to read the key file; keeping the current keys", "err", err)
 		}
 		return
 	}
@@ -94,7 +94,7 @@ func (n *Node) rereadKeys() {
 	if slices.Equal(keys, n.keys()) {
 		return
 	}
-	n.log.Info("new keys", "keys", keys.Marks())
+	n.log.Info("cluster keys reloaded", "keys", keys.Marks())
 	n.guard.keys.Store(&keys)
 	n.guard.packets.SetKeys(keys)
 	// Renew the outbound connections with the new keys first, so that no message is lost
@@ -114,7 +114,7 @@ func (n *Node) endForeign() {
 	defer n.guard.mu.Unlock()
 	for c, was := range n.guard.conns {
 		if !valid(c, was, keys, users) {
-			n.log.Info("connection ended: its key or login is no longer valid", "from", c.RemoteAddr(), "user", was.Name)
+			n.log.Info("closing connection: its key or login is no longer valid", "from", c.RemoteAddr(), "user", was.Name)
 			c.Close()
 		}
 	}
@@ -139,7 +139,7 @@ func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err 
 	}
 	// endForeign catches later changes, but not those made since the handshake.
 	if !valid(c, user, n.keys(), n.users()) {
-		err = errors.New("its key or login has changed meanwhile")
+		err = errors.New("the key or login changed during authentication")
 	}
 	return leave, err
 }
@@ -189,7 +189,7 @@ func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave fu
 		return nil, user, leave, errWeb
 	case keys == nil && secured:
 		refuse(peeked, wire.Refusal{Text: "this node has no key"})
-		return nil, user, leave, errors.New("it speaks TLS, and this node has no key")
+		return nil, user, leave, errors.New("received a TLS handshake, but this node has no cluster key")
 	case keys == nil, n.cfg.Insecure && !secured:
 		return peeked, user, leave, nil
 	case !secured:

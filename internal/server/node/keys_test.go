@@ -255,7 +255,7 @@ func TestUnreadableKeyFile(t *testing.T) {
 		n.rereadKeys()
 		n.rereadKeys()
 	}
-	if got := strings.Count(log.all.String(), "can't be read"); got != 2 || !slices.Equal(n.keys(), secure.Keys{key}) {
+	if got := strings.Count(log.all.String(), "failed to read the key file"); got != 2 || !slices.Equal(n.keys(), secure.Keys{key}) {
 		t.Errorf("%d lines, keys %v", got, n.keys().Marks())
 	}
 }

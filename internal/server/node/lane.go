@@ -39,7 +39,7 @@ type peerConn struct {
 }
 
 // errRenewed ends a connection that is being replaced.
-var errRenewed = errors.New("the connection is renewed")
+var errRenewed = errors.New("the connection is being replaced")
 
 // send queues a message. It reports false if the lane is down or full, or if the peer's
 // protocol version is too old for the message.
@@ -112,7 +112,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 		return nil, fmt.Errorf("no address known")
 	}
 	if n.cut(p.id) {
-		return nil, fmt.Errorf("link cut")
+		return nil, fmt.Errorf("simulated network partition")
 	}
 	keys := n.keys()
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout+3*p.roundTrip())

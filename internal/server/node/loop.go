@@ -111,7 +111,7 @@ func (l *loop) feed(in *inputs, tick bool) error {
 		if err := r.Step(p.msg, back); errors.Is(err, raft.ErrBadMessage) {
 			l.alarm(string(raft.AlarmMessage), fmt.Sprintf("from %s: %s", l.nameOf(p.msg.From), strings.TrimPrefix(err.Error(), raft.ErrBadMessage.Error()+": ")))
 		} else if err != nil {
-			l.log.Warn("message refused", "peer", l.nameOf(p.msg.From), "err", err)
+			l.log.Warn("peer message rejected", "peer", l.nameOf(p.msg.From), "err", err)
 		}
 	}
 	for _, do := range in.calls { // after the messages, so a connection's loss follows what it delivered
@@ -201,7 +201,7 @@ func (l *loop) carryOut() error {
 // fatal: the installation fails, and the leader starts over.
 func (l *loop) received(out *replica.Output) {
 	if out.Unstored != nil {
-		l.log.Warn("part of a snapshot not stored", "err", out.Unstored)
+		l.log.Warn("failed to store a snapshot chunk", "err", out.Unstored)
 		l.progress.transferErr = out.Unstored
 	} else if len(out.Chunks) > 0 {
 		c := &out.Chunks[len(out.Chunks)-1]
@@ -256,7 +256,7 @@ func (n *Node) sendChunk(p *peer, m raft.Message) {
 			<-before
 		}
 		if err != nil {
-			n.log.Warn("snapshot can't be read for a peer", "peer", n.nameOf(p.id), "err", err)
+			n.log.Warn("failed to read the snapshot for a peer", "peer", n.nameOf(p.id), "err", err)
 			return
 		}
 		m.Snapshot = &chunk

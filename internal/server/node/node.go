@@ -126,8 +126,8 @@ func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// open acquires the node's resources. It writes nothing until the directory lock, the port
-// and the cluster's admission check have all succeeded.
+// open acquires the node's resources. It writes nothing until it has checked the directory's
+// identity, the port and the join addresses.
 func (n *Node) open() error {
 	if err := n.lookDir(); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (l *loop) live() {
 		err = l.drive()
 	}
 	if err != nil && !errors.Is(err, ErrRefused) { // the caller reports ErrRefused
-		l.log.Error("node stops", "err", err)
+		l.log.Error("node stopping after a fatal error", "err", err)
 	}
 	l.err = err
 	l.release(l.closeLog)
@@ -275,7 +275,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	if n.gossip != nil {
 		if err := n.gossip.Leave(time.Second); err != nil {
-			n.log.Debug("gossip leave", "err", err)
+			n.log.Debug("failed to leave gossip", "err", err)
 		}
 	}
 	n.stopping.Store(true)
@@ -299,7 +299,7 @@ func (l *loop) leave(done chan struct{}) {
 		close(done)
 	case r.IsLeader():
 		if err := r.Transfer(0); err != nil {
-			l.log.Debug("no transfer of leadership", "err", err)
+			l.log.Debug("leadership transfer failed", "err", err)
 			close(done)
 			return
 		}
@@ -320,7 +320,7 @@ func (l *loop) watchLeave() {
 		l.leaving = nil
 	default: // retry, in case the transfer was aborted
 		if err := l.replica.Transfer(0); err != nil {
-			l.log.Debug("no transfer of leadership", "err", err)
+			l.log.Debug("leadership transfer failed", "err", err)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (p *peer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		started := time.Now()
 		err := p.connect(ctx)
-		p.node.log.Debug("peer connection", "peer", p.node.nameOf(p.id), "err", err)
+		p.node.log.Debug("peer connection ended", "peer", p.node.nameOf(p.id), "err", err)
 		if time.Since(started) > redialMax {
 			wait = redialMin
 		}
@@ -149,7 +149,7 @@ func (p *peer) connect(ctx context.Context) error {
 // refusedBy handles a peer's rejection of this node.
 func (p *peer) refusedBy(addr string, why wire.Refusal) {
 	if last := p.refused.Swap(&why); last == nil || *last != why { // log once, not on every retry
-		p.node.log.Warn("peer refuses us", "peer", p.node.nameOf(p.id), "addr", addr, "why", why.Text)
+		p.node.log.Warn("peer refused the connection", "peer", p.node.nameOf(p.id), "addr", addr, "why", why.Text)
 	}
 	p.node.inbox.do(func(l *loop) { l.refused(p.id, why) })
 }
@@ -223,7 +223,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	}
 	version, err := wire.Pick(h.Versions)
 	if err != nil {
-		n.alarm(wire.AlarmOldProtocol, fmt.Sprintf("node %s is refused: %v", h.Name, err))
+		n.alarm(wire.AlarmOldProtocol, fmt.Sprintf("refused node %s: %v", h.Name, err))
 		return refuse(0, "%v", err)
 	}
 	switch mine := n.Cluster(); {
@@ -240,7 +240,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	}
 	if at := n.duplicateOf(h); at != "" {
 		if n.incoming.refusedBefore(h.From, h.Run) { // the first may be a delayed hello from a run that has exited
-			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s runs at %s, and a copy of it at %s is refused", h.Name, at, h.Addr))
+			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s is running at %s; refused a copy of it at %s", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)
 	}
@@ -259,7 +259,7 @@ func (n *Node) readPeer(r *wire.Reader, conn net.Conn, hello wire.PeerHello) err
 		}
 		m, err := wire.DecodePeer(frame)
 		if err != nil {
-			n.log.Warn("unreadable message of a peer", "peer", n.nameOf(from), "err", err)
+			n.log.Warn("malformed peer message", "peer", n.nameOf(from), "err", err)
 			return err
 		}
 		if m.Again {

@@ -28,7 +28,7 @@ func (l *loop) watchSpace() {
 		case l.isFull:
 			l.log.Error("disk full: writes are refused until there is space again; reads continue", "err", own)
 		default:
-			l.log.Warn("the disk has space again: writes resume")
+			l.log.Warn("disk space is available again: resuming writes")
 		}
 		l.publishMeta()
 	}
@@ -52,7 +52,7 @@ func (l *loop) othersFull(config raft.Configuration) string {
 			full = append(full, l.nameOf(id))
 		}
 	}
-	return fmt.Sprintf("the disks of %s have no space for the log or have lost it, and the others are no majority; nothing happened", strings.Join(full, ", "))
+	return fmt.Sprintf("the disks of %s are full or have lost the log, and the other voters are not a majority; nothing happened", strings.Join(full, ", "))
 }
 
 // offerLead transfers leadership from a node with a full disk to a voter that has space. If
@@ -72,7 +72,7 @@ func (l *loop) offerLead() {
 // offerLeadTo starts a leadership transfer, and reports whether it could.
 func (l *loop) offerLeadTo(id raft.ID, why string, attrs ...any) bool {
 	if err := l.replica.Transfer(id); err != nil {
-		l.log.Debug("leadership not offered", "to", l.nameOf(id), "err", err)
+		l.log.Debug("leadership transfer failed", "to", l.nameOf(id), "err", err)
 		return false
 	}
 	l.log.Warn(why+": transferring leadership", append(attrs, "to", l.nameOf(id))...)

@@ -11,5 +11,5 @@ func (n *Node) StartupFailed(err error) {
 		n.clearAlarm(wire.AlarmStartupFailed)
 		return
 	}
-	n.setAlarm(wire.AlarmStartupFailed, "its startup files were not deployed: "+err.Error())
+	n.setAlarm(wire.AlarmStartupFailed, "failed to deploy the startup files: "+err.Error())
 }

@@ -50,7 +50,7 @@ const statusAskBytesMax = 4 << 10
 func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 	ask, err := uint64(0), error(nil)
 	if size := len(req.Payload); size > statusAskBytesMax {
-		err = fmt.Errorf("a status request of %d bytes, the limit is %d", size, statusAskBytesMax)
+		err = fmt.Errorf("request of %d bytes exceeds the limit of %d", size, statusAskBytesMax)
 	} else {
 		ask, err = wire.DecodeStatusAsk(req.Payload)
 	}

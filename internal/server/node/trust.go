@@ -32,10 +32,10 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 		return false
 	}
 	if rec.Configuration().OnlyVoter(n.id) {
-		n.log.Warn("the machine went down: calls that were acknowledged shortly before may be lost")
+		n.log.Warn("the host went down: calls acknowledged shortly before may be lost")
 		return false
 	}
-	n.log.Warn("the log may lack what was acknowledged before the machine went down; not voting until a leader has refilled it; if a majority of the voters reports this, no leader can be elected: see syncsh recover --help")
+	n.log.Warn("the log may be missing acknowledged entries because the host went down; not voting until a leader has restored them; if a majority of the voters reports this, no leader can be elected: see syncsh recover --help")
 	return true
 }
 

@@ -128,7 +128,7 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 		return nil, &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(format, args...)}
 	}
 	if n := len(req.Payload); n > watchPathBytesMax {
-		return bad("a path or topic of %d bytes, at most %d can be watched", n, watchPathBytesMax)
+		return bad("watch path or topic of %d bytes exceeds the limit of %d", n, watchPathBytesMax)
 	}
 	spec, malformed := wire.DecodeWatch(bytes.Clone(req.Payload)) // clone, to avoid retaining the read buffer
 	if malformed != nil {
@@ -136,12 +136,12 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	}
 	keys, malformed := luafsm.DecodePath(spec.Keys)
 	if malformed != nil {
-		return bad("path of the watch: %v", malformed)
+		return bad("invalid watch path: %v", malformed)
 	}
 	if limit := min(watchesMax, s.node.connectionsMax()); s.open.Add(1) > int64(limit) { // one connection can carry many watches
 		s.open.Add(-1)
-		s.node.log.Warn("a watch was refused: too many are open", "limit", limit)
-		return nil, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d watches are open at this node", limit)}
+		s.node.log.Warn("watch refused: too many open watches", "limit", limit)
+		return nil, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("this node has reached its limit of %d open watches", limit)}
 	}
 	w = &Watch{
 		s: s, user: user, spec: spec, keys: keys, mode: req.Mode, began: time.Now(), interrupt: interrupt,

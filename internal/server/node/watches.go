@@ -297,7 +297,7 @@ func (s *watches) makeRoom() {
 			return
 		}
 		s.node.watching.Shed()
-		s.node.log.Warn("watches are out of memory: the slowest start over", "limit", limit)
+		s.node.log.Warn("watch memory limit reached: restarting the slowest watches", "limit", limit)
 		for w := range s.all {
 			switch n := backlog(w); {
 			case n == 0 || n < most/2:

@@ -77,7 +77,7 @@ func (l webListener) Close() error   { l.n.web.served.Store(false); return nil }
 func (l webListener) Addr() net.Addr { return l.n.listener.Addr() }
 
 // errWeb is returned by prove when it has handed a connection to the HTTP server.
-var errWeb = errors.New("it speaks HTTP")
+var errWeb = errors.New("connection handed to the HTTP server")
 
 // giveWeb hands a connection to the HTTP server. A surplus connection stays in the unproven
 // queue, which bounds their number.
@@ -195,7 +195,7 @@ func (n *Node) rereadCertificate() {
 		}
 	} else if why := err.Error(); why != c.unread {
 		c.unread = why
-		n.log.Warn("the certificate can't be read: the node keeps its current one", "err", err)
+		n.log.Warn("failed to read the certificate; keeping the current one", "err", err)
 	} else { // failed twice, so not a replacement in progress
 		n.setAlarm(wire.AlarmCertificate, why)
 	}

@@ -104,7 +104,7 @@ func (r *Replica) admit(p proposal) {
 		return
 	case q != nil && !a.queued.Takes(len(p.payload), queuedCallsMax, r.budget.Queue()),
 		!a.queued.Takes(len(p.payload), 2*queuedCallsMax, 2*r.budget.Queue()):
-		r.refuse(p, command.CodeOverloaded, "too many calls wait to enter the log")
+		r.refuse(p, command.CodeOverloaded, "too many calls are waiting to enter the log")
 		return
 	case q == nil:
 		if a.queues == nil {
@@ -221,7 +221,7 @@ func (r *Replica) expireQueued() {
 		case c.serial == 0 || !q.pipelined || !r.admission.applierBound:
 			return t.Deadline-r.ran <= max(min(margin, (t.Deadline-c.since)/2), hopeless)
 		case t.Deadline <= r.ran:
-			r.fail(*t, command.CodeTimeout, "the call still waits for earlier ones; outcome unknown")
+			r.fail(*t, command.CodeTimeout, "the call is still queued behind earlier ones; outcome unknown")
 			c.ticket, c.retryBy = Ticket{}, r.ran+retryGraceMs
 		}
 		return false

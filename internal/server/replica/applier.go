@@ -109,7 +109,7 @@ func (a *Applier) Do(w *Work, done *Done) {
 		done.DryRuns = append(done.DryRuns, dry)
 	case WorkDump:
 		if i := a.machine.Index(); i != w.Meta.Index {
-			panic(fmt.Sprintf("replica: dump of index %d, the machine is at %d", w.Meta.Index, i))
+			panic(fmt.Sprintf("replica: snapshot requested at index %d, but the state machine is at %d", w.Meta.Index, i))
 		}
 		a.effects.Dump(a.machine.Publish(), w.Meta)
 	case WorkInstall:
@@ -157,7 +157,7 @@ func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 func (a *Applier) install(w *Work, done *Done) error {
 	meta := w.Meta
 	if i := a.machine.Index(); i >= meta.Index && !w.Replace {
-		return fmt.Errorf("snapshot of index %d is older than the machine, which is at %d", meta.Index, i)
+		return fmt.Errorf("snapshot at index %d is not newer than the applied index %d", meta.Index, i)
 	}
 	m, err := a.effects.Install(meta)
 	if err != nil {
@@ -180,7 +180,7 @@ func (a *Applier) apply(w *Work, done *Done) {
 	done.Bytes += uint64(len(w.Entry.Data))
 	if w.Entry.Index <= a.machine.Index() {
 		// A snapshot installed in the meantime covers the entry.
-		unknown := command.AppendError(nil, 0, command.CodeTimeout, "a snapshot that was installed covers the call; outcome unknown", "", nil)
+		unknown := command.AppendError(nil, 0, command.CodeTimeout, "the call's log entry was superseded by an installed snapshot; outcome unknown", "", nil)
 		for _, t := range w.Tickets {
 			if t.To != nil {
 				t.To.Reply(t.ID, unknown)

@@ -247,7 +247,7 @@ func (r *Replica) judge(x *digestCheck) {
 		c.agreed = max(c.agreed, x.index)
 		if c.split != 0 && c.split <= x.index {
 			c.split = 0
-			r.note("the digest %x at index %d is that of a majority again", sum, x.index)
+			r.note("a majority agrees on digest %x at index %d again", sum, x.index)
 		}
 	default:
 		r.diverge(x, sum)
@@ -266,7 +266,7 @@ func (r *Replica) undecided(x *digestCheck) {
 			continue
 		}
 		if c.split == 0 {
-			r.note("the states of the voters differ and none is that of a majority: at index %d the digest is %x here and %x at %v; "+
+			r.note("the voters' states differ, and none has a majority: at index %d the digest is %x here and %x on %v; "+
 				"all keep serving until an operator decides", x.index, x.own, v.sum, v.from)
 		}
 		c.split = max(c.split, x.index)
@@ -287,8 +287,8 @@ func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 			c.agreeing = append(c.agreeing, v.from)
 		}
 	}
-	r.note("diverged: the digest at index %d is %x here and %x at a majority of the voters; it happened after index %d. "+
-		"Out of service until a snapshot has replaced the state", x.index, x.own, majority, c.last.After)
+	r.note("diverged: the digest at index %d is %x here and %x on a majority of the voters; the cause is after index %d; "+
+		"out of service until a snapshot replaces the state", x.index, x.own, majority, c.last.After)
 	r.rejectUnproposed(command.CodeNoLeader, r.outOfService())
 	r.tickPending = false
 	for kind, queries := range r.readQueues {
@@ -309,7 +309,7 @@ func (r *Replica) tickDiverged() {
 	if r.IsLeader() {
 		if r.raft.Configuration().OnlyVoter(r.cfg.Self.ID) {
 			c.diverged = false
-			r.note("the only voter keeps its state, the digest of which was not that of a majority at index %d", c.last.At)
+			r.note("keeping the state that diverged at index %d, because this node is now the only voter", c.last.At)
 			return
 		}
 		if c.transferIn--; c.transferIn < 0 {
@@ -338,13 +338,13 @@ func (r *Replica) handOver() {
 			return
 		}
 	}
-	r.note("diverged, and no other voter can lead")
+	r.note("diverged, but no other voter can take over leadership")
 }
 
 // outOfService returns the error message of a diverged member.
 func (r *Replica) outOfService() string {
 	d := &r.consistency.last
-	return fmt.Sprintf("this replica is out of service: its state differs from that of a majority since index %d to %d; nothing happened", d.After+1, d.At)
+	return fmt.Sprintf("this replica is out of service: its state diverged from the majority between index %d and %d; nothing happened", d.After+1, d.At)
 }
 
 // refuses rejects a request if this member has diverged, and reports whether it did.
@@ -368,7 +368,7 @@ func (r *Replica) withhold(tickets []Ticket) []Ticket {
 		return tickets
 	}
 	for _, t := range tickets {
-		r.fail(t, command.CodeTimeout, "the call was committed, but this replica's state differs from that of a majority: outcome unknown")
+		r.fail(t, command.CodeTimeout, "the call was committed, but this replica's state has diverged from the majority; outcome unknown")
 	}
 	return nil
 }
@@ -384,7 +384,7 @@ func (r *Replica) replaced(i raft.Index) {
 		return
 	}
 	c.diverged, c.last.Healed = false, i
-	r.note("healed: the state was replaced by that of the snapshot at index %d", i)
+	r.note("healed: the state was restored from the snapshot at index %d", i)
 }
 
 const (

@@ -110,7 +110,7 @@ func (r *Replica) steer() {
 	roster := r.roster()
 	for _, m := range roster.members {
 		if o := r.reports.members[m.ID]; o != nil && m.Role == raft.Learner && o.Expect > roster.voters && r.Refusal() == "" {
-			r.act("raising the setting voters to %d, which the new node %s expects", o.Expect, m.Name)
+			r.act("raising the voters setting to %d, as requested by the new node %s", o.Expect, m.Name)
 			r.setTarget(o.Expect)
 			return
 		}

@@ -53,7 +53,7 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	case mode == wire.Stale:
 		r.emitReads([]Query{q})
 	case !r.reads.Takes(len(q.Payload), ReadsMax, r.budget.Queue()):
-		r.fail(q.Ticket, command.CodeOverloaded, "too many queries wait for the leader")
+		r.fail(q.Ticket, command.CodeOverloaded, "too many queries are waiting for the leader")
 	case bounded && r.known.asked != 0 && r.mono-r.known.asked < within && r.known.index <= r.emitted:
 		r.emitReads([]Query{q})
 	case bounded, mode == wire.Linearizable, mode == wire.Lease:
@@ -179,7 +179,7 @@ func (r *Replica) expireReads() {
 	}
 	r.readable = slices.DeleteFunc(r.readable, func(b readyRead) bool {
 		if !r.IsLeader() && r.mono-b.since > uint64(behindMs+2*r.roundTripMs) {
-			r.failReads(b.queries, command.CodeNoLeader, fmt.Sprintf("%s is behind: it has the log up to %d, not %d", r.cfg.Self.Name, r.emitted, b.index))
+			r.failReads(b.queries, command.CodeNoLeader, fmt.Sprintf("%s is behind: it has the log up to index %d, but the read requires %d", r.cfg.Self.Name, r.emitted, b.index))
 			return true
 		}
 		return false

@@ -321,7 +321,7 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 		return nil
 	case m.Raft != nil:
 		if m.Raft.From != m.From || m.Raft.To != r.cfg.Self.ID {
-			return fmt.Errorf("message from %v to %v on the connection of %v to %v: %w",
+			return fmt.Errorf("message from %v to %v arrived on the connection from %v to %v: %w",
 				m.Raft.From, m.Raft.To, m.From, r.cfg.Self.ID, raft.ErrBadMessage)
 		}
 		if r.noSpaceFor(m.Raft) {
@@ -371,7 +371,7 @@ func (r *Replica) JoinRequest() *raft.Member {
 // replaced, as after a restart without data; a voter stays until autopilot.go replaces it.
 func (r *Replica) join(from raft.ID, m raft.Member) error {
 	if m.ID != from || (m.Role != raft.Learner && m.Role != raft.Observer) {
-		return fmt.Errorf("join of %v as %d from %v: %w", m.ID, m.Role, from, raft.ErrBadMessage)
+		return fmt.Errorf("join request for %v with role %d from %v: %w", m.ID, m.Role, from, raft.ErrBadMessage)
 	}
 	if !r.IsLeader() {
 		return nil

@@ -32,7 +32,7 @@ func (r *Replica) Refusal() string {
 	if errors.Is(r.full, persist.ErrMissing) {
 		return fmt.Sprintf("the data directory of %s was deleted or is incomplete; nothing happened", r.cfg.Self.Name)
 	}
-	return fmt.Sprintf("the disk of %s has no space for the log; nothing happened; free some, and the node resumes by itself", r.cfg.Self.Name)
+	return fmt.Sprintf("the disk of %s has no space for the log; nothing happened; writes resume once space is freed", r.cfg.Self.Name)
 }
 
 // CheckFiles returns persist.ErrMissing while files that a restart needs are gone. The

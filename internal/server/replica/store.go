@@ -204,7 +204,7 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 	s.receiver = nil
 	s.mu.Unlock()
 	if r == nil || !got.SameFile(&meta) {
-		return nil, fmt.Errorf("snapshot of index %d is not the one that arrived", meta.Index)
+		return nil, fmt.Errorf("snapshot at index %d does not match the one received", meta.Index)
 	}
 	defer r.Abort()
 	if discard != nil {
@@ -222,7 +222,7 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 		return nil, err
 	}
 	if i := m.Index(); i != meta.Index {
-		return nil, fmt.Errorf("snapshot of index %d restored a machine at %d", meta.Index, i)
+		return nil, fmt.Errorf("snapshot at index %d contains the state at index %d", meta.Index, i)
 	}
 	return m, r.Finish()
 }
@@ -268,7 +268,7 @@ func (s *Store) Fill(c *raft.SnapshotChunk) error {
 		return err
 	}
 	if n != int(c.Length) {
-		return fmt.Errorf("snapshot of index %d: %d of %d bytes at %d", c.Meta.Index, n, c.Length, c.Offset)
+		return fmt.Errorf("snapshot at index %d: read only %d of %d bytes at offset %d", c.Meta.Index, n, c.Length, c.Offset)
 	}
 	return nil
 }

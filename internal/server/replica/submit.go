@@ -62,7 +62,7 @@ func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 		return
 	case wire.OpSnapshot:
 		if len(r.dumpTickets) >= DumpAsksMax {
-			r.fail(t, command.CodeOverloaded, "too many requests wait for a snapshot")
+			r.fail(t, command.CodeOverloaded, "too many requests are waiting for a snapshot")
 			return
 		}
 		r.dumpWanted = true
@@ -107,7 +107,7 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 		r.fail(t, command.CodeBadArgument, commandTooLarge(len(req.Payload)))
 		return
 	case len(r.forwards) >= ForwardedMax:
-		r.fail(t, command.CodeOverloaded, "too many calls wait for the leader")
+		r.fail(t, command.CodeOverloaded, "too many calls are waiting for the leader")
 		return
 	}
 	if !r.holdBack(t, req) {
@@ -170,17 +170,17 @@ func (r *Replica) propose(p proposal) {
 		r.fail(p.ticket, command.CodeOverloaded, r.Refusal())
 		return
 	case r.openBytes+len(p.payload) > OpenBytesMax:
-		r.refuse(p, command.CodeOverloaded, "too many calls wait to enter the log")
+		r.refuse(p, command.CodeOverloaded, "too many calls are waiting to enter the log")
 		return
 	case r.unapplied > r.budget.unapplied() || r.emitted > r.applied.Index+UnappliedCallsMax:
-		r.refuse(p, command.CodeOverloaded, "too many committed calls wait to be applied")
+		r.refuse(p, command.CodeOverloaded, "too many committed calls are waiting to be applied")
 		return
 	}
 	r.admit(p)
 }
 
 func commandTooLarge(n int) string {
-	return fmt.Sprintf("command of %d bytes, at most %d are possible", n, OpenBytesMax)
+	return fmt.Sprintf("command of %d bytes exceeds the limit of %d", n, OpenBytesMax)
 }
 
 // refuse rejects a proposal that will not enter the log. If it is a Tick, refuse allows
@@ -195,7 +195,7 @@ func (r *Replica) refuse(p proposal, code command.Code, message string) {
 // tryOut queues a dry run for the applier.
 func (r *Replica) tryOut(d DryRun) {
 	if !r.dryRuns.Takes(len(d.Payload), DryRunsMax, r.budget.Queue()) {
-		r.fail(d.Ticket, command.CodeOverloaded, "too many deploys and checks wait for a dry run")
+		r.fail(d.Ticket, command.CodeOverloaded, "too many deploys and checks are waiting for a dry run")
 		return
 	}
 	r.dryRuns.Add(len(d.Payload))
@@ -404,7 +404,7 @@ func (r *Replica) covered(by raft.Index) {
 
 // expire fails the requests whose deadlines have passed.
 func (r *Replica) expire() {
-	const unknown = "no answer in time; outcome unknown"
+	const unknown = "timed out waiting for a response; outcome unknown"
 	r.dropForwards(unknown, func(f *forwarded) bool { return f.ticket.Deadline <= r.ran })
 	for _, flights := range [][]inflight{r.pending, r.fromEarlierTerms} {
 		for _, f := range flights {
@@ -420,7 +420,7 @@ func (r *Replica) expire() {
 		*tickets = slices.DeleteFunc(*tickets, func(t Ticket) bool {
 			late := t.Deadline <= r.ran
 			if late {
-				r.fail(t, command.CodeTimeout, "the snapshot is not finished")
+				r.fail(t, command.CodeTimeout, "timed out waiting for the snapshot")
 			}
 			return late
 		})

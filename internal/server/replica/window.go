@@ -69,7 +69,7 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	case free && queue == nil:
 		return false
 	case !f.held.Takes(len(req.Payload), ForwardedMax, 2*r.budget.Queue()):
-		r.fail(t, command.CodeOverloaded, "too many calls wait for the leader")
+		r.fail(t, command.CodeOverloaded, "too many calls are waiting for the leader")
 		return true
 	case queue == nil:
 		if f.queues == nil {
