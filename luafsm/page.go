@@ -35,7 +35,7 @@ func (v *Version) page(d *codec.Decoder, dst []byte) ([]byte, error) {
 		out, err = state.AppendValue(codec.AppendArrayLen(out, 1), v.state, value, state.Limits{Bytes: v.limits.messageBytes})
 	}
 	if errors.Is(err, state.ErrBytes) {
-		return dst, &failure{command.CodeBudget, "a string is larger than a message may be; raise the setting message_bytes, or write a query method that returns a part of it"}
+		return dst, &failure{command.CodeBudget, "a string exceeds the message size limit; raise the setting message_bytes, or write a query method that returns a part of it"}
 	}
 	return out, err
 }

@@ -19,7 +19,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
 	if last := max(uint64(m.index), ring.last, timer); skip > serialMax/2 || last > serialMax/2-skip {
-		return fmt.Errorf("luafsm: skipping %d after %d leaves too few numbers that Lua holds exactly", skip, last)
+		return fmt.Errorf("luafsm: cannot skip %d after %d: too few numbers that Lua holds exactly would remain", skip, last)
 	}
 	m.begin()
 	events := m.store.Section(sectionEvents)

@@ -74,7 +74,7 @@ func sessionNumber(t *state.Table, slot int) uint64 {
 func sure(errs ...error) {
 	for _, err := range errs {
 		if err != nil {
-			panic(fmt.Sprintf("luafsm: the machine's own data: %v", err))
+			panic(fmt.Sprintf("luafsm: internal write failed: %v", err))
 		}
 	}
 }

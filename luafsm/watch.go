@@ -147,7 +147,7 @@ func DecodePath(b []byte) (path []lua.LValue, err error) {
 		return nil, err
 	}
 	if n > state.DepthMax {
-		return nil, fmt.Errorf("%d keys, at most %d are possible", n, state.DepthMax)
+		return nil, fmt.Errorf("path has %d keys; the limit is %d", n, state.DepthMax)
 	}
 	scratch := state.NewStore()
 	for range n {
@@ -157,7 +157,7 @@ func DecodePath(b []byte) (path []lua.LValue, err error) {
 		}
 		switch f, number := k.(lua.LNumber); {
 		case number && f != f: // NaN never equals a map key, so its watch could not be removed
-			return nil, fmt.Errorf("NaN is no key")
+			return nil, fmt.Errorf("NaN is not a valid key")
 		case !number && k.Type() != lua.LTString && k.Type() != lua.LTBool:
 			return nil, fmt.Errorf("a key is a string, a number or a boolean, not a %v", k.Type())
 		}

@@ -26,9 +26,9 @@ const (
 
 var (
 	// ErrDump is returned when the input is not a dump or is corrupt.
-	ErrDump        = errors.New("not a valid dump of a state")
-	errDumpVersion = errors.New("dump of another format version")
-	errDigest      = errors.New("digest of the restored state differs from the dump's")
+	ErrDump        = errors.New("invalid state dump")
+	errDumpVersion = errors.New("unsupported dump format version")
+	errDigest      = errors.New("restored state does not match the dump's digest")
 )
 
 type dumper struct {
@@ -64,7 +64,7 @@ func (d *dumper) flush() {
 		return
 	}
 	if len(d.buf)-4 > dumpChunkMax && d.err == nil {
-		d.err = fmt.Errorf("dump: string of %d bytes", len(d.buf))
+		d.err = fmt.Errorf("dump: chunk of %d bytes is too large", len(d.buf))
 	}
 	if d.err == nil {
 		binary.BigEndian.PutUint32(d.buf, uint32(len(d.buf)-4))
@@ -178,7 +178,7 @@ func readDumpHead(r io.Reader) error {
 		return ErrDump
 	}
 	if v := head[len(dumpMagic)]; v != dumpVersion {
-		return fmt.Errorf("%w: %d, this program reads %d", errDumpVersion, v, dumpVersion)
+		return fmt.Errorf("%w %d; this build reads version %d", errDumpVersion, v, dumpVersion)
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func readDumpHead(r io.Reader) error {
 // dumpError converts a premature EOF to ErrDump and returns other errors unchanged.
 func dumpError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it ends early", ErrDump)
+		return fmt.Errorf("%w: truncated", ErrDump)
 	}
 	return err
 }
@@ -206,7 +206,7 @@ func (rs *restorer) fill() error {
 		return nil
 	}
 	if n > dumpChunkMax {
-		return fmt.Errorf("%w: chunk of %d bytes", ErrDump, n)
+		return fmt.Errorf("%w: chunk of %d bytes is too large", ErrDump, n)
 	}
 	rs.chunk.Reset()
 	if rs.chunk.Cap() > 2*dumpChunk {

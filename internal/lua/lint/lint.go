@@ -442,7 +442,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 			k, ok := f.Key.(*ast.StringExpr)
 			switch {
 			case !ok:
-				c.report("object", call.Line(), "object %s: options are written {version = 2}", o.name)
+				c.report("object", call.Line(), "object %s: options must be named, as in {version = 2}", o.name)
 			case k.Value == "stepwise", k.Value == "strict":
 			case k.Value != "version":
 				c.note(k.Value, k.Line())
@@ -452,7 +452,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 			}
 		}
 	default:
-		c.report("object", call.Line(), "object %s: the second argument is options, written {version = 2}, or the name of another object", o.name)
+		c.report("object", call.Line(), "object %s: the second argument must be an options table, such as {version = 2}, or the name of another object", o.name)
 	}
 	return o
 }
@@ -482,7 +482,7 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 		c.expr(a)
 		k := a.Key.(*ast.StringExpr)
 		if o, kind := c.receiver(a.Object); o != nil {
-			c.report(k.Value, k.Line(), "write function %s:%s(...), with a colon: methods have self", luacode.Path(a.Object), k.Value)
+			c.report(k.Value, k.Line(), "write function %s:%s(...), with a colon, so that the method receives self", luacode.Path(a.Object), k.Value)
 			c.function(s.Func, &checkedFunc{method: kind, object: o, name: k.Value, of: rootName(a)}, false)
 			return
 		}
@@ -506,7 +506,7 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 	name, of := s.Name.Method, rootName(s.Name.Receiver)
 	switch {
 	case kind == 0:
-		c.report(name, s.Line(), "methods are written %s:m, %s.replicated:m or %s.query:m", of, of, of)
+		c.report(name, s.Line(), "a method must be defined as %s:m, %s.replicated:m or %s.query:m", of, of, of)
 	case kind == command.Local && name == "init":
 		kind = kindInit
 	case kind == command.Local && name == "migrate":
@@ -534,11 +534,11 @@ func (c *checker) ofObject(receiver ast.Expr, method string) {
 	for _, l := range c.vars {
 		if l.object == o {
 			path := l.name + strings.TrimPrefix(luacode.Path(receiver), name)
-			c.report(name, receiver.Line(), "write function %s:%s(...): %s has the definition of the object %s", path, method, l.name, name)
+			c.report(name, receiver.Line(), "write function %s:%s(...): %s is the variable that defines object %s", path, method, l.name, name)
 			return
 		}
 	}
-	c.report(name, receiver.Line(), "%s has no definition here that could get methods: write local X = object \"%s\" and function X:%s(...)", name, o.name, method)
+	c.report(name, receiver.Line(), "cannot add methods to %s without its definition; write local X = object \"%s\" and function X:%s(...)", name, o.name, method)
 }
 
 // receiver returns the object and method kind denoted by X, X.replicated or X.query.
@@ -608,11 +608,11 @@ func (c *checker) assign(e, value ast.Expr) {
 	o := c.class(c.fn.within().object)
 	switch {
 	case l == nil && o != nil && o.fields[id.Value]:
-		c.report(id.Value, id.Line(), "assignment to global '%s'; write self.%s, or a local variable", id.Value, id.Value)
+		c.report(id.Value, id.Line(), "assignment to global '%s'; write self.%s, or declare it local", id.Value, id.Value)
 	case l == nil:
 		c.report(id.Value, id.Line(), "assignment to global '%s'; write local, or keep data in self", id.Value)
 	case l.fn.chunk && !c.fn.chunk:
-		c.report(id.Value, id.Line(), "assignment to '%s', a variable of the script; keep data in self", id.Value)
+		c.report(id.Value, id.Line(), "assignment to top-level variable '%s'; keep data in self", id.Value)
 		if !c.dry {
 			c.pending[len(c.pending)-1].loading = true
 		}
@@ -673,7 +673,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 			l.object.other++
 		}
 		if l.keeps && !c.fn.chunk {
-			c.report(e.Value, e.Line(), "'%s' is an iterator that the script made when it was loaded, and would go on from call to call; call gmatch in the method", e.Value)
+			c.report(e.Value, e.Line(), "'%s' is an iterator created when the script was loaded, so it would keep its position between calls; call gmatch in the method", e.Value)
 		}
 		if l.body != nil {
 			if c.refs[c.fn] == nil {

@@ -173,7 +173,7 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 		c.fields[key.Value] = true
 	}
 	if at, ok := e.Args[min(1, len(e.Args)-1)].(*ast.NumberExpr); ok && at.Value == "0" && !c.dry && (name == "table.remove" || name == "table.insert" && len(e.Args) > 2) {
-		c.report(last, e.Line(), "%s: lists begin at 1", name)
+		c.report(last, e.Line(), "%s: list indexes start at 1", name)
 	}
 	if c.dry {
 		return

@@ -330,7 +330,7 @@ var atanTable = [...]dd{
 	{0x1.921fb54442d18p-01, 0x1.1a62633145c07p-55},
 }
 
-// twoOverPi has the bits of 2/pi behind one word of zeros.
+// twoOverPi holds the bits of 2/pi, after one word of zeros.
 var twoOverPi = [...]uint64{0,
 	0xa2f9836e4e441529,
 	0xfc2757d1f534ddc0,

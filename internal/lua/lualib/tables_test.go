@@ -68,7 +68,7 @@ func TestTables(t *testing.T) {
 	// Bits of 2/pi behind 64 zeros.
 	q := new(big.Float).SetPrec(piLongBits).Quo(big.NewFloat(2), bigPiLong)
 	i, _ := q.SetMantExp(q, 22*64).Int(nil)
-	b.WriteString("// twoOverPi has the bits of 2/pi behind one word of zeros.\nvar twoOverPi = [...]uint64{0,\n")
+	b.WriteString("// twoOverPi holds the bits of 2/pi, after one word of zeros.\nvar twoOverPi = [...]uint64{0,\n")
 	word := new(big.Int)
 	for k := 21; k >= 0; k-- {
 		word.And(word.Rsh(i, uint(k*64)), new(big.Int).SetUint64(1<<64-1))
