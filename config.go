@@ -114,7 +114,7 @@ func (c *Config) check() error {
 	case c.Addr == "" && (len(c.Join) > 0 || c.Expect > 1 || c.Observer || c.Advertise != ""):
 		return &node.ConfigError{Field: "Addr", Text: "a node that has peers needs an address to listen on"}
 	case c.Memory < 0:
-		return &node.ConfigError{Field: "Memory", Text: fmt.Sprintf("%d bytes: want 0 or more", c.Memory)}
+		return &node.ConfigError{Field: "Memory", Text: fmt.Sprintf("%d bytes: must not be negative", c.Memory)}
 	case c.Dir == "" && (c.Durability == "fsync" || c.Durability == "async"): // the command logs a warning instead
 		return &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
 	}

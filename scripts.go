@@ -66,7 +66,7 @@ func readScripts(files fs.FS) (found []client.Script, err error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("it has no file named *.lua")
+		return nil, fmt.Errorf("contains no *.lua files")
 	}
 	root := path.Dir(found[0].Name) // go:embed keeps the directories that lead to the files
 	for root != "." && slices.ContainsFunc(found, func(s client.Script) bool { return !strings.HasPrefix(s.Name, root+"/") }) {

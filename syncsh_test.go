@@ -204,7 +204,7 @@ func TestErrorsNameFields(t *testing.T) {
 		"give Config.KeyFile":                    {Addr: "0.0.0.0:0"},
 		"Config.KeyFile: key file":               {KeyFile: "missing"},
 		"Config.Library":                         {Library: []string{"countr"}},
-		"Config.Scripts: it has no file":         {Scripts: lua()},
+		"Config.Scripts: contains no *.lua":      {Scripts: lua()},
 		"Config.Scripts: a.lua:1:":               {Scripts: lua("a.lua", "local = 1")},
 		"Config.Scripts: two scripts are named ": {Scripts: lua("kv.lua", `object "mine"`), Library: []string{"kv"}},
 	} {

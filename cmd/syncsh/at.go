@@ -30,10 +30,11 @@ is read-only; .explain CALL shows what a call would have done.
 
 ` + aboutPast + `
 
-To which moment it came, with the digest of the state, stands on standard error; with
---json and without Lua that is all it prints.
+The index, time and digest of that state are printed to standard error. With
+--json and no Lua, they are the only output, as JSON on standard output.
 
---backup makes a backup of that moment: 'syncsh restore' makes a new cluster of it.`,
+--backup saves that state as a backup, from which 'syncsh restore' can create a
+new cluster.`,
 		Example: `  syncsh at 12345 'kv:get("user:5")' --data ./n1
   syncsh at 10m --data ./n1
   syncsh at '2026-12-17 07:34' --backup before.snap --data ./n1`,
@@ -44,7 +45,7 @@ To which moment it came, with the digest of the state, stands on standard error;
 	cmd.Flags().StringVar(&backup, "backup", "", "write the state to this file, which must not exist")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if backup != "" && len(args) > 1 {
-			return usage("--backup writes the state to a file: no Lua goes with it")
+			return usage("--backup can't be combined with a Lua argument")
 		}
 		var v *luafsm.Version
 		err := f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
@@ -118,7 +119,7 @@ func (f *pastFlags) eval(ctx context.Context, v *luafsm.Version, text string) er
 func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file string) error {
 	if _, err := os.Lstat(file); !errors.Is(err, os.ErrNotExist) {
 		if err == nil {
-			err = fmt.Errorf("%s exists already", file)
+			err = fmt.Errorf("%s already exists", file)
 		}
 		return usage("%v", err)
 	}
@@ -150,7 +151,7 @@ func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg
 			when, text = when+" "+clock, rest
 		}
 		if text == "" {
-			return usage(".at needs a moment and Lua, such as .at 10m counter.value")
+			return usage(".at requires a point in time and Lua code, such as .at 10m counter.value")
 		}
 		index, err := p.moment(strings.Trim(when, `'"`))
 		if err != nil {

@@ -48,7 +48,7 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 	expect(`deployed`, "deploy", "counter")
 	expect(at+`/syncsh-.*-manual\.snap: the state after`, "backup", to)
 	expect(at+`/named\.snap: the state after`, "backup", to+"/named.snap")
-	expect(`named\.snap exists already`, "backup", to+"/named.snap")
+	expect(`named\.snap already exists`, "backup", to+"/named.snap")
 	time.Sleep(time.Second) // names have whole seconds, and the next backup must be newer than named.snap
 	expect(`^42\n`, "call", "counter", "inc", "42")
 	first.AwaitLine(t, "expired backup deleted")

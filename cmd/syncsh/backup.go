@@ -69,7 +69,7 @@ func backupDestination(arg string) (store backup.Store, name string, err error) 
 		return backup.Dir(arg), "", nil
 	}
 	if _, err := os.Lstat(arg); !errors.Is(err, os.ErrNotExist) {
-		return nil, "", usage("%v", cmp.Or(err, fmt.Errorf("%s exists already", arg)))
+		return nil, "", usage("%v", cmp.Or(err, fmt.Errorf("%s already exists", arg)))
 	}
 	return nil, "", nil
 }
@@ -133,7 +133,7 @@ func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.B
 	defer bar.Clear()
 	info, err := c.Backup(ctx, f, func(done, total uint64) {
 		if total == 0 {
-			bar.Show("backup", -1, "the node takes a dump")
+			bar.Show("backup", -1, "taking a snapshot")
 			return
 		}
 		bar.Bytes("backup", done, total)
@@ -146,10 +146,10 @@ func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.B
 	}
 	meta, err := persist.CheckSnapshotFile(f.Name(), nil)
 	if err != nil {
-		return info, fmt.Errorf("what arrived is no good backup: %w", err)
+		return info, fmt.Errorf("received an invalid backup: %w", err)
 	}
 	if meta.Sum != info.Sum {
-		return info, fmt.Errorf("what arrived has the sum %x, the node said %x", meta.Sum, info.Sum)
+		return info, fmt.Errorf("backup checksum mismatch: received %x, but the node reported %x", meta.Sum, info.Sum)
 	}
 	return info, nil
 }

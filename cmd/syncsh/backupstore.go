@@ -142,7 +142,7 @@ func createScratch(dirs ...string) (*os.File, error) {
 		}
 		failed = cmp.Or(failed, err)
 	}
-	return nil, fmt.Errorf("no directory for a temporary file, set TMPDIR: %w", failed)
+	return nil, fmt.Errorf("can't create a temporary file (set TMPDIR to a writable directory): %w", failed)
 }
 
 // scratchDirs are the places for a backup on its way to or from S3.
@@ -181,7 +181,7 @@ func requireAbsent(ctx context.Context, store backup.Store, name string) error {
 		return storeError(ctx, fmt.Errorf("%s: %w", store.Location(name), err))
 	}
 	r.Close()
-	return usage("%s exists already", store.Location(name))
+	return usage("%s already exists", store.Location(name))
 }
 
 // scheduleFlags configure the automatic backups of a node.

@@ -41,7 +41,7 @@ Lua syntax. For an object or a table, calls that changed any part are included.
 	cmd.Flags().StringVar(&before, "before", "now", "search back from this point: a log index, a time, or a duration ago")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if n < 1 {
-			return usage("-n %d: want 1 or more", n)
+			return usage("-n %d: must be at least 1", n)
 		}
 		return f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
 			upTo, err := p.moment(before)
@@ -116,7 +116,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	}
 	switch {
 	case missing != nil:
-		fmt.Fprintf(tty.Stderr, "syncsh: earlier calls are not known: %v\n", missing)
+		fmt.Fprintf(tty.Stderr, "syncsh: earlier calls are unavailable: %v\n", missing)
 	case len(found) == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s\n", place)
 	}
@@ -129,7 +129,7 @@ func who(c shell.LogCommand) string {
 	case c.User != "":
 		return c.User
 	case c.Session != 0:
-		return fmt.Sprintf("session %d", c.Session)
+		return fmt.Sprintf("session %016x", c.Session)
 	case c.Kind == "tick":
 		return "timer"
 	}
@@ -142,7 +142,7 @@ func pastCommands(data string, upTo uint64) []repl.DotCommand {
 	ask := func(run func(ctx context.Context, p *asked, c *repl.Console, arg string) error) func(context.Context, *repl.Console, string) error {
 		return func(ctx context.Context, c *repl.Console, arg string) error {
 			if data == "" {
-				return usage("the past is in the data directory of a node: leave, and start this REPL with --data DIR")
+				return usage("history is read from a node's data directory; restart the REPL with --data DIR")
 			}
 			p, err := openPast(data, nil)
 			if err != nil {
@@ -153,13 +153,13 @@ func pastCommands(data string, upTo uint64) []repl.DotCommand {
 		}
 	}
 	return []repl.DotCommand{
-		{Name: ".at", Args: "WHEN LUA", Help: "evaluates Lua on the state as it was, such as .at 10m kv:get(\"a\")", Run: ask(dotAt(data))},
-		{Name: ".blame", Args: "[PATH]", Help: "shows which calls made a value, such as kv.data.a; without a place that of the last input", Run: ask(func(ctx context.Context, p *asked, c *repl.Console, arg string) error {
+		{Name: ".at", Args: "WHEN LUA", Help: "evaluate Lua on a past state, such as .at 10m kv:get(\"a\")", Run: ask(dotAt(data))},
+		{Name: ".blame", Args: "[PATH]", Help: "show which calls changed a path, such as kv.data.a (default: the last input)", Run: ask(func(ctx context.Context, p *asked, c *repl.Console, arg string) error {
 			if arg == "" {
 				arg = strings.TrimSpace(c.Source())
 			}
 			if arg == "" {
-				return usage(".blame needs a place, such as .blame counter.value")
+				return usage(".blame requires a path, such as .blame counter.value")
 			}
 			to := upTo
 			if to == 0 {

@@ -104,7 +104,7 @@ var jsonLike = regexp.MustCompile(`(?s)^(\[.*\]|\{.*\})$`)
 // and are not.
 func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 	if text && asJSON {
-		return nil, usage("--text and --json-args contradict each other")
+		return nil, usage("--text and --json-args are mutually exclusive")
 	}
 	values := make([]lua.LValue, len(args))
 	for i, a := range args {
@@ -114,14 +114,14 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			values[i] = lua.LString(a)
 		case asJSON:
 			if values[i], err = shell.ParseJSON(a); err != nil {
-				return nil, usage("argument %d, %s, as JSON: %v; text needs quotes, '\"a\"'", i+1, a, err)
+				return nil, usage("argument %d (%s) is not valid JSON: %v; a string needs quotes, as in '\"a\"'", i+1, a, err)
 			}
 		default:
 			if values[i], err = shell.ParseArg(a); err != nil {
 				return nil, usage("argument %d: %v", i+1, err)
 			}
 			if values[i] == lua.LString(a) && jsonLike.MatchString(a) {
-				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as text; --json-args sends JSON, --text says that text is meant\n", i+1)
+				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string; use --json-args to send JSON, or --text to silence this warning\n", i+1)
 			}
 		}
 	}

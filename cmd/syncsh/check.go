@@ -24,9 +24,9 @@ func newCheck() *cobra.Command {
 rules. Prints file:line:col: message for each finding, and exits with 1 if there
 are any. Mistakes in annotations such as ---@param, and escapes that Lua 5.1
 lacks (\x, \u, \z), are warnings, though a strict object with such annotations
-fails to deploy. Objects defined in
-other scripts are known only if those scripts are listed too. A directory, by
-default the current one, means the scripts in it that define objects.`,
+fails to deploy. Objects defined in other scripts are known only if those scripts
+are listed too. A directory, by default the current one, means the scripts in it
+that define objects.`,
 		Example: `  syncsh check
   syncsh check counter.lua
   syncsh check orders.lua kv.lua
@@ -78,9 +78,9 @@ func clientHint(refused []command.Script) {
 			continue
 		}
 		if w, err := deploy.WordsOf(s.Source); err == nil && w.Calls["test"] {
-			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a spec, syncsh test runs it")
+			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a spec, use 'syncsh test'")
 		} else {
-			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a client of objects, syncsh run runs it")
+			fmt.Fprintln(tty.Stderr, s.Name+" defines no object: if it is a client script, use 'syncsh run'")
 		}
 	}
 }
@@ -93,7 +93,7 @@ func libraryHint(f luafsm.Finding) string {
 	if _, found := scripts.Get(name + ".lua"); !ok || !found {
 		return ""
 	}
-	return fmt.Sprintf("; if it is the library's, check it too: syncsh check %s %s", name, f.File)
+	return fmt.Sprintf("; if you mean the built-in object, include it: syncsh check %s %s", name, f.File)
 }
 
 func orCurrentDir(paths []string) []string {

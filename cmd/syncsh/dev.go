@@ -31,7 +31,7 @@ and their modules are redeployed when you save them; the state is kept.`,
 		ValidArgsFunction: completeScripts,
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			if nodes < 1 || nodes > devNodesMax {
-				return usage("--nodes %d: 1 to %d are possible", nodes, devNodesMax)
+				return usage("--nodes %d: must be between 1 and %d", nodes, devNodesMax)
 			}
 			given, files, err := readProject(paths)
 			if err != nil {

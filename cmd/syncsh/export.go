@@ -40,7 +40,7 @@ that would run as a formula.`,
 		if format == transfer.CSV && !f.json {
 			write = x.CSV
 		} else if format != transfer.JSONLines {
-			return usage("--format %s: want jsonl, or csv without --json", format)
+			return usage("--format %s: expected jsonl or csv (csv can't be combined with --json)", format)
 		}
 		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
 			return err
@@ -59,7 +59,7 @@ that would run as a formula.`,
 			err := write(tty.Stdout)
 			switch clearBar(); {
 			case errors.Is(err, transfer.ErrNoTable):
-				return fmt.Errorf("%s %w; 'syncsh eval' prints any value", args[0], err)
+				return fmt.Errorf("%s %w; use 'syncsh eval' to print other values", args[0], err)
 			case err == nil && f.json:
 				fmt.Fprintf(tty.Stderr, "{\"index\":%d}\n", x.Index)
 			case err == nil:

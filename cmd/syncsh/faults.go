@@ -26,7 +26,7 @@ func underFaults(conf *node.Config) {
 	}
 	seed, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		fmt.Fprintf(tty.Stderr, "%s=%s: want a number\n", chaosEnv, text)
+		fmt.Fprintf(tty.Stderr, "%s=%s: expected a number\n", chaosEnv, text)
 		os.Exit(2)
 	}
 	disk, clock := fault.NewDisk(persist.OSFS(), seed), new(fault.Clock)

@@ -74,13 +74,13 @@ func (f *clientFlags) checkRead(fs *pflag.FlagSet) error {
 	_, known := readModes[f.read]
 	switch {
 	case !known:
-		return usage("--read %s: want linearizable, lease, bounded or stale", f.read)
+		return usage("--read %s: expected linearizable, lease, bounded or stale", f.read)
 	case f.stale && fs.Changed("read") && f.read != "stale":
-		return usage("--stale and --read %s contradict each other", f.read)
+		return usage("--stale and --read %s are mutually exclusive", f.read)
 	case fs.Changed("max-staleness") && f.read != "bounded":
-		return usage("--max-staleness goes with --read bounded")
+		return usage("--max-staleness requires --read bounded")
 	case f.within < time.Millisecond || f.within > withinMax:
-		return usage("--max-staleness %v: want 1ms to %v", f.within, withinMax)
+		return usage("--max-staleness %v: must be between 1ms and %v", f.within, withinMax)
 	}
 	return nil
 }
@@ -143,10 +143,10 @@ var errTimeoutFlag = usage("--timeout must be positive")
 func checkHostPort(addr string) error {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return errors.New("want host:port, such as 127.0.0.1:7400")
+		return errors.New("expected host:port, such as 127.0.0.1:7400")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("port '%s': want a number from 1 to 65535", port)
+		return fmt.Errorf("invalid port '%s': expected a number from 1 to 65535", port)
 	}
 	return nil
 }
@@ -238,11 +238,11 @@ func badValue(err error) string {
 		return err.Error()
 	}
 	if errors.Is(err, strconv.ErrRange) {
-		return fmt.Sprintf("%s is too large or too small", bad.GetValue())
+		return fmt.Sprintf("%s is out of range", bad.GetValue())
 	}
 	want, known := map[string]string{
 		"duration": "a duration such as 500ms, 10s or 1m", "bool": "true or false", "float64": "a number",
-		"int": "a whole number", "uint64": "a whole number from 0 on",
+		"int": "an integer", "uint64": "a non-negative integer",
 	}[bad.GetFlag().Value.Type()]
 	if !known {
 		return bad.Unwrap().Error()
@@ -278,17 +278,17 @@ func startError(err error) error {
 // damageAdvice is what can be done about a data directory that is damaged. An
 // older copy would be worse than none: the member would have forgotten votes and
 // entries that others count on.
-const damageAdvice = "this member can't go on: start a new one with an empty directory in its place, " +
-	"or put back a copy of the directory made since it last stopped; where no other member has the data, see 'syncsh restore'"
+const damageAdvice = "this member can't continue: replace it with a new one that has an empty directory, " +
+	"or restore a copy of the directory made after it last stopped; if no other member has the data, see 'syncsh restore'"
 
 // damageError makes a usage error of damaged or unreadable data, with what to do
 // about it; other errors stay as they are.
 func damageError(err error) error {
 	switch {
 	case errors.Is(err, persist.ErrOldFormat):
-		return usage("%v, whose log gives another state here; run that build, take a backup ('syncsh backup'), and make a new cluster of it ('syncsh restore')", err)
+		return usage("%v; this build would replay its log to a different state, so run 'syncsh backup' with the old build, then 'syncsh restore' with this one", err)
 	case errors.Is(err, persist.ErrFormat):
-		return usage("%v; a newer syncsh wrote it: use that one", err)
+		return usage("%v; it was written by a newer syncsh, so use that version", err)
 	case errors.Is(err, persist.ErrDamage), errors.Is(err, luafsm.ErrBadDump):
 		return usage("%v; %s", err, damageAdvice)
 	}

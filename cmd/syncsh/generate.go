@@ -29,7 +29,7 @@ func newGenerate() *cobra.Command {
 		Short:   "Generate a typed client or an OpenAPI document",
 		Example: "  syncsh generate ts -o src/syncsh.ts\n  syncsh generate py -o syncsh.py\n  syncsh generate go -o objects/objects.go\n  syncsh generate openapi -o openapi.json",
 		RunE: func(*cobra.Command, []string) error {
-			return usage("generate: want ts, py, go or openapi; see 'syncsh generate --help'")
+			return usage("generate: expected ts, py, go or openapi; see 'syncsh generate --help'")
 		},
 	}
 	cmd.AddCommand(newGenerateClient("ts", "TypeScript", generate.TypeScript), newGenerateClient("py", "Python", generate.Python), newGenerateGo(), newGenerateOpenAPI())

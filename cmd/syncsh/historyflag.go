@@ -32,5 +32,5 @@ func parseHistory(text string) (h persist.History, err error) {
 		}
 		return persist.History{Age: time.Duration(n) * u.age, Bytes: n * u.bytes}, nil
 	}
-	return h, usage("--history %s: want a time such as 12h or 7d, or a size such as 500MB or 10GB", text)
+	return h, usage("--history %s: expected an age such as 12h or 7d, or a size such as 500MB or 10GB", text)
 }

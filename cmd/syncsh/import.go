@@ -73,7 +73,7 @@ is, and the error names the line and the --resume that continues.`,
 	fs.StringVar(&o.Key, "key", "", "pass this `column` first, then the row")
 	fs.BoolVar(&o.NoKey, "no-key", false, "pass only the value of an exported line")
 	fs.StringVar(&o.Format, "format", "", "input format: csv or jsonl (default: detected from the file name, then the content)")
-	fs.StringToStringVar(&o.Types, "type", nil, "`column=type` of CSV: "+strings.Join(transfer.TypeNames, ", "))
+	fs.StringToStringVar(&o.Types, "type", nil, "CSV column types, as `column=type`: "+strings.Join(transfer.TypeNames, ", "))
 	fs.StringVar(&o.delimiter, "delimiter", "", "the `character` between CSV cells, or tab (default: detected)")
 	fs.IntVar(&o.HeaderLine, "header-line", 0, "the `line` of the CSV header (default: detected)")
 	fs.StringVar(&o.Decimal, "decimal", "", "the decimal `separator` of CSV numbers, . or ,")
@@ -95,7 +95,7 @@ var formatOfExtension = map[string]string{".csv": transfer.CSV, ".tsv": transfer
 func (o *importFlags) check(file string) (err error) {
 	for column, name := range o.Types {
 		if !slices.Contains(transfer.TypeNames, name) {
-			return usage("--type %s=%s: want one of %s", column, name, strings.Join(transfer.TypeNames, ", "))
+			return usage("--type %s=%s: expected one of %s", column, name, strings.Join(transfer.TypeNames, ", "))
 		}
 	}
 	if o.delimiter == "tab" || o.delimiter == `\t` {
@@ -111,13 +111,13 @@ func (o *importFlags) check(file string) (err error) {
 	case err != nil:
 		return usage("--resume %s: %v", o.resume, err)
 	case o.Format != "" && o.Format != transfer.CSV && o.Format != transfer.JSONLines:
-		return usage("--format %s: want csv or jsonl", o.Format)
+		return usage("--format %s: expected csv or jsonl", o.Format)
 	case utf8.RuneCountInString(o.delimiter) > 1 || strings.ContainsAny(o.delimiter, "\"\r\n\ufffd"):
-		return usage("--delimiter %q: want one character that is no quote, or tab", o.delimiter)
+		return usage("--delimiter %q: expected tab, or a single character other than a quote or newline", o.delimiter)
 	case o.Decimal != "" && o.Decimal != "." && o.Decimal != ",":
-		return usage("--decimal %s: want . or ,", o.Decimal)
+		return usage("--decimal %s: expected . or ,", o.Decimal)
 	case o.Key != "" && o.NoKey:
-		return usage("--key and --no-key contradict each other")
+		return usage("--key and --no-key are mutually exclusive")
 	}
 	o.From, o.Format = o.from.Line, cmp.Or(o.Format, formatOfExtension[strings.ToLower(filepath.Ext(file))])
 	return nil
@@ -133,7 +133,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 		return err
 	}
 	if m.Kind != command.Replicated {
-		return usage("%s:%s is a %s method; import calls replicated ones", l.Object, l.Method, m.Kind)
+		return usage("%s:%s is a %s method; import requires a replicated method", l.Object, l.Method, m.Kind)
 	}
 	o.Params, o.Declared = signature.Of(m).Params, signature.ReadTypes(d.Scripts)
 	o.Note = func(text string) { fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", in.Name(), text) }
@@ -217,7 +217,7 @@ func newImportProgress(l *transfer.Loader, in *countedFile, json bool) *importPr
 func (p *importProgress) show(quiet bool) {
 	if p.from.Line != 0 && p.loader.Applied > command.SessionWindow { // a short import needs no such advice
 		p.bar.Clear()
-		fmt.Fprintf(tty.Stderr, "syncsh: should this process be killed, --resume %v continues without repeating a row\n", p.from)
+		fmt.Fprintf(tty.Stderr, "syncsh: if this process is killed, --resume %v continues without repeating a row\n", p.from)
 		p.from.Line = 0
 	}
 	now := time.Now()

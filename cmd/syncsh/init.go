@@ -59,7 +59,7 @@ func writeProject(dir string) (files []string, err error) {
 		}
 		file := filepath.Join(dir, filepath.FromSlash(strings.TrimPrefix(path, "project/")))
 		if _, err := os.Lstat(file); err == nil {
-			return fmt.Errorf("%s exists; choose another directory", file)
+			return fmt.Errorf("%s already exists; choose another directory", file)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -32,9 +32,9 @@ entries.
 
 ` + besideNode + `
 
-Exits with 1 if it finds damage. It reads the log, and the file of a snapshot or
-a backup, to the end; of the snapshots in a directory it checks the heads:
-'syncsh verify' reads those to their end as well, and what they hold.`,
+Exits with 1 if it finds corruption. The log, or a file given as PATH, is read in
+full. For snapshots inside a directory, only the headers are checked; use 'syncsh
+verify' to check their contents too.`,
 		Example: `  syncsh inspect ./n1
   syncsh inspect ./n1 --json
   syncsh inspect backup.snap`,
@@ -107,14 +107,14 @@ func isFile(path string) bool {
 // lookInto reads a data directory without changing it.
 func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) {
 	if isFile(path) {
-		return nil, usage("%s is a file: give the data directory that it is in", path)
+		return nil, usage("%s is a file; specify the data directory that contains it", path)
 	}
 	c, err := persist.Inspect(path, o)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, usage("%v", err)
 	case errors.Is(err, persist.ErrLocked):
-		return nil, usage("%v; stop the node first, or use 'syncsh inspect', which reads beside it", err)
+		return nil, usage("%v; stop the node first, or use 'syncsh inspect', which works while it is running", err)
 	case err != nil:
 		return nil, startError(err)
 	case c.Identity.NodeID == 0 && len(c.Damage) == 0:
@@ -175,7 +175,7 @@ func (h *hardStateView) String() string {
 		vote = "none"
 	}
 	if h.AtLeast {
-		return fmt.Sprintf("term at least %d, vote unknown, commit at least %d (in front of the damage: term %d, vote %s)", h.Term, h.Commit, h.Term, vote)
+		return fmt.Sprintf("term at least %d, vote unknown, commit at least %d (before the corruption: term %d, vote %s)", h.Term, h.Commit, h.Term, vote)
 	}
 	return fmt.Sprintf("term %d, vote %s, commit %d", h.Term, vote, h.Commit)
 }
@@ -200,13 +200,13 @@ type logView struct {
 func (l *logView) String() string {
 	switch {
 	case l.Entries > 0 && l.AtLeast:
-		return fmt.Sprintf("%d to at least %d in %d readable entries behind the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("%d to at least %d in %d readable entries after the newest snapshot", l.First, l.Last, l.Entries)
 	case l.Entries > 0:
-		return fmt.Sprintf("%d to %d in %d entries behind the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("%d to %d in %d entries after the newest snapshot", l.First, l.Last, l.Entries)
 	case l.AtLeast && l.Last == 0:
 		return "unknown"
 	case l.AtLeast:
-		return fmt.Sprintf("no readable entries, ends at least at %d", l.Last)
+		return fmt.Sprintf("no readable entries, ends at %d or later", l.Last)
 	}
 	return fmt.Sprintf("no entries, ends at %d", l.Last)
 }
@@ -274,7 +274,7 @@ func summaryOf(c *persist.Contents) *summary {
 func (s *summary) write(w io.Writer) error {
 	fmt.Fprintf(w, "data directory %s\n", s.Path)
 	if s.InUse {
-		fmt.Fprintln(w, "in use by a running node: its last writes may be missing here or look unfinished")
+		fmt.Fprintln(w, "in use by a running node: its latest writes may be missing or appear incomplete")
 	}
 	cluster := s.Identity.Cluster
 	if cluster == "" {
@@ -300,7 +300,7 @@ func (s *summary) write(w io.Writer) error {
 	t.Flush() //nolint:errcheck // the writer below keeps its error
 	s.State.write(w)
 	if s.Torn != nil {
-		fmt.Fprintf(w, "\nunfinished write at %s@%d, %d bytes: the next start cuts it off\n", s.Torn.File, s.Torn.Offset, s.Torn.Bytes)
+		fmt.Fprintf(w, "\nunfinished write at %s@%d, %d bytes: the next start truncates it\n", s.Torn.File, s.Torn.Offset, s.Torn.Bytes)
 	}
 	for _, n := range s.Notes {
 		fmt.Fprintf(w, "note: %s\n", n)
@@ -325,7 +325,7 @@ func (c *config) write(w io.Writer) {
 func inspectFile(path string, asJSON bool) error {
 	r, err := persist.OpenSnapshotFile(path, nil)
 	if errors.Is(err, persist.ErrDamage) {
-		return fmt.Errorf("%w; give a data directory, or the file of a snapshot or a backup", err)
+		return fmt.Errorf("%w; expected a data directory, a snapshot file or a backup", err)
 	}
 	if err != nil {
 		return err

@@ -34,7 +34,7 @@ To rotate the key without downtime:
 			key := secure.NewKey()
 			write, next := createKey, "copy it to each node, and start them with --key-file"
 			if add {
-				write, next = addKey, "copy the file to all nodes; when 'syncsh status' says that all know it, remove the line of the old key"
+				write, next = addKey, "copy the file to all nodes; once 'syncsh status' reports that all of them know the new key, remove the old key's line"
 			}
 			if err := write(args[0], key); err != nil {
 				return usage("keygen: %v", err)
@@ -51,7 +51,7 @@ To rotate the key without downtime:
 func createKey(file string, key secure.Key) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s exists: choose another name; --add adds a key to it", file)
+		return fmt.Errorf("%s already exists; choose another name, or use --add to add a key to it", file)
 	}
 	if err != nil {
 		return err

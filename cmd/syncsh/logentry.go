@@ -78,7 +78,7 @@ func decodeEntry(e raft.Entry, commit raft.Index) logEntry {
 		out.Kind = "batch"
 		err = out.decodeBatch(e)
 	default:
-		err = fmt.Errorf("entry of kind %d", e.Kind)
+		err = fmt.Errorf("unknown entry kind %d", e.Kind)
 	}
 	if err != nil {
 		out.Err = err.Error()
@@ -124,7 +124,7 @@ func (l *logEntry) write(w io.Writer) {
 		for _, c := range l.Commands {
 			session := ""
 			if c.Session != 0 {
-				session = fmt.Sprintf("  session %d/%d", c.Session, c.Serial)
+				session = fmt.Sprintf("  session %016x/%d", c.Session, c.Serial)
 			}
 			if c.User != "" {
 				session = "  by " + c.User + session
@@ -146,7 +146,7 @@ type logRange struct {
 // a line.
 func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	if r.to > 0 && r.from > r.to {
-		return usage("--from %d is behind --to %d", r.from, r.to)
+		return usage("--from %d is greater than --to %d", r.from, r.to)
 	}
 	sep := "["
 	for _, e := range c.Entries {
@@ -170,9 +170,9 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	case r.json:
 		fmt.Fprintln(w, "]")
 	case n == 0 && c.Snapshot != nil:
-		fmt.Fprintf(tty.Stderr, "syncsh: no entries behind the newest snapshot, which is at index %d\n", c.Snapshot.Index)
+		fmt.Fprintf(tty.Stderr, "syncsh: no entries after the newest snapshot, which is at index %d\n", c.Snapshot.Index)
 	case n > 0 && none:
-		fmt.Fprintf(tty.Stderr, "syncsh: no entries there: the log has %d to %d\n", c.Entries[0].First(), c.Entries[n-1].Index)
+		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log covers %d to %d\n", c.Entries[0].First(), c.Entries[n-1].Index)
 	}
 	return nil
 }

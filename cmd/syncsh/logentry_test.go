@@ -28,7 +28,7 @@ func TestLogTellsUsers(t *testing.T) {
 	var text, json bytes.Buffer
 	l.write(&text)
 	const want = `6  term 2  1970-01-01T00:00:00.000Z  user anna: read call:counter
-7  term 2  1970-01-01T00:00:00.000Z  counter:inc()  by anna  session 7/1
+7  term 2  1970-01-01T00:00:00.000Z  counter:inc()  by anna  session 0000000000000007/1
 8  term 2  1970-01-01T00:00:00.000Z  counter:inc()  by anna
 9  term 2  1970-01-01T00:00:00.000Z  user anna: removed
 `

@@ -55,7 +55,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 		case forget:
 			change, done = forgetLogin, "forgot"
 		case len(args) > 0:
-			return usage("login: the connection string is read from standard input, where 'ps' does not show it")
+			return usage("login: pass the connection string on standard input, so that 'ps' does not show it")
 		}
 		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 			t, err := change(ctx, strings.Join(args, ""))
@@ -77,7 +77,7 @@ func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	}
 	t, err := client.ParseTarget(text)
 	if err == nil && t.Secret == "" {
-		err = errors.New("want all of what 'syncsh user add' printed: syncsh://USER:SECRET@HOST:PORT")
+		err = errors.New("expected the full connection string from 'syncsh user add': syncsh://USER:SECRET@HOST:PORT")
 	}
 	if err != nil {
 		return t, usage("login: %v", err)
@@ -192,7 +192,7 @@ func savedLogin(t client.Target) (client.Target, error) {
 		t.Secret = l.Secret
 		return t, nil
 	}
-	return t, usage("no saved login %s: run 'syncsh login', or give the whole connection string in SYNCSH_CONNECT", loginName(t))
+	return t, usage("no saved login %s: run 'syncsh login', or set SYNCSH_CONNECT to the full connection string", loginName(t))
 }
 
 // lastLogin is that of commands which name no cluster; it may be empty.

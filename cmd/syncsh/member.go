@@ -26,9 +26,9 @@ reach the voters setting. Repeating a completed change succeeds.`,
 		Example: "  syncsh member promote n4\n  syncsh member remove n2\n  syncsh member replace n2 n5",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] == "add" {
-				return usage("member: nobody has to be added: start the node with --join and an empty --data; it becomes a learner, and votes after 'syncsh member promote NAME'")
+				return usage("member: there is no add command: start the node with --join and an empty --data; it joins as a learner, and becomes a voter after 'syncsh member promote NAME'")
 			}
-			return usage("member: want promote NAME, remove NAME or replace OLD NEW; see 'syncsh member --help'")
+			return usage("member: expected promote NAME, remove NAME or replace OLD NEW; see 'syncsh member --help'")
 		},
 	}
 	cmd.AddCommand(
@@ -83,7 +83,7 @@ the same name, for example after a host returns with an empty disk.`,
 		}
 		if voter, done := replaced(ctx, c, members, args); done {
 			return f.print(map[string]string{"removed": args[0], "removed_id": "", "promoted": voter.Name, "promoted_id": voter.ID},
-				"%s (%s) votes already, and nobody is left to replace", voter.Name, voter.ID)
+				"%s (%s) is already a voter; nothing to replace", voter.Name, voter.ID)
 		}
 		old, learner, err := pickPair(members, args)
 		if err != nil {
@@ -93,7 +93,7 @@ the same name, for example after a host returns with an empty disk.`,
 			return memberError(memberError(err, learner), old)
 		}
 		return f.print(map[string]string{"removed": old.Name, "removed_id": old.ID, "promoted": learner.Name, "promoted_id": learner.ID},
-			"%s (%s) takes the place of %s (%s)", learner.Name, learner.ID, old.Name, old.ID)
+			"%s (%s) replaced %s (%s)", learner.Name, learner.ID, old.Name, old.ID)
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
@@ -132,7 +132,7 @@ func pickPair(members []client.Member, names []string) (old, learner client.Memb
 		}
 	}
 	if old.ID == "" || learner.ID == "" {
-		err = &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf("there is not one voter and one learner named %s: name both; see syncsh members", names[0])}
+		err = &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf("expected exactly one voter and one learner named %s; specify both members (see 'syncsh members')", names[0])}
 	}
 	return old, learner, err
 }
@@ -157,7 +157,7 @@ func newTransfer() *cobra.Command {
 		if err := c.TransferLeadership(ctx, to.ID); err != nil {
 			return memberError(err, to)
 		}
-		return f.print(map[string]string{"transfer": to.Name}, "transfer begun")
+		return f.print(map[string]string{"transfer": to.Name}, "leadership transfer started")
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
@@ -181,14 +181,14 @@ func memberError(err error, m client.Member) error {
 	case text == "no voter":
 		text = m.Name + " is the only voter"
 	case strings.HasSuffix(text, "not a learner"):
-		text = fmt.Sprintf("%s is no learner but a %s", m.Name, strings.Replace(m.Role, "observer", "node started with --observer", 1))
+		text = fmt.Sprintf("%s is not a learner: it is a %s", m.Name, strings.Replace(m.Role, "observer", "node started with --observer", 1))
 	case !strings.HasPrefix(text, "not a voter"):
 	case m.Name == "":
-		text = "no other voter answers the leader"
+		text = "no other voter is responding to the leader"
 	case m.Role == "voter":
-		text = m.Name + " leads already, or does not answer the leader"
+		text = m.Name + " is already the leader, or is not responding to it"
 	default:
-		text = fmt.Sprintf("%s is no voter but a %s, and can't lead", m.Name, m.Role)
+		text = fmt.Sprintf("%s is not a voter (its role is %s), so it can't become the leader", m.Name, m.Role)
 	}
 	return &client.Error{Code: failed.Code, Message: text}
 }
@@ -215,7 +215,7 @@ func pickMember(members []client.Member, name string) (client.Member, error) {
 	}
 	switch len(found) {
 	case 0:
-		return client.Member{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q; see syncsh members", name)}
+		return client.Member{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q; see 'syncsh members'", name)}
 	case 1:
 		return found[0], nil
 	}
@@ -224,5 +224,5 @@ func pickMember(members []client.Member, name string) (client.Member, error) {
 		which[i] = fmt.Sprintf("%s (%s, alive: %s)", m.ID, m.Role, map[bool]string{true: "yes", false: "no"}[m.Alive])
 	}
 	return client.Member{}, &client.Error{Code: client.CodeBadArgument,
-		Message: fmt.Sprintf("%d members are named %s: %s; give the id", len(found), name, strings.Join(which, ", "))}
+		Message: fmt.Sprintf("%d members are named %s: %s; specify an id", len(found), name, strings.Join(which, ", "))}
 }

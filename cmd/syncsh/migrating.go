@@ -37,7 +37,7 @@ func awaitMigrations(ctx context.Context, c *client.Client, report []string) err
 		case err != nil:
 		case list.Pending == 0 && len(list.Migrations) > 0:
 			return &client.Error{Code: client.CodeScript, Message: progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
-				"; the object stays unavailable until you deploy a corrected script, which resumes there"}
+				"; the object stays unavailable until you deploy a corrected script, which resumes the migration"}
 		case list.Pending == 0:
 			return nil
 		case time.Since(printed) >= migrationProgress:

@@ -63,16 +63,16 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 		PreRunE:           func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags()) },
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if cmd.Flags().Changed("key-file") && f.conf.KeyFile == "" { // a variable that is not set, perhaps
-				return usage("--key-file names no file")
+				return usage("--key-file must not be empty")
 			}
 			if err := f.backups.check(cmd.Flags()); err != nil {
 				return err
 			}
 			switch { // in a Config both would mean a default
 			case cmd.Flags().Changed("name") && f.conf.Name == "":
-				return usage("%v: a node needs a name", node.ErrConfig)
+				return usage("%v: --name must not be empty", node.ErrConfig)
 			case f.conf.Addr == "":
-				return usage("%v: an address to listen on is needed", node.ErrConfig)
+				return usage("%v: --addr must not be empty", node.ErrConfig)
 			}
 			f.entriesGiven = cmd.Flags().Changed("snapshot-entries")
 			return f.flushLog(f.run(cmd.Context(), files))
@@ -128,7 +128,7 @@ func (f *nodeFlags) flushLog(err error) error {
 func (f *nodeFlags) prepare() error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
-		return usage("--log-level %s: want debug, info, warn or error", f.logLevel)
+		return usage("--log-level %s: expected debug, info, warn or error", f.logLevel)
 	}
 	opts := &slog.HandlerOptions{Level: level}
 	switch f.logFormat {
@@ -137,7 +137,7 @@ func (f *nodeFlags) prepare() error {
 	case "json":
 		f.conf.Logger = slog.New(slog.NewJSONHandler(f.log, opts))
 	default:
-		return usage("--log-format %s: want text or json", f.logFormat)
+		return usage("--log-format %s: expected text or json", f.logFormat)
 	}
 	signal.Ignore(syscall.SIGPIPE) // or a closed pipe on stderr would end the process
 	go f.log.copyTo(os.Stderr, func(dropped int64) { f.conf.Logger.Warn("log lines dropped: the reader fell behind", "lines", dropped) })
@@ -149,7 +149,7 @@ func (f *nodeFlags) prepare() error {
 		return err
 	}
 	if f.history != "" && f.conf.Data == "" {
-		return usage("--history needs --data: the past is kept on disk")
+		return usage("--history requires --data, because history is stored on disk")
 	}
 	f.conf.Build, f.conf.Memory = version, memory.Available()
 	return nil
@@ -159,11 +159,11 @@ func (f *nodeFlags) prepare() error {
 func (f *nodeFlags) checkNumbers() error {
 	switch {
 	case f.entriesGiven && f.conf.SnapshotEntries < 1:
-		return usage("--snapshot-entries %d: want 1 or more", f.conf.SnapshotEntries)
+		return usage("--snapshot-entries %d: must be at least 1", f.conf.SnapshotEntries)
 	case f.conf.SnapshotInterval <= 0:
-		return usage("--snapshot-interval %v: want more than 0", f.conf.SnapshotInterval)
+		return usage("--snapshot-interval %v: must be positive", f.conf.SnapshotInterval)
 	case f.conf.FlushInterval <= 0:
-		return usage("--flush-interval %v: want more than 0", f.conf.FlushInterval)
+		return usage("--flush-interval %v: must be positive", f.conf.FlushInterval)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	}
 	tell := func(state string) {
 		if err := notify(state); err != nil {
-			f.conf.Logger.Warn("the service manager can't be told", "state", state, "err", err)
+			f.conf.Logger.Warn("failed to notify the service manager", "state", state, "err", err)
 		}
 	}
 	go func() {
@@ -231,9 +231,9 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 // advise logs what is possible and probably not wanted.
 func (f *nodeFlags) advise() {
 	if info, err := os.Stat(f.conf.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
-		f.conf.Logger.Warn("everybody on this machine can use the key file: chmod o= "+f.conf.KeyFile, "mode", info.Mode())
+		f.conf.Logger.Warn("the key file is accessible to all users on this host; run chmod o= "+f.conf.KeyFile, "mode", info.Mode())
 	}
 	if login, _ := lastLogin(); login.User != "" {
-		f.conf.Logger.Info("commands without -c ask the cluster of the saved login, not this node", "login", loginName(login))
+		f.conf.Logger.Info("commands without -c connect to the saved login's cluster, not to this node", "login", loginName(login))
 	}
 }

@@ -59,6 +59,6 @@ func TestNodeAdvises(t *testing.T) {
 		}
 	}
 	p := startProcess(t, "--key-file", key)
-	p.AwaitLine(t, "everybody on this machine can use the key file: chmod o= "+key)
-	p.AwaitLine(t, "commands without -c ask the cluster of the saved login, not this node")
+	p.AwaitLine(t, "the key file is accessible to all users on this host; run chmod o= "+key)
+	p.AwaitLine(t, "commands without -c connect to the saved login's cluster, not to this node")
 }

@@ -49,7 +49,7 @@ type asked struct {
 // with opens the past and runs f. What makes its answer inexact is told behind it.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *asked) error) error {
 	if f.data == "" {
-		return usage("--data is needed: the data directory of a node")
+		return usage("--data is required: specify a node's data directory")
 	}
 	return repl.Interruptible(ctx, func(ctx context.Context) error {
 		p, err := openPast(f.data, newBar(f.json))
@@ -79,7 +79,7 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	}
 	if bar != nil {
 		p.Progress = func(done, total uint64) {
-			bar.Show("play", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d calls", done, total))
+			bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d calls", done, total))
 		}
 	}
 	return &asked{p, bar}, nil
@@ -110,17 +110,17 @@ func (p *asked) moment(text string) (uint64, error) {
 	}
 	if index, err := strconv.ParseUint(text, 10, 64); err == nil {
 		if index > last {
-			return 0, usage("index %d is not there yet: the log ends at %d", index, last)
+			return 0, usage("index %d does not exist yet: the log ends at %d", index, last)
 		}
 		return index, nil
 	}
 	now := time.Now()
 	at, ok := parseTime(text, now)
 	if !ok {
-		return 0, usage("'%s' is no moment: want an index, a time such as 2026-12-17T07:34:50Z or '2026-12-17 07:34', how long ago such as 10m, or now", text)
+		return 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
 	}
 	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
-		return 0, usage("%s is still to come: it is %s now", text, now.Format("2006-01-02T15:04:05Z07:00"))
+		return 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
 	}
 	index, err := p.IndexAt(at.UnixMilli())
 	return index, pastError(err)

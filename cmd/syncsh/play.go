@@ -41,7 +41,7 @@ host. Press Ctrl-C to stop.`,
 		ValidArgsFunction: completeScripts,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if !node.Loopback(addr) {
-				return usage("--addr %s: want a loopback address, such as 127.0.0.1:8080", addr)
+				return usage("--addr %s: must be a loopback address, such as 127.0.0.1:8080", addr)
 			}
 			given, err := deploy.ReadScripts(files)
 			if err != nil {
@@ -62,7 +62,7 @@ host. Press Ctrl-C to stop.`,
 			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 				secret := rand.Text()
 				at := fmt.Sprintf("http://%s/#%s", l.Addr(), secret)
-				fmt.Fprintf(tty.Stdout, "%s\nCtrl-C ends it.\n", at)
+				fmt.Fprintf(tty.Stdout, "%s\nPress Ctrl-C to stop.\n", at)
 				defer openBrowser(at)()
 				return page.Serve(ctx, l, page.Handler(page.Play, p, secret))
 			})

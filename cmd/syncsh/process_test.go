@@ -118,7 +118,7 @@ func TestPickMember(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}
-	want := "bad_argument: 2 members are named n2: 0b (learner, alive: yes), 0c (voter, alive: no); give the id"
+	want := "bad_argument: 2 members are named n2: 0b (learner, alive: yes), 0c (voter, alive: no); specify an id"
 	if _, err := pickMember(members, "n2"); err == nil || err.Error() != want {
 		t.Errorf("n2: %v, want %s", err, want)
 	}

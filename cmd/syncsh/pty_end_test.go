@@ -81,7 +81,7 @@ func TestLoginAtTerminal(t *testing.T) {
 	p, cmd := sit(t, "login")
 	p.sees("connection string: ")
 	p.types("syncsh://anna:" + secret + "@nowhere\r")
-	p.until(func() bool { return bytes.Contains(p.seen, []byte("nowhere: want host:port")) }, func() string { return string(p.seen) })
+	p.until(func() bool { return bytes.Contains(p.seen, []byte("nowhere: expected host:port")) }, func() string { return string(p.seen) })
 	p.endsWith(cmd, exitUsage)
 	if bytes.Contains(p.seen, []byte(secret)) {
 		t.Errorf("the secret is shown: %s", p.seen)

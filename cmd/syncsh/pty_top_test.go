@@ -134,7 +134,7 @@ func TestTop(t *testing.T) {
 	p.sawScreen()
 	p.frame("three nodes", func(lines []string) bool {
 		return line("healthy: leader n")(lines) && line("n1 ", " ok")(lines) && line("n2 ", " ok")(lines) && line("n3 ", " ok")(lines) &&
-			len(lines) == 24 && lines[23] == "q leaves"
+			len(lines) == 24 && lines[23] == "q to quit"
 	})
 	p.frame("calls of inc", call("inc"))
 	if _, err := cl.Call(context.Background(), "counter", "inc", "much"); client.CodeOf(err) != client.CodeScript {
@@ -152,7 +152,7 @@ func TestTop(t *testing.T) {
 				return false
 			}
 		}
-		return len(lines) == 10 && lines[9] == "q leaves"
+		return len(lines) == 10 && lines[9] == "q to quit"
 	})
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 40, Cols: 120}); err != nil {
 		t.Fatal(err)
@@ -166,7 +166,7 @@ func TestTop(t *testing.T) {
 		return line("unhealthy: no leader")(lines) && line("n1 ", "no leader")(lines) && line("n2 ", "lost")(lines)
 	})
 	nodes[0].Kill()
-	p.frame("that nobody answers", line("no answer: "))
+	p.frame("that nobody answers", line("no response: "))
 	p.types("q")
 	if rest := p.leaves(cmd); !strings.HasSuffix(rest, leftScreen) {
 		t.Errorf("the terminal is left with %q", rest)

@@ -65,11 +65,11 @@ rejects members of the old one.`,
 func (f *recoverFlags) run() error {
 	switch {
 	case f.data == "":
-		return usage("--data is needed: the directory to recover")
+		return usage("--data is required: specify the directory to recover")
 	case !f.force:
-		return usage("recover may lose acknowledged calls and keep others that failed: say --force-new-cluster if no majority can come back")
+		return usage("recover may lose acknowledged calls and apply calls that failed; pass --force-new-cluster if the quorum is permanently lost")
 	case f.json && !f.yes:
-		return usage("--json does not ask: it needs --yes")
+		return usage("--json requires --yes, because it can't prompt for confirmation")
 	}
 	bar := newBar(f.json)
 	defer bar.Clear()
@@ -81,13 +81,13 @@ func (f *recoverFlags) run() error {
 	unused := []restore.Damage{} // snapshots that are damaged and passed over
 	if !begun {
 		// Deep: the plan must not begin with a snapshot that can't be read to its end.
-		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "look", f.data, 1, 2), Deep: true})
+		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "check", f.data, 1, 2), Deep: true})
 		bar.Clear()
 		if err != nil {
 			return err
 		}
 		if stops := c.Stops(); len(stops) > 0 {
-			return fmt.Errorf("damaged: %w; a recovery needs a directory without damage, or a backup", errors.Join(stops...))
+			return fmt.Errorf("damaged: %w; recover from an intact directory, or restore a backup", errors.Join(stops...))
 		}
 		for _, d := range c.Damage {
 			unused = append(unused, restore.DamageOf(d))
@@ -99,7 +99,7 @@ func (f *recoverFlags) run() error {
 			writePlan(tty.Stdout, c)
 		}
 	} else if !f.json {
-		fmt.Fprintf(tty.Stdout, "%s: a recovery was interrupted here; it is carried to its end\n", f.data)
+		fmt.Fprintf(tty.Stdout, "%s: resuming an interrupted recovery\n", f.data)
 	}
 	if !f.yes && !confirmed(os.Stdin) {
 		return usage("not confirmed; nothing was changed")
@@ -135,30 +135,30 @@ func writePlan(w io.Writer, c *persist.Contents) {
 	id, last, commit := c.Identity, c.LastIndex(), c.HardState.Commit
 	fmt.Fprintf(w, "%s is the directory of node %s (%s), cluster %s\n", c.Path, id.Name, id.NodeID, id.Cluster)
 	fmt.Fprintf(w, "voters: %s\n", strings.Join(voters, ", "))
-	fmt.Fprintf(w, "the log ends at %d; up to %d it is known to be committed\n", last, commit)
+	fmt.Fprintf(w, "the log ends at %d and is known to be committed up to %d\n", last, commit)
 	if c.Torn != nil {
-		fmt.Fprintf(w, "an unfinished write at %s@%d will be cut off\n", c.Torn.File, c.Torn.Offset)
+		fmt.Fprintf(w, "an unfinished write at %s@%d will be truncated\n", c.Torn.File, c.Torn.Offset)
 	}
 	for _, d := range c.Damage {
-		fmt.Fprintf(w, "not used, damaged: %s\n", oneLine(d))
+		fmt.Fprintf(w, "skipping a corrupt snapshot: %s\n", oneLine(d))
 	}
 	if len(c.Damage) > 0 {
-		from := "the log, which is there from its beginning"
+		from := "the complete log"
 		if c.Snapshot != nil {
-			from = fmt.Sprintf("the snapshot at %d and the log behind it", c.Snapshot.Index)
+			from = fmt.Sprintf("the snapshot at %d and the log after it", c.Snapshot.Index)
 		}
-		fmt.Fprintf(w, "the state comes from %s, as it would for a node that starts here\n", from)
+		fmt.Fprintf(w, "the state is rebuilt from %s, as it would be at startup\n", from)
 	}
 	fmt.Fprintf(w, "recover will make this node the only voter of a new cluster, with a new cluster id and a new node id:\n")
-	fmt.Fprintf(w, "  - all entries up to %d are kept and count as committed, also those that never were\n", last)
-	fmt.Fprintf(w, "  - what only other members have is lost, also if it was acknowledged\n")
+	fmt.Fprintf(w, "  - all entries up to %d are kept and treated as committed, even those that never were\n", last)
+	fmt.Fprintf(w, "  - entries stored only on other members are lost, even if they were acknowledged\n")
 	fmt.Fprintf(w, "  - sessions end, and the log index skips ahead of any that the old cluster issued\n")
-	fmt.Fprintf(w, "  - the other members can't come back: they join with empty directories\n")
+	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
 }
 
 // confirmed asks.
 func confirmed(in io.Reader) bool {
-	fmt.Fprint(tty.Stderr, "Type yes to go on: ")
+	fmt.Fprint(tty.Stderr, "Type yes to continue: ")
 	line, err := bufio.NewReader(in).ReadString('\n')
 	if err != nil {
 		fmt.Fprintln(tty.Stderr)

@@ -46,7 +46,7 @@ be compared.
 	cmd.Flags().StringVar(&to, "to", "now", "replay calls up to this point")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if last != "" && from != "" {
-			return usage("--last and --from both say where to begin: give one of them")
+			return usage("--last and --from are mutually exclusive")
 		}
 		scripts, err := deploy.ReadScripts(files)
 		if err != nil {
@@ -70,7 +70,7 @@ be compared.
 				return err
 			}
 			if begin > end {
-				return usage("the calls behind %d, up to %d: there are none", begin, end)
+				return usage("the start index %d is greater than the end index %d", begin, end)
 			}
 			r, err := p.Rehearse(ctx, scripts, begin, end)
 			if err != nil {
@@ -128,13 +128,13 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	}
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	if !differ && r.Calls() > 0 {
-		fmt.Fprint(w, ": none differs")
+		fmt.Fprint(w, ": no differences")
 	}
 	if r.Untried > 0 {
-		fmt.Fprintf(w, "; %d more came when the scripts did not fit the state", r.Untried)
+		fmt.Fprintf(w, "; %d more were skipped because the scripts could not run on that state, or a migration was in progress", r.Untried)
 	}
 	if r.Migrates {
-		fmt.Fprint(w, "; states are not compared, as the scripts have changed theirs")
+		fmt.Fprint(w, "; states are not compared because the scripts create or migrate an object")
 	}
 	_, err := fmt.Fprintln(w)
 	return err

@@ -47,7 +47,7 @@ stored are not changed.`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "data", "name", "addr") },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if data == "" {
-				return usage("--data is needed: the directory to make")
+				return usage("--data is required: specify the directory to create")
 			}
 			// The directory keeps both, and a node that does not take them can't start on it.
 			if err := node.CheckMember(name, addr); err != nil {
@@ -70,7 +70,7 @@ stored are not changed.`,
 				return err
 			}
 			if !v.OK {
-				return fmt.Errorf("%s is damaged: %s", found.location, v.Damage[0].Text)
+				return fmt.Errorf("%s is corrupt: %s", found.location, v.Damage[0].Text)
 			}
 			leftOut := 0
 			if !users {
@@ -80,7 +80,7 @@ stored are not changed.`,
 			r, err := restore.Backup(found.path, data, name, addr, o)
 			bar.Clear()
 			if errors.Is(err, persist.ErrNotEmpty) {
-				err = usage("%v; a restore makes a new one", err)
+				err = usage("%v; restore requires a new or empty directory", err)
 			}
 			if err != nil {
 				return startError(err)
@@ -97,7 +97,7 @@ stored are not changed.`,
 			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.NextIndex)
 			fmt.Fprint(tty.Stdout, clockReport(r, o.ResetClock))
 			if leftOut > 0 {
-				fmt.Fprintf(tty.Stdout, "%s left out: 'syncsh user add' lets them in anew, --users would have kept them\n", tty.Count(leftOut, "user"))
+				fmt.Fprintf(tty.Stdout, "%s not restored: recreate them with 'syncsh user add', or restore with --users\n", tty.Count(leftOut, "user"))
 			}
 			return nil
 		},

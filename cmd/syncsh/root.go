@@ -86,7 +86,7 @@ Exit codes:
 		text := flagError(err)
 		// Without a command there is no cluster to name.
 		if cmd == root && (strings.Contains(text, "'c' in -c") || strings.Contains(text, "--connect")) {
-			text = "a REPL on a running cluster is 'syncsh repl -c ADDRESS'"
+			text = "to open a REPL on a running cluster, use 'syncsh repl -c ADDRESS'"
 		}
 		return usage("%s; see '%s --help'", text, cmd.CommandPath())
 	})
@@ -122,7 +122,7 @@ func usageArgs(cmd *cobra.Command) {
 			err := check(cmd, args)
 			// That of NoArgs takes any argument for a mistyped subcommand.
 			if err != nil && strings.HasPrefix(err.Error(), "unknown command") {
-				err = fmt.Errorf("no argument is wanted, '%s' was given", args[0])
+				err = fmt.Errorf("unexpected argument '%s'", args[0])
 			}
 			if err != nil {
 				return usage("%v; usage: %s", err, cmd.UseLine())

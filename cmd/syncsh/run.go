@@ -36,7 +36,7 @@ script's return value is printed only with --json, as one JSON value.`,
 			return usage("%v", err)
 		}
 		if deploy.DefinesObjects(string(source)) {
-			return usage("%s defines objects: 'syncsh %s' opens a REPL with them, 'syncsh deploy %s' sends them to the cluster", args[0], args[0], args[0])
+			return usage("%s defines objects: use 'syncsh %s' to try them in a REPL, or 'syncsh deploy %s' to deploy them", args[0], args[0], args[0])
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			s := f.session(c)

@@ -129,7 +129,7 @@ func listLibrary(json bool) error {
 		return printJSON(list)
 	}
 	w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tWHAT IT IS")
+	fmt.Fprintln(w, "NAME\tDESCRIPTION")
 	for _, e := range list {
 		fmt.Fprintf(w, "%s\t%s\n", e.Name, e.Doc)
 	}

@@ -60,14 +60,14 @@ func printSettings(ctx context.Context, c *client.Client, asJSON bool, args []st
 	if len(args) > 0 {
 		infos = slices.DeleteFunc(infos, func(s client.SettingInfo) bool { return s.Name != args[0] })
 		if len(infos) == 0 {
-			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no setting %q; see syncsh settings", args[0])}
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no setting %q; see 'syncsh settings'", args[0])}
 		}
 	}
 	if asJSON {
 		return printJSON(infos)
 	}
 	w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SETTING\tVALUE\tDEFAULT\tLEAST\tMOST")
+	fmt.Fprintln(w, "SETTING\tVALUE\tDEFAULT\tMIN\tMAX")
 	for _, s := range infos {
 		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.0f\t%.0f\n", s.Name, s.Value, s.Default, s.Least, s.Most)
 	}

@@ -77,13 +77,13 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch waits := fs.Changed("wait"); {
 		case waits && wait <= 0:
-			return usage("--wait %v: want more than 0, such as 30s", wait)
+			return usage("--wait %v: must be positive, such as 30s", wait)
 		case waits && watch:
-			return usage("--wait and --watch contradict each other")
+			return usage("--wait and --watch are mutually exclusive")
 		case fs.Changed("tolerates") && !waits:
-			return usage("--tolerates goes with --wait")
+			return usage("--tolerates requires --wait")
 		case tolerates < 0:
-			return usage("--tolerates %d: want 0 or more", tolerates)
+			return usage("--tolerates %d: must not be negative", tolerates)
 		case ready && (waits || watch):
 			return usage("--ready can't be combined with --wait or --watch")
 		case ready:
@@ -137,7 +137,7 @@ func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tolerates int) (*client.Status, error) {
 	within, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	missing := "no node has answered"
+	missing := "no node has responded"
 	var failed *client.Error
 	for {
 		s, err := f.statusOf(within)
@@ -193,7 +193,7 @@ func lacking(s *client.Status, tolerates int) string {
 		}
 	}
 	if s.Tolerates < tolerates {
-		return fmt.Sprintf("%d more voters may fail, not %d", s.Tolerates, tolerates)
+		return fmt.Sprintf("the cluster tolerates %d voter failures, but --tolerates is %d", s.Tolerates, tolerates)
 	}
 	return ""
 }

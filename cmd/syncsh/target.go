@@ -44,8 +44,8 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 		return conf, usage("%s: %v", what, err)
 	}
 	if given && to.Secret != "" {
-		return conf, usage("--connect takes no secret: 'ps' shows it to everybody on this machine; "+
-			"give all of this in SYNCSH_CONNECT, or to 'syncsh login' and then -c syncsh://%s@%s", to.User, strings.Join(to.Addrs, ","))
+		return conf, usage("--connect must not contain a secret, because 'ps' shows it to all users on this host; "+
+			"put the connection string in SYNCSH_CONNECT, or save it with 'syncsh login' and use -c syncsh://%s@%s", to.User, strings.Join(to.Addrs, ","))
 	}
 	if t.keyFile == "" && to.User == "" { // the variable may be there for a node: a user who is named counts
 		t.keyFile = os.Getenv("SYNCSH_KEY_FILE")
@@ -80,7 +80,7 @@ func checkNodeAddrs(what string, addrs []string) error {
 		}
 	}
 	if len(addrs) == 0 {
-		return usage("%s names no address", what)
+		return usage("%s contains no address", what)
 	}
 	return nil
 }
@@ -95,10 +95,10 @@ func (t *targetFlags) explain(err error) error {
 	case !known || t.named:
 		return err
 	case t.login == "" && failed.Code == client.CodeNoLeader:
-		return &client.Error{Code: failed.Code, Message: failed.Message + "; -c HOST:PORT or SYNCSH_CONNECT names another node"}
+		return &client.Error{Code: failed.Code, Message: failed.Message + "; use -c HOST:PORT or SYNCSH_CONNECT to connect to another node"}
 	case t.login == "":
 		return err
 	}
-	return &client.Error{Code: failed.Code, Message: fmt.Sprintf("%s; no cluster was named, so the login %s was used: -c %s asks a node on this machine",
+	return &client.Error{Code: failed.Code, Message: fmt.Sprintf("%s; no cluster was specified, so the saved login %s was used; use -c %s for a node on this host",
 		failed.Message, t.login, localAddr)}
 }

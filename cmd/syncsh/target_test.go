@@ -14,9 +14,9 @@ func TestUnreachable(t *testing.T) {
 		flags targetFlags
 		want  string
 	}{
-		{targetFlags{}, "-c HOST:PORT or SYNCSH_CONNECT names another node"},
+		{targetFlags{}, "use -c HOST:PORT or SYNCSH_CONNECT to connect to another node"},
 		{targetFlags{named: true}, "no node reachable"},
-		{targetFlags{login: "ann@example"}, "-c " + localAddr + " asks a node on this machine"},
+		{targetFlags{login: "ann@example"}, "-c " + localAddr + " for a node on this host"},
 	} {
 		if got := c.flags.explain(refused).Error(); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%+v: %q, want %q", c.flags, got, c.want)

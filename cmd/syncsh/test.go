@@ -64,11 +64,11 @@ the command that reproduces it. Exits with 1 if a test failed.`,
 		conf.One = cmd.Flags().Changed("seed")
 		switch {
 		case conf.One && cmd.Flags().Changed("seeds"):
-			return usage("--seed and --seeds contradict each other")
+			return usage("--seed and --seeds are mutually exclusive")
 		case conf.Seeds > seedsMax:
-			return usage("--seeds %d: want up to %d", conf.Seeds, seedsMax)
+			return usage("--seeds %d: must be at most %d", conf.Seeds, seedsMax)
 		case conf.Nodes < 1 || conf.Nodes > lab.NodesMax:
-			return usage("--nodes %d: want 1 to %d", conf.Nodes, lab.NodesMax)
+			return usage("--nodes %d: must be between 1 and %d", conf.Nodes, lab.NodesMax)
 		case conf.Limit <= 0:
 			return usage("--limit must be positive")
 		}

@@ -65,7 +65,7 @@ func newTimersAction(verb, done, short string, act func(*client.Client, context.
 		if args[0] == "all" {
 			id = client.AllTimers
 		} else if err != nil || id == 0 {
-			return usage("timers %s: %q is neither a timer's id nor all", verb, args[0])
+			return usage("timers %s: invalid argument %q: expected a timer id or all", verb, args[0])
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			if beforeUpgrade(ctx, c) {

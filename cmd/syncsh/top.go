@@ -42,7 +42,7 @@ one interval. docs/MONITORING.md explains each column.`,
 	cmd.Flags().BoolVar(&once, "once", false, "print one sample and exit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if interval < topIntervalMin {
-			return usage("--interval %v: want %v or more", interval, topIntervalMin)
+			return usage("--interval %v: must be at least %v", interval, topIntervalMin)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			if !once && !f.json && tty.Is(os.Stdin) && tty.Is(os.Stdout) && os.Getenv("TERM") != "dumb" {

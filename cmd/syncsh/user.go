@@ -23,7 +23,7 @@ func newUser() *cobra.Command {
 admin permission.`,
 		Example: "  syncsh user add anna read call:counter --key-file cluster.key\n  syncsh user remove anna",
 		RunE: func(*cobra.Command, []string) error {
-			return usage("user: want add NAME PERMISSION..., remove NAME or list; see 'syncsh user --help'")
+			return usage("user: expected add NAME PERMISSION..., remove NAME or list; see 'syncsh user --help'")
 		},
 	}
 	cmd.AddCommand(newUserAdd(), newUserRemove(), newUserList())
@@ -75,7 +75,7 @@ none of the object's state, watches or events.`,
 				return err
 			}
 			if !f.json {
-				fmt.Fprintf(tty.Stderr, "%s pastes this into 'syncsh login', or gives it to programs as SYNCSH_CONNECT. It is not shown again.\n", name)
+				fmt.Fprintf(tty.Stderr, "Connection string for %s, for use with 'syncsh login' or SYNCSH_CONNECT. It is not shown again.\n", name)
 			}
 			return f.print(map[string]any{"name": name, "rights": rights, "connect": t.String()}, "%s", t)
 		})
@@ -142,7 +142,7 @@ func newUserList() *cobra.Command {
 			return printJSON(append([]client.UserInfo{}, users...)) // [], not null
 		}
 		w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "USER\tRIGHTS")
+		fmt.Fprintln(w, "USER\tPERMISSIONS")
 		for _, u := range users {
 			fmt.Fprintf(w, "%s\t%s\n", u.Name, strings.Join(u.Rights, " "))
 		}

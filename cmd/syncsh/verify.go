@@ -103,7 +103,8 @@ func printReport(v *restore.Report) {
 		fmt.Fprintf(tty.Stdout, "damaged: %s\n", d.Text)
 	}
 	if v.Torn != nil {
-		fmt.Fprintf(tty.Stdout, "unfinished write at %s@%d, %d bytes: the next start cuts it off; %s\n", v.Torn.File, v.Torn.Offset, v.Torn.Bytes, persist.TornMeaning)
+		fmt.Fprintf(tty.Stdout, "unfinished write at %s@%d, %d bytes: the next start truncates it; this is expected after a crash; "+
+			"the write was not acknowledged, unless durability is async or the disk lost synced data\n", v.Torn.File, v.Torn.Offset, v.Torn.Bytes)
 	}
 	for _, n := range v.Notes {
 		fmt.Fprintf(tty.Stdout, "note: %s\n", n)

@@ -33,7 +33,7 @@ func newVersion() *cobra.Command {
 	var json bool
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Show the version, Go's, the architecture and the machine's",
+		Short:   "Print version information",
 		Example: "  syncsh version\n  syncsh version --json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

@@ -51,7 +51,7 @@ have a kind: picture (the initial value), change, removed, event or lagged.`,
 		}
 		for _, t := range topics {
 			if t == "" {
-				return usage("--topic names no topic")
+				return usage("--topic must not be empty")
 			}
 			all = append(all, client.WatchOptions{Topic: t})
 		}

@@ -46,8 +46,8 @@ your permissions; all other requests are rejected.`,
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7480", "local host:port to listen on; port 0 picks a free port")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !node.Loopback(addr) {
-			return usage("--addr %s: want a loopback address, such as 127.0.0.1:7480: other machines would call the cluster as you. "+
-				"Nodes serve them over HTTPS, with 'syncsh node --cert'", addr)
+			return usage("--addr %s: must be a loopback address, such as 127.0.0.1:7480, or other hosts could call the cluster as you; "+
+				"for remote access, serve HTTPS with 'syncsh node --cert'", addr)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			l, err := net.Listen("tcp", addr)
@@ -65,7 +65,7 @@ your permissions; all other requests are rejected.`,
 				who = "an administrator"
 			}
 			fmt.Fprintf(tty.Stdout, "page:     http://%s/#%s\nprograms: http://:%s@%s\n", l.Addr(), secret, secret, l.Addr())
-			fmt.Fprintf(tty.Stdout, "Both act as %s. Ctrl-C ends it.\n", cmp.Or(f.conf.User, who))
+			fmt.Fprintf(tty.Stdout, "Both act as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
 			if err := s.Serve(l); ctx.Err() == nil {
 				return err
 			}

@@ -72,7 +72,7 @@ for addr in $addrs; do
 	terminal "load$addr" 10 "syncsh run -c $addr load.lua"
 done
 terminal top 30 "syncsh top -c $(echo "$addrs" | paste -sd,)"
-see 'FAILED LAST'
+see 'RECENT FAILURES'
 at=dev
 enter ".kill $victim"
 at=top

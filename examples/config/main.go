@@ -24,7 +24,7 @@ import (
 const patience = time.Minute
 
 func main() {
-	addrs := flag.String("c", "127.0.0.1:7400", "addresses of nodes, with commas between them")
+	addrs := flag.String("c", "127.0.0.1:7400", "node addresses, comma-separated")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

@@ -48,7 +48,7 @@ var ErrCheck = errors.New("bench: acknowledged calls and the object's value do n
 var ErrNothing = errors.New("bench: no call succeeded")
 
 // ErrOptions is returned, wrapped, for Options that no run is possible with.
-var ErrOptions = errors.New("bench: bad options")
+var ErrOptions = errors.New("bench: invalid options")
 
 // Options of a run.
 type Options struct {
@@ -80,15 +80,15 @@ func (o *Options) check() error {
 	}
 	switch {
 	case o.Clients < 1 || o.Clients > ClientsMax:
-		return fmt.Errorf("%w: %d clients, 1 to %d are possible", ErrOptions, o.Clients, ClientsMax)
+		return fmt.Errorf("%w: --clients %d: must be between 1 and %d", ErrOptions, o.Clients, ClientsMax)
 	case o.Pipeline < 1 || o.Pipeline > PipelineMax:
-		return fmt.Errorf("%w: %d calls in flight for each client, 1 to %d are possible", ErrOptions, o.Pipeline, PipelineMax)
+		return fmt.Errorf("%w: --pipeline %d: must be between 1 and %d", ErrOptions, o.Pipeline, PipelineMax)
 	case o.Duration <= 0:
-		return fmt.Errorf("%w: a duration of %v, which must be positive", ErrOptions, o.Duration)
+		return fmt.Errorf("%w: --duration %v: must be positive", ErrOptions, o.Duration)
 	case o.Timeout < 0:
-		return fmt.Errorf("%w: a timeout of %v, which must be positive", ErrOptions, o.Timeout)
+		return fmt.Errorf("%w: --timeout %v: must be positive", ErrOptions, o.Timeout)
 	case o.HTTP && (o.User != "" || o.KeyFile != ""):
-		return fmt.Errorf("%w: HTTP is for a cluster without a key: with one it would need a certificate", ErrOptions)
+		return fmt.Errorf("%w: --http requires a cluster without a key", ErrOptions)
 	case len(o.Addrs) == 0:
 		return fmt.Errorf("%w: no address", ErrOptions)
 	}
@@ -251,7 +251,7 @@ func number(v any) (float64, bool) {
 // value reads the counter, or says why the check is skipped.
 func (r *run) value(ctx context.Context) (v float64, skip string) {
 	if r.step == 0 {
-		return 0, fmt.Sprintf("%s.%s is not inc with a positive whole step", r.o.Object, r.o.Method)
+		return 0, fmt.Sprintf("%s.%s is not inc with a positive integer step", r.o.Object, r.o.Method)
 	}
 	values, err := r.workers[0].c.Query(ctx, r.o.Object, "get")
 	if err != nil {
@@ -263,10 +263,10 @@ func (r *run) value(ctx context.Context) (v float64, skip string) {
 			return n, ""
 		}
 		if ok {
-			return 0, fmt.Sprintf("%s.get returns %v, which is rounded as it grows", r.o.Object, n)
+			return 0, fmt.Sprintf("%s.get returns %v, which can't be incremented exactly", r.o.Object, n)
 		}
 	}
-	return 0, fmt.Sprintf("%s.get does not return one number", r.o.Object)
+	return 0, fmt.Sprintf("%s.get does not return a single number", r.o.Object)
 }
 
 // load runs the calls and collects what came of them.

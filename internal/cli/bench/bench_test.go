@@ -214,7 +214,7 @@ func TestCheckSkipped(t *testing.T) {
 		o.Addrs, o.Object, o.Duration = []string{addr}, "counter", 20*time.Millisecond
 		o.Clients, o.Pipeline = ClientsDefault, PipelineDefault
 		r, err := Run(context.Background(), o)
-		if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "is not inc with a positive whole step") || r.Acknowledged == 0 {
+		if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "is not inc with a positive integer step") || r.Acknowledged == 0 {
 			t.Errorf("%s%v: %+v, %v", o.Method, o.Args, r, err)
 		}
 	}
@@ -225,7 +225,7 @@ func TestCheckSkippedWhereRounded(t *testing.T) {
 	k := &counter{}
 	k.value.Store(1<<53 + 2)
 	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: 20 * time.Millisecond})
-	if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "which is rounded as it grows") {
+	if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "which can't be incremented exactly") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	for n, want := range map[float64]bool{0: true, -3: true, 1 << 53: true, 0.1: false, 1259369.2: false, 1<<53 + 2: false, math.Inf(1): false} {
@@ -259,16 +259,16 @@ func TestBadOptions(t *testing.T) {
 // What no run is possible with is said, and not replaced by a default.
 func TestOptions(t *testing.T) {
 	for want, change := range map[string]func(o *Options){
-		"0 clients":       func(o *Options) { o.Clients = 0 },
-		"-1 clients":      func(o *Options) { o.Clients = -1 },
-		"4097 clients":    func(o *Options) { o.Clients = ClientsMax + 1 },
-		"0 calls":         func(o *Options) { o.Pipeline = 0 },
-		"-1 calls":        func(o *Options) { o.Pipeline = -1 },
-		"4097 calls":      func(o *Options) { o.Pipeline = PipelineMax + 1 },
-		"duration of 0s":  func(o *Options) { o.Duration = 0 },
-		"duration of -1s": func(o *Options) { o.Duration = -time.Second },
-		"timeout of -1s":  func(o *Options) { o.Timeout = -time.Second },
-		"no address":      func(o *Options) { o.Addrs = nil },
+		"--clients 0:":     func(o *Options) { o.Clients = 0 },
+		"--clients -1:":    func(o *Options) { o.Clients = -1 },
+		"--clients 4097:":  func(o *Options) { o.Clients = ClientsMax + 1 },
+		"--pipeline 0:":    func(o *Options) { o.Pipeline = 0 },
+		"--pipeline -1:":   func(o *Options) { o.Pipeline = -1 },
+		"--pipeline 4097:": func(o *Options) { o.Pipeline = PipelineMax + 1 },
+		"--duration 0s":    func(o *Options) { o.Duration = 0 },
+		"--duration -1s":   func(o *Options) { o.Duration = -time.Second },
+		"--timeout -1s":    func(o *Options) { o.Timeout = -time.Second },
+		"no address":       func(o *Options) { o.Addrs = nil },
 	} {
 		o := Options{Config: client.Config{Addrs: []string{"127.0.0.1:1"}}, Clients: 1, Pipeline: 1, Duration: time.Second}
 		change(&o)

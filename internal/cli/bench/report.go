@@ -81,7 +81,7 @@ func (r *Report) compare(before, after, step float64) {
 	r.Check, r.CheckDetail = CheckOK, ""
 	if !(r.Grew >= least && r.Grew <= most) {
 		r.Check = CheckFailed
-		r.CheckDetail = fmt.Sprintf("%d calls were acknowledged and %d are unknown, but the value grew by %s; did others change it meanwhile?", r.Acknowledged, r.Unknown, r.grewText())
+		r.CheckDetail = fmt.Sprintf("%d calls were acknowledged and %d have an unknown outcome, but the value grew by %s; did another client change it?", r.Acknowledged, r.Unknown, r.grewText())
 	}
 }
 

@@ -86,7 +86,7 @@ func namesObject(s command.Script) bool {
 }
 
 // NeedsUpgrade ends a message about a feature that machine version 1 lacks.
-const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh status' shows the version in force)"
+const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh status' shows the active version)"
 
 // explainUpgrade amends the errors with which earlier machine versions refuse newer features.
 func explainUpgrade(err error) {

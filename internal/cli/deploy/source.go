@@ -22,7 +22,7 @@ func ScriptOf(d *command.Description, name string) (command.Script, error) {
 		if len(d.Scripts) == 0 {
 			return command.Script{Name: "new.lua"}, nil
 		}
-		return command.Script{}, &ArgumentError{"which object? " + strings.Join(d.ObjectNames(), ", ")}
+		return command.Script{}, &ArgumentError{"specify an object: " + strings.Join(d.ObjectNames(), ", ")}
 	}
 	o, ok := d.Object(name)
 	for _, sc := range d.Scripts {

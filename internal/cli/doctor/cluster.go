@@ -44,7 +44,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	c, err := client.Dial(dctx, o.Client)
 	if err != nil {
 		if !o.Expected {
-			return []Check{{"cluster", at, Warn, "no node responds, so no cluster was checked", "name a node with --connect, if there is one"}}
+			return []Check{{"cluster", at, Warn, "no node responds, so no cluster was checked", "if a cluster is running, specify a node with --connect"}}
 		}
 		return []Check{{"cluster", at, Fail, err.Error(), "start the nodes, or open that TCP port in the firewall"}}
 	}
@@ -61,7 +61,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		}
 	}
 	if s.Cluster == "" {
-		return []Check{{"cluster", at, Fail, s.Why, "start as many nodes as --expect says, each with --join to another; one alone needs --expect 1"}}
+		return []Check{{"cluster", at, Fail, s.Why, "start as many nodes as --expect specifies, each with --join pointing to another; a single node needs --expect 1"}}
 	}
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
 	checks = append(checks, reach(ctx, s, own, keys)...)
@@ -98,7 +98,7 @@ func nearest(old, next *client.Status) *client.Status {
 }
 
 func health(s *client.Status) Check {
-	c := Check{Name: "cluster", Of: s.Cluster, Status: OK, Seen: fmt.Sprintf("%s leads, %d voters, %d more may fail", s.Leader, s.Voters, s.Tolerates)}
+	c := Check{Name: "cluster", Of: s.Cluster, Status: OK, Seen: fmt.Sprintf("leader %s, voters %d, failures tolerated %d", s.Leader, s.Voters, s.Tolerates)}
 	switch {
 	case s.Health == client.Degraded:
 		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "calls still succeed; see below for what is wrong"
@@ -129,7 +129,7 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 	for _, n := range s.Nodes {
 		of := n.Name + " " + n.Addr
 		if !n.Alive {
-			checks = append(checks, Check{"reach", of + "/tcp", Fail, "no answer",
+			checks = append(checks, Check{"reach", of + "/tcp", Fail, "no response",
 				"start the node, open that TCP port in the firewall, or remove it with 'syncsh member remove " + n.Name + "'"})
 			continue
 		}
@@ -138,7 +138,7 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 				"expected through a port-forward or tunnel; clients here can't fail over to this address"})
 			continue
 		}
-		tcp := Check{"reach", of + "/tcp", OK, fmt.Sprintf("answered in %.1f ms", n.RoundTripMs), ""}
+		tcp := Check{"reach", of + "/tcp", OK, fmt.Sprintf("responded in %.1f ms", n.RoundTripMs), ""}
 		for _, m := range own.Members {
 			if m.ID == n.ID && !m.Alive {
 				tcp.Status = Warn
@@ -158,18 +158,18 @@ func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 	var err error
 	for range pingTries {
 		if trip, err = gossip.Ping(ctx, name, addr, keys, pingTimeout); err == nil {
-			c.Seen = fmt.Sprintf("answered in %.1f ms", float64(trip.Microseconds())/1000)
+			c.Seen = fmt.Sprintf("responded in %.1f ms", float64(trip.Microseconds())/1000)
 			return c
 		}
 	}
 	c.Status, c.Seen = Warn, err.Error()
 	c.Advice = "open that UDP port between the nodes"
 	if errors.Is(err, gossip.ErrNoAnswer) {
-		c.Seen = "no answer"
+		c.Seen = "no response"
 		if len(keys) == 0 {
-			c.Advice += "; if the cluster has a key, give it with --key-file"
+			c.Advice += "; if the cluster has a key, pass it with --key-file"
 		} else {
-			c.Advice += ", and all of them the same --key-file"
+			c.Advice += ", and use the same --key-file on all of them"
 		}
 	}
 	return c
@@ -201,15 +201,15 @@ func clocks(nodes []client.StatusNode) Check {
 		c.Status, c.Seen, c.Advice = Warn, "no node reported its clock", "upgrade the nodes"
 		return c
 	}
-	c.Seen = "against this machine: " + strings.Join(seen, ", ")
-	const sync = "run an NTP daemon, such as chrony, on all machines"
+	c.Seen = "relative to this host: " + strings.Join(seen, ", ")
+	const sync = "run an NTP daemon, such as chrony, on all hosts"
 	switch ms := func(d time.Duration) float64 { return float64(d.Milliseconds()) }; {
 	case between > ms(clockFarApart):
 		c.Status, c.Advice = Fail, "clock skew between the nodes: after a leader change, timers and TTLs may expire early or late; "+sync
 	case between > ms(clockApart):
 		c.Status, c.Advice = Warn, "clock skew between the nodes: after a leader change, timers and TTLs may shift by as much; "+sync
 	case here > ms(clockApart):
-		c.Status, c.Advice = Warn, "this machine differs from the nodes; "+sync
+		c.Status, c.Advice = Warn, "this host's clock differs from the nodes' clocks; "+sync
 	}
 	return c
 }
@@ -241,7 +241,7 @@ func architectures(nodes []client.StatusNode) Check {
 	c.Seen = strings.Join(archs, ", ")
 	switch {
 	case len(archs) == 0:
-		c.Status, c.Seen, c.Advice = Warn, "no node reported it", "upgrade the nodes"
+		c.Status, c.Seen, c.Advice = Warn, "no node reported its architecture", "upgrade the nodes"
 	case len(archs) > 1:
 		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch 'diverged' in syncsh status"
 	}

@@ -37,7 +37,7 @@ const (
 func disk(data string) []Check {
 	dir, err := existing(data)
 	if err != nil {
-		return []Check{{"data", data, Fail, err.Error(), "choose a --data that is a directory, or may become one"}}
+		return []Check{{"data", data, Fail, err.Error(), "set --data to a directory that exists or can be created"}}
 	}
 	return []Check{fsync(persist.OSFS(), dir, data), space(dir, data)}
 }
@@ -65,7 +65,7 @@ func existing(path string) (string, error) {
 func fsync(files persist.FS, dir, data string) Check {
 	took, err := measure(files, dir)
 	if err != nil {
-		return Check{"fsync", data, Fail, err.Error(), "choose a --data that can be written to"}
+		return Check{"fsync", data, Fail, err.Error(), "set --data to a writable directory"}
 	}
 	return judge(data, took)
 }
@@ -109,9 +109,9 @@ func judge(data string, took []time.Duration) Check {
 		len(took), median.Round(10*time.Microsecond), worst.Round(10*time.Microsecond))}
 	switch {
 	case median > fsyncTooSlow:
-		c.Status, c.Advice = Fail, "every call waits for this; put --data on a local SSD, or trade durability for speed with --durability async"
+		c.Status, c.Advice = Fail, "every write waits for fsync; put --data on a local SSD, or trade durability for speed with --durability async"
 	case median > fsyncSlow:
-		c.Status, c.Advice = Warn, "every call waits for this; a local SSD takes less than 1 ms"
+		c.Status, c.Advice = Warn, "every write waits for fsync; a local SSD takes less than 1 ms"
 	case worst > fsyncStall:
 		c.Status, c.Advice = Warn, "a stall of 600 ms can cause an election; keep other write-heavy programs off this disk"
 	}
@@ -146,7 +146,7 @@ func judgeSpace(data string, free, used, history uint64) Check {
 	case free < spaceLeast:
 		c.Status, c.Advice = Fail, "a node with a full disk rejects writes: free some space"
 	case free < max(spaceEnough, used):
-		c.Status, c.Advice = Warn, fmt.Sprintf("a new snapshot is written beside the old one: have %s free", tty.Size(max(spaceEnough, used)))
+		c.Status, c.Advice = Warn, fmt.Sprintf("a new snapshot is written before the old one is deleted: keep %s free", tty.Size(max(spaceEnough, used)))
 	}
 	return c
 }

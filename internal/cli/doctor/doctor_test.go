@@ -84,7 +84,7 @@ func TestClocks(t *testing.T) {
 		"a slow answer":     {[]client.StatusNode{at("n1", 0, 2), at("n2", 900, 1800)}, OK, "n2 +900 ms (±900)"},
 		"apart":             {[]client.StatusNode{at("n1", 0, 2), at("n2", 700, 2)}, Warn, "clock skew between the nodes"},
 		"far apart":         {[]client.StatusNode{at("n1", -6000, 2), at("n2", 6000, 2)}, Fail, "clock skew between the nodes"},
-		"all far from here": {[]client.StatusNode{at("n1", 60000, 2), at("n2", 60010, 2)}, Warn, "this machine differs"},
+		"all far from here": {[]client.StatusNode{at("n1", 60000, 2), at("n2", 60010, 2)}, Warn, "this host's clock differs"},
 		"an old node":       {[]client.StatusNode{{Name: "n1", Alive: true}}, Warn, "no node reported its clock"},
 	} {
 		c := clocks(k.nodes)

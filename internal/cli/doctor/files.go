@@ -12,14 +12,14 @@ const (
 	filesEnough = 4096
 )
 
-const filesAdvice = "raise the limit of open files (ulimit -n, LimitNOFILE= of a systemd unit): each client takes one"
+const filesAdvice = "raise the open file limit (ulimit -n, or LimitNOFILE= in a systemd unit): each client uses one descriptor"
 
 // filesHere looks at what this process may open. Go has raised the soft limit to
 // the hard one already, as it does in a node.
 func filesHere() Check { return files("this machine", node.FilesMax()) }
 
 func files(of string, most int) Check {
-	c := Check{Name: "open files", Of: of, Status: OK, Seen: fmt.Sprintf("%d may be open", most)}
+	c := Check{Name: "open files", Of: of, Status: OK, Seen: fmt.Sprintf("limit %d", most)}
 	switch {
 	case most >= 1<<30:
 		c.Seen = "no limit"

@@ -24,7 +24,7 @@ func port(ctx context.Context, addr string, conf client.Config) []Check {
 	}
 	if errors.Is(terr, syscall.EADDRINUSE) {
 		if name := nodeAt(ctx, addr, conf); name != "" {
-			tcp.Seen, terr = "node "+name+" listens", nil
+			tcp.Seen, terr = "node "+name+" is listening", nil
 			if uerr == nil {
 				udp.Seen = "free, though node " + name + " listens on TCP"
 				udp.Status, udp.Advice = Warn, "other nodes can't discover a node without gossip: start it with 'syncsh node'"
@@ -45,9 +45,9 @@ func portError(c *Check, err error) {
 	case errors.Is(err, syscall.EADDRINUSE):
 		c.Seen, c.Advice = "in use by a program that is not a syncsh node", "stop it, or choose another --addr"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		c.Seen, c.Advice = "not an address of this machine", "choose an --addr of this machine, and give the other as --advertise"
+		c.Seen, c.Advice = "not an address of this host", "set --addr to a local address, and pass this one as --advertise"
 	case errors.Is(err, syscall.EACCES):
-		c.Seen, c.Advice = "not allowed", "choose a port above 1023"
+		c.Seen, c.Advice = "permission denied", "choose a port above 1023"
 	default:
 		c.Seen, c.Advice = err.Error(), "choose another --addr"
 	}
@@ -61,7 +61,7 @@ func nodeAt(ctx context.Context, addr string, conf client.Config) string {
 	conf.Addrs = []string{addr}
 	c, err := client.Dial(ctx, conf)
 	if client.CodeOf(err) == client.CodeDenied {
-		return "that refuses this client"
+		return "(access denied)"
 	}
 	if err != nil {
 		return ""

@@ -24,8 +24,8 @@ func (v *View) Lines(l Layout) []string {
 	tables := [][]string{
 		l.table(v.nodeRows()),
 		l.table(v.callRows()),
-		l.table(sampleRows("SLOWEST OF THE LAST MINUTE", v.Slowest, false)),
-		l.table(sampleRows("FAILED LAST", v.Failed, true)),
+		l.table(sampleRows("SLOWEST IN THE LAST MINUTE", v.Slowest, false)),
+		l.table(sampleRows("RECENT FAILURES", v.Failed, true)),
 	}
 	if l.Height > 0 {
 		room := l.Height - len(lines)
@@ -91,7 +91,7 @@ func (v *View) head(l *Layout) []string {
 	}
 	cluster := v.Cluster
 	if cluster == "" {
-		cluster = "not founded yet"
+		cluster = "not bootstrapped yet"
 	}
 	first := []tty.Cell{health, {Text: ": "}, leader,
 		{Text: fmt.Sprintf(", term %d, voters %d, failures tolerated %d", v.Term, v.Voters, v.Tolerates)}}
@@ -105,7 +105,7 @@ func (v *View) head(l *Layout) []string {
 	}
 	lines := []string{l.line(first...), l.line(second...)}
 	if l.Error != "" {
-		lines = append(lines, l.line(tty.Cell{Text: "no answer: " + l.Error, Colour: tty.Red}))
+		lines = append(lines, l.line(tty.Cell{Text: "no response: " + l.Error, Colour: tty.Red}))
 	}
 	return lines
 }
@@ -200,7 +200,7 @@ func (v *View) callRows() [][]tty.Cell {
 	if len(v.Calls) == 0 {
 		why := "no calls yet"
 		if !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Counts }) {
-			why = "the nodes are of an older version, which does not count calls"
+			why = "the nodes run an older version that does not count calls"
 		}
 		rows = append(rows, []tty.Cell{{Text: why, Colour: tty.Grey}})
 	}
@@ -222,7 +222,7 @@ func sampleRows(title string, samples []Sample, failed bool) [][]tty.Cell {
 	if len(samples) == 0 {
 		return nil
 	}
-	rows := [][]tty.Cell{heading(title, "NODE", ">MS", ">AGO", "ENDED")}
+	rows := [][]tty.Cell{heading(title, "NODE", ">MS", ">AGO", "RESULT")}
 	for _, s := range samples {
 		object, method := names(s.Object, s.Method)
 		ended := tty.Cell{Text: s.Code}

@@ -92,7 +92,7 @@ func (d *display) take(a answer) {
 	}
 }
 
-const leaveFooter = "q leaves"
+const leaveFooter = "q to quit"
 
 func (d *display) draw() error {
 	width, height := d.screen.Size()
@@ -101,9 +101,9 @@ func (d *display) draw() error {
 		l.Error = d.err.Error()
 	}
 	if d.view == nil {
-		text := "asking the nodes"
+		text := "waiting for the nodes"
 		if d.err != nil {
-			text = "no answer: " + l.Error
+			text = "no response: " + l.Error
 		}
 		return d.screen.Draw([]string{tty.Cut(tty.Clean(text), width)})
 	}

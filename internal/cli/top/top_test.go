@@ -91,10 +91,10 @@ counter   inc           100        10    0.99    0.99   1200     120
 counter   (fields)        0         0       -       -      3       0
 (others)                  0         0       -       -      1       1
 
-SLOWEST OF THE LAST MINUTE  NODE    MS  AGO  ENDED
+SLOWEST IN THE LAST MINUTE  NODE    MS  AGO  RESULT
 counter:inc                 n1    1.50   3s  ok
 
-FAILED LAST      NODE    MS  AGO  ENDED
+RECENT FAILURES  NODE    MS  AGO  RESULT
 counter:?[2Jinc  n1    0.01   2s  script: too much
 `
 
@@ -127,7 +127,7 @@ func TestPictureFits(t *testing.T) {
 	for height := 1; height < 70; height++ {
 		for _, width := range []int{1, 20, 80, 200} {
 			for _, v := range []*View{v, few} {
-				lines := v.Lines(Layout{Height: height, Width: width, Footer: "q leaves"})
+				lines := v.Lines(Layout{Height: height, Width: width, Footer: "q to quit"})
 				if len(lines) > height {
 					t.Fatalf("%d lines of %d", len(lines), height)
 				}
@@ -136,7 +136,7 @@ func TestPictureFits(t *testing.T) {
 						t.Fatalf("%d columns: %q", width, line)
 					}
 				}
-				if last := lines[len(lines)-1]; width >= 20 && last != "q leaves" {
+				if last := lines[len(lines)-1]; width >= 20 && last != "q to quit" {
 					t.Fatalf("the last of %d lines is %q", height, last)
 				}
 			}
@@ -147,7 +147,7 @@ func TestPictureFits(t *testing.T) {
 		t.Errorf("there is room left, and tables are cut:\n%s", strings.Join(lines, "\n"))
 	}
 	if lines = v.Lines(Layout{Height: 24, Width: 80, Footer: "q"}); !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "OBJECT") }) ||
-		!slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "FAILED") }) {
+		!slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "RECENT FAILURES") }) {
 		t.Errorf("24 lines lack a table:\n%s", strings.Join(lines, "\n"))
 	}
 }

@@ -87,7 +87,7 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		columns[i].typ = o.Types[name]
 	}
 	if len(columns) == 0 {
-		return nil, key, fmt.Errorf("the header in line %d names no column", l.headerLine)
+		return nil, key, fmt.Errorf("the header in line %d has no named columns", l.headerLine)
 	}
 	if o.Key == "" {
 		return columns, column{index: -1}, nil
@@ -190,7 +190,7 @@ func (c *column) number(text string) (float64, error) {
 	case c.decimal == "" && groupedOrDecimal.MatchString(text):
 		return 0, errors.New("may have a decimal or a thousands separator; pass --decimal . or --decimal , and save numbers without thousands separators")
 	case c.decimal == "," && strings.Contains(text, "."):
-		return 0, errors.New("has a point despite --decimal ,; save numbers without thousands separators")
+		return 0, errors.New("contains a period, but --decimal is a comma; save numbers without thousands separators")
 	case c.decimal != ".":
 		text = strings.Replace(text, ",", ".", 1)
 	}
@@ -199,7 +199,7 @@ func (c *column) number(text string) (float64, error) {
 	case err != nil || !decimalNumber.MatchString(text):
 		return 0, errors.New("is not a number; save numbers without units and thousands separators, and pass --decimal , for decimal commas")
 	case lualib.CheckInteger(text) != nil:
-		return 0, fmt.Errorf("is too large for a number to hold exactly; pass --type %s=string", c.name)
+		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
 	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):
 		return 0, errors.New("is in scientific notation, so the spreadsheet may have rounded it; format the column as text and save again")
 	case c.typ == typeInteger && (n != math.Trunc(n) || math.Abs(n) > 1<<53):

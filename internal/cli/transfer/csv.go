@@ -88,7 +88,7 @@ func (f *csvFile) repeatsHeader(cells []string) bool {
 // args encodes the arguments for a record.
 func (f *csvFile) args(cells []string) (b []byte, err error) {
 	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
-		return nil, fmt.Errorf("%d of the %d cells that the header in line %d has", len(cells), last.index+1, f.headerLine)
+		return nil, fmt.Errorf("too few cells: found %d, expected %d as in the header in line %d", len(cells), last.index+1, f.headerLine)
 	}
 	size, present := 0, 0
 	for i, cell := range cells {

@@ -80,7 +80,7 @@ func (x *Export) survey() (t *table, header []string, err error) {
 				names[string(name)] = true
 			}
 			if len(names) >= columnsMax {
-				return fmt.Errorf("the entries have more than %d different fields; export a path further down, or use JSON Lines", columnsMax-1)
+				return fmt.Errorf("the entries have more than %d different fields; export a deeper path, or use JSON Lines", columnsMax-1)
 			}
 		}
 		return nil

@@ -53,9 +53,9 @@ const bom = "\ufeff"
 func jsonArgs(text []byte, o *Options) ([]byte, error) {
 	switch {
 	case text[0] == '[':
-		return nil, errors.New("an array, but JSON Lines has one object per line; jq -c '.[]' converts a JSON array")
+		return nil, errors.New("found an array, but JSON Lines has one object per line; jq -c '.[]' converts a JSON array")
 	case string(text) == "{":
-		return nil, errors.New("an object over several lines, but JSON Lines has one object per line; jq -c . converts it")
+		return nil, errors.New("found a multi-line object, but JSON Lines has one object per line; jq -c . converts it")
 	case text[0] != '{':
 		return nil, errors.New("not a JSON object; JSON Lines has one object per line")
 	}

@@ -54,7 +54,7 @@ func ParsePosition(text string) (p Position, err error) {
 		}
 	}
 	if err != nil || len(parts) != 1 && len(parts) != 3 {
-		return p, errors.New("want a line number, or the position that an earlier import printed")
+		return p, errors.New("expected a line number, or the position that an earlier import printed")
 	}
 	return Position{int(numbers[0]), numbers[1], numbers[2]}, nil
 }

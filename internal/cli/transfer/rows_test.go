@@ -75,7 +75,7 @@ func TestRows(t *testing.T) {
 		{"a,a\n1,2\n", Options{}, `! the header in line 1 has the column "a" twice`},
 		{"a,b\n1,2\n", Options{Key: "id"}, `! no column "id" for --key`},
 		{"a,b\n,2\n", Options{Key: "a"}, `! line 2: the key column "a" is empty`},
-		{"a,b\n\"x\ny\",2\n3\n", Options{}, `[{"a":"x\ny","b":"2"}] ! line 4: 1 of the 2 cells`},
+		{"a,b\n\"x\ny\",2\n3\n", Options{}, `[{"a":"x\ny","b":"2"}] ! line 4: too few cells: found 1, expected 2`},
 		{"a,b\n1,2\n3,\"x\n5,6\n", Options{}, `[{"a":"1","b":"2"}] ! line 3: extraneous or missing "`},
 		{"a,b\n1,5\" disk\n3,4\n", Options{From: 3}, `[{"a":"3","b":"4"}]`},
 		{"a,b\n1,Zo\xeb\n", Options{}, `! line 2: cell 2, "Zo\xeb", is not UTF-8`},
@@ -112,7 +112,7 @@ func TestRows(t *testing.T) {
 		{"{\"a\":1}\n{\"a\":", Options{}, `[{"a":1}] ! line 2: invalid JSON`},
 		{"{\"a\":\n{\"a\":2}", Options{From: 2}, `[{"a":2}]`},
 		{`{"a":1}`, Options{Key: "id"}, `! line 1: the row has no field "id"`},
-		{`[{"a":1}]`, Options{}, "! line 1: an array"},
+		{`[{"a":1}]`, Options{}, "! line 1: found an array"},
 	} {
 		got := read(strings.NewReader(c.file), c.o)
 		if got != c.want && !(strings.Contains(c.want, "! ") && strings.HasPrefix(got, c.want)) {

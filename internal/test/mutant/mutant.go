@@ -66,7 +66,7 @@ func edits(bug string) ([]edit, error) {
 		case head != "becomes":
 			list = append(list, edit{bug: bug, file: head, old: lines + "\n"})
 		case last < 0 || list[last].text != "":
-			return nil, fmt.Errorf("%s: a text that replaces nothing", bug)
+			return nil, fmt.Errorf("%s: \"becomes\" section without preceding source lines", bug)
 		default:
 			list[last].text = strings.ReplaceAll(strings.TrimSuffix(lines, "\n")+"\n", "PLANTED", fmt.Sprintf("mutant.On(%q)", bug))
 		}
@@ -108,7 +108,7 @@ func change(source string, list []edit) (string, error) {
 	at := func(e edit) int { return strings.Index(source, e.old) }
 	for _, e := range list {
 		if n := strings.Count(source, e.old); n != 1 || at(e) > 0 && source[at(e)-1] != '\n' {
-			return "", fmt.Errorf("the bug %s wants to replace these lines, which are there %d times:\n%s", e.bug, n, e.old)
+			return "", fmt.Errorf("mutant %s: the lines to replace must occur exactly once, found %d times:\n%s", e.bug, n, e.old)
 		}
 	}
 	slices.SortFunc(list, func(a, b edit) int { return at(a) - at(b) })
@@ -116,7 +116,7 @@ func change(source string, list []edit) (string, error) {
 	end := 0
 	for i, e := range list {
 		if at(e) < end {
-			return "", fmt.Errorf("the bugs %s and %s replace the same line", list[i-1].bug, e.bug)
+			return "", fmt.Errorf("mutants %s and %s replace the same line", list[i-1].bug, e.bug)
 		}
 		out.WriteString(source[end:at(e)] + e.text)
 		end = at(e) + len(e.old)
