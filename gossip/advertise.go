@@ -37,20 +37,20 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 	}
 	addrs, err := resolve(context.Background(), addr)
 	if err == nil && len(addrs) == 0 {
-		err = fmt.Errorf("address %s: the host has none", addr)
+		err = fmt.Errorf("address %s: host has no IP addresses", addr)
 	}
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("%w: %w", ErrBadConfig, err) // err names the address
 	}
 	a := addrs[0]
 	if a.Port() == 0 {
-		return netip.AddrPort{}, fmt.Errorf("%w: address %s: port 0", ErrBadConfig, addr)
+		return netip.AddrPort{}, fmt.Errorf("%w: address %s: port must not be 0", ErrBadConfig, addr)
 	}
 	if !a.Addr().IsUnspecified() {
 		return a, nil
 	}
 	if advertise != "" {
-		return netip.AddrPort{}, fmt.Errorf("%w: %s can't be advertised", ErrBadConfig, advertise)
+		return netip.AddrPort{}, fmt.Errorf("%w: cannot advertise the wildcard address %s", ErrBadConfig, advertise)
 	}
 	ip, err := ownAddr()
 	if err != nil {

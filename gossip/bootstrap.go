@@ -81,7 +81,7 @@ func NewBootstrap(s BootstrapState) *Bootstrap { return &Bootstrap{state: s, vie
 func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 	others, doubles := others(self, members)
 	if doubles != "" {
-		return wait("%s have the same id: one is a copy of the other's data directory", doubles)
+		return wait("%s have the same id: one data directory is a copy of the other", doubles)
 	}
 	if b.state.Promise != "" {
 		return b.decidePromised(self, others)
@@ -90,10 +90,10 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 		return d
 	}
 	if self.Observer {
-		return wait("found none to join, seen: %s", names(others))
+		return wait("no cluster to join (nodes seen: %s)", names(others))
 	}
 	if self.Expect <= 0 {
-		return wait("found none to join, seen: %s; to bootstrap a cluster, set %s to its size", names(others), cmp.Or(b.ExpectName, "--expect"))
+		return wait("no cluster to join (nodes seen: %s); to bootstrap a cluster, set %s to its size", names(others), cmp.Or(b.ExpectName, "--expect"))
 	}
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }
@@ -112,7 +112,7 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 		if d, ok := b.publish(self); ok {
 			return d
 		}
-		return wait("waiting for %d nodes, seen %d: %s", self.Expect, len(set), names(set))
+		return wait("waiting for %d nodes, found %d: %s", self.Expect, len(set), names(set))
 	}
 	rest := set[self.Expect:]
 	set = set[:self.Expect]
@@ -124,7 +124,7 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 		if d, ok := b.publish(self); ok {
 			return d
 		}
-		return wait("waiting for %s to found the cluster", names(set))
+		return wait("waiting for %s to bootstrap the cluster", names(set))
 	}
 	b.meet(set, self.ID)
 	config := configuration(set)
@@ -202,7 +202,7 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	if broken {
 		if next == b.state.Generation {
 			if next == math.MaxUint32 {
-				return wait("no generation is left; start with an empty data directory")
+				return wait("bootstrap generations exhausted; start with an empty data directory")
 			}
 			next++
 		}
@@ -217,7 +217,7 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 		}
 	}
 	if len(missing) > 0 {
-		return wait("promised to found a cluster, waiting for the same from %s", strings.Join(missing, " "))
+		return wait("agreed to bootstrap a cluster; waiting for %s to agree", strings.Join(missing, " "))
 	}
 	return Decision{Kind: Found, Cluster: cluster, Config: b.state.Config}
 }
@@ -242,7 +242,7 @@ func join(others []Member) (Decision, bool) {
 			continue
 		}
 		if d.Cluster != "" && d.Cluster != m.Meta.Cluster {
-			return wait("sees members of two clusters, %s and %s: which one to join?", d.Cluster, m.Meta.Cluster), true
+			return wait("cannot choose a cluster to join: found members of both %s and %s", d.Cluster, m.Meta.Cluster), true
 		}
 		d.Cluster = m.Meta.Cluster
 	}
@@ -273,7 +273,7 @@ func others(self Meta, members []Member) ([]Member, string) {
 
 func names(members []Member) string {
 	if len(members) == 0 {
-		return "nobody"
+		return "none"
 	}
 	list := make([]string, len(members))
 	for i, m := range members {

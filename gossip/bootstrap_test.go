@@ -46,7 +46,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	for range ms {
 		bs = append(bs, NewBootstrap(BootstrapState{}))
 	}
-	if d := step(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, seen 2: n1 n3" {
+	if d := step(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, found 2: n1 n3" {
 		t.Fatalf("got %+v", d)
 	}
 	var last [4]Decision
@@ -60,7 +60,7 @@ func TestBootstrapOfThree(t *testing.T) {
 			t.Errorf("%s: %+v", ms[i].Name, last[i])
 		}
 	}
-	if last[3].Kind != Wait || last[3].Reason != "waiting for n1 n2 n3 to found the cluster" {
+	if last[3].Kind != Wait || last[3].Reason != "waiting for n1 n2 n3 to bootstrap the cluster" {
 		t.Errorf("n4: %+v", last[3])
 	}
 	ms[0].Meta.Cluster, ms[0].Meta.HasData = last[0].Cluster, true
@@ -88,17 +88,17 @@ func TestBootstrapWaits(t *testing.T) {
 		seen  []Member
 		words string
 	}{
-		{"does not found", fresh(1, 0), []Member{fresh(2, 2)}, "found none to join, seen: n2; to bootstrap a cluster, set --expect "},
-		{"nobody", fresh(1, 0), nil, "seen: nobody"},
-		{"observer", with(fresh(1, 2), func(m *Member) { m.Meta.Observer = true }), []Member{fresh(2, 2), fresh(3, 2)}, "found none to join, seen: n2 n3"},
-		{"another expect", fresh(1, 2), []Member{fresh(2, 3)}, "seen 1: n1"},
-		{"gone", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Alive = false })}, "seen 1: n1"},
-		{"has data", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Meta.HasData = true })}, "seen 1: n1"},
+		{"does not found", fresh(1, 0), []Member{fresh(2, 2)}, "no cluster to join (nodes seen: n2); to bootstrap a cluster, set --expect "},
+		{"nobody", fresh(1, 0), nil, "seen: none"},
+		{"observer", with(fresh(1, 2), func(m *Member) { m.Meta.Observer = true }), []Member{fresh(2, 2), fresh(3, 2)}, "no cluster to join (nodes seen: n2 n3)"},
+		{"another expect", fresh(1, 2), []Member{fresh(2, 3)}, "found 1: n1"},
+		{"gone", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Alive = false })}, "found 1: n1"},
+		{"has data", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Meta.HasData = true })}, "found 1: n1"},
 		{"copies", fresh(1, 2), []Member{fresh(2, 2), with(fresh(2, 2), func(m *Member) { m.Name = "n3" })}, "n2 n3 have the same id"},
 		{"two clusters", fresh(1, 2), []Member{
 			with(fresh(2, 2), func(m *Member) { m.Meta.Cluster = c1 }),
 			with(fresh(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
-		}, "two clusters"},
+		}, "members of both"},
 	} {
 		if d := NewBootstrap(BootstrapState{}).Decide(c.self.Name, c.self.Meta, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
 			t.Errorf("%s: got %+v", c.name, d)

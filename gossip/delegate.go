@@ -29,7 +29,7 @@ type foreignError struct {
 }
 
 func (e *foreignError) Error() string {
-	return fmt.Sprintf("%s at %s belongs to cluster %s, this node to %s", e.name, e.addr, e.theirs, e.ours)
+	return fmt.Sprintf("%s at %s belongs to cluster %s, but this node belongs to %s", e.name, e.addr, e.theirs, e.ours)
 }
 
 func nodeAddr(n *memberlist.Node) string {
@@ -51,7 +51,7 @@ func (g *Gossip) admit(n *memberlist.Node) error {
 		return &foreignError{n.Name, nodeAddr(n), meta.Cluster, g.meta.Cluster}
 	}
 	if _, known := g.members[n.Name]; !known && !g.makeRoom() {
-		return fmt.Errorf("gossip: more than %d members, %s is not let in", membersMax, n.Name)
+		return fmt.Errorf("gossip: member limit of %d reached; rejecting %s", membersMax, n.Name)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 
 func (g *Gossip) logRefused(err error) {
 	if e := (*foreignError)(nil); errors.As(err, &e) {
-		g.log.warn("refused a node of another cluster", "node", e.name, "addr", e.addr, "cluster", e.theirs, "own", e.ours)
+		g.log.warn("refused a node from another cluster", "node", e.name, "addr", e.addr, "cluster", e.theirs, "own", e.ours)
 		return
 	}
 	g.log.warn("refused a node", "err", err)
@@ -124,7 +124,7 @@ func (g *Gossip) logRefused(err error) {
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	// The leader decides who becomes a member: it admits the other one if it
 	// hears nothing of the member.
-	msg := "two nodes have one name; gossip shows the one that it knew first until that is gone; names must be unique"
+	msg := "two nodes have the same name; ignoring the second until the first is gone; names must be unique"
 	if other.Name == d.g.name {
 		msg = "another node has this node's name; names must be unique"
 	}

@@ -121,7 +121,7 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	log := newNotices(cfg.Logger)
 	tr := newTransport(cfg.Port, cfg.Packets, cfg.Open, func(from netip.Addr) {
-		log.warn("refused gossip: it is not sealed with a key of this node", "from", from)
+		log.warn("refused a gossip packet that is not encrypted with a known cluster key", "from", from)
 	})
 	if cfg.Dial != nil {
 		tr.dial = cfg.Dial

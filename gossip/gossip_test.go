@@ -249,7 +249,7 @@ func TestJoinIsRetried(t *testing.T) {
 	leaks(t)
 	late := wiretest.Addrs(t, 1)[0]
 	n1 := startPeer(t, "n1", func(c *bound) { c.Join = []string{c.Bind, late} })
-	until(t, n1, "a failed try is logged", func() bool { return n1.log.has("trying on") })
+	until(t, n1, "a failed try is logged", func() bool { return n1.log.has("retrying") })
 	if !n1.log.has(`err="failed to join `) {
 		t.Error("the log does not say in one line why nobody was reached")
 	}
@@ -268,7 +268,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	n2 := startPeer(t, "n2", in(cluster('b'), n1.addr))
 	n3 := startPeer(t, "n3", in("", n1.addr, n2.addr)) // meets both
 	for _, p := range []*peer{n1, n2} {
-		until(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node of another cluster") })
+		until(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node from another cluster") })
 		if !p.log.has(cluster('a')) || !p.log.has(cluster('b')) {
 			t.Error("the line does not name both clusters")
 		}
@@ -335,14 +335,14 @@ func TestKeysMustMatch(t *testing.T) {
 	// Before n2 comes: from an address that sends sealed packets others are not logged.
 	until(t, n1, "a packet without a key is logged", func() bool {
 		packet.Write([]byte("let me in")) //nolint:errcheck // n1 says that it has come
-		return n1.log.has("it is not sealed with a key of this node")
+		return n1.log.has("not encrypted with a known cluster key")
 	})
 	n2 := startPeer(t, "n2", key(right, n1.addr))
 	n3 := startPeer(t, "n3", key(wrong, n1.addr))
 	n4 := startPeer(t, "n4", key(nil, n1.addr))
 	until(t, n1, "n2 is let in", func() bool { return n1.alive() == "n1 n2" })
 	until(t, n3, "a wrong key is logged", func() bool { return n3.log.has("has another key") })
-	until(t, n4, "no key is logged", func() bool { return n4.log.has("can't reach a member to join") })
+	until(t, n4, "no key is logged", func() bool { return n4.log.has("cannot reach join address") })
 	until(t, n2, "n2 sees n1", func() bool { return n2.alive() == "n1 n2" })
 	if n3.alive() != "n3" || n4.alive() != "n4" || n1.alive() != "n1 n2" {
 		t.Errorf("n1 sees %s, n3 %s, n4 %s", n1.alive(), n3.alive(), n4.alive())
@@ -355,7 +355,7 @@ func TestNamesMustBeUnique(t *testing.T) {
 	n2 := startPeer(t, "n2", joining(n1.addr))
 	until(t, n1, "n2 is let in", func() bool { return n1.alive() == "n1 n2" })
 	other := startPeer(t, "n2", func(c *bound) { c.Join, c.Meta.ID = []string{n1.addr}, 99 })
-	until(t, n1, "n1 logs the conflict", func() bool { return n1.log.has("two nodes have one name") })
+	until(t, n1, "n1 logs the conflict", func() bool { return n1.log.has("two nodes have the same name") })
 	until(t, other, "the newcomer logs the conflict", func() bool { return other.log.has("another node has this node's name") })
 	if got := n1.Members()[1]; got.gossipAddr != n2.addr {
 		t.Errorf("n1 has the newcomer as n2: %+v", got)

@@ -67,7 +67,7 @@ func (g *Gossip) missing(join []string) []string {
 		}
 		addrs, err := g.resolve(g.ctx, name)
 		if err != nil {
-			g.log.warn("can't resolve an address to join", "addr", name, "err", err)
+			g.log.warn("cannot resolve join address", "addr", name, "err", err)
 			continue
 		}
 		missing = append(missing, unknownAddrs(addrs, known, g.alone())...)
@@ -112,7 +112,7 @@ func (g *Gossip) contact(addr string) {
 		if one := errors.Unwrap(err); one != nil {
 			err = one // memberlist gives a list of one, laid out over several lines
 		}
-		g.log.say(slog.LevelInfo, "can't reach a member to join, trying on", "addr", addr, "err", err)
+		g.log.say(slog.LevelInfo, "cannot reach join address; retrying", "addr", addr, "err", err)
 	}
 }
 
@@ -127,7 +127,7 @@ func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
-		return nil, fmt.Errorf("address %s: port %q is not a number up to 65535", addr, portText)
+		return nil, fmt.Errorf("address %s: invalid port %q", addr, portText)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

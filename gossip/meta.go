@@ -123,16 +123,16 @@ func readMeta(b []byte) (Meta, error) {
 		r.Refuse(fmt.Errorf("%w: %d values, want %d", errBadMeta, n, metaValues))
 	}
 	if v := r.Uint(); v != metaVersion {
-		r.Refuse(fmt.Errorf("%w: version %d, this build knows %d", errBadMeta, v, metaVersion))
+		r.Refuse(fmt.Errorf("%w: unsupported version %d, expected %d", errBadMeta, v, metaVersion))
 	}
 	m := Meta{
-		ID: raft.ID(r.Uint()), Cluster: readHash(&r), Addr: r.String(), Expect: int(r.UintIn("founding set of", 0, ExpectMax)),
+		ID: raft.ID(r.Uint()), Cluster: readHash(&r), Addr: r.String(), Expect: int(r.UintIn("expected cluster size", 0, ExpectMax)),
 		Generation: uint32(r.UintIn("generation", 0, math.MaxUint32)), View: readHash(&r), Promise: readHash(&r),
 	}
 	flags := r.Uint()
 	m.Observer, m.HasData, m.Full = flags&flagObserver != 0, flags&flagHasData != 0, flags&flagFull != 0
 	m.Build, m.Role, m.Term, m.Leader = r.String(), r.String(), r.Uint(), r.String()
-	m.SaveTime = time.Duration(r.UintIn("pace", 0, paceMsMax)) * time.Millisecond
+	m.SaveTime = time.Duration(r.UintIn("save time", 0, paceMsMax)) * time.Millisecond
 	for i := metaValues; i < n && r.Err() == nil; i++ {
 		r.Raw()
 	}
@@ -153,10 +153,10 @@ func (m Meta) check() error {
 		{"leader", m.Leader, NameBytesMax},
 	} {
 		if len(s.value) > s.bytesMax {
-			return fmt.Errorf("%w: %s of %d bytes, at most %d", errBadMeta, s.what, len(s.value), s.bytesMax)
+			return fmt.Errorf("%w: %s is %d bytes, limit is %d", errBadMeta, s.what, len(s.value), s.bytesMax)
 		}
 		if !printable(s.value) {
-			return fmt.Errorf("%w: %s %q is not plain text", errBadMeta, s.what, s.value)
+			return fmt.Errorf("%w: %s %q is not printable ASCII", errBadMeta, s.what, s.value)
 		}
 	}
 	for _, h := range []string{m.Cluster, m.View, m.Promise} {
@@ -171,10 +171,10 @@ func (m Meta) check() error {
 		return fmt.Errorf("%w: no address", errBadMeta)
 	}
 	if m.SaveTime < 0 || m.SaveTime > paceMsMax*time.Millisecond {
-		return fmt.Errorf("%w: a save takes %v", errBadMeta, m.SaveTime)
+		return fmt.Errorf("%w: save time %v is out of range", errBadMeta, m.SaveTime)
 	}
 	if m.Expect < 0 || m.Expect > ExpectMax {
-		return fmt.Errorf("%w: expects %d nodes, at most %d", errBadMeta, m.Expect, ExpectMax)
+		return fmt.Errorf("%w: expects %d nodes, limit is %d", errBadMeta, m.Expect, ExpectMax)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNoAnswer is returned by Ping when no packet came back.
-var ErrNoAnswer = errors.New("gossip: no answer")
+var ErrNoAnswer = errors.New("gossip: no response")
 
 // Ping sends one packet to the member of this name at an address and waits for
 // the answer, from a port of the system's choice and without becoming a member.
@@ -75,7 +75,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 func towards(to *net.UDPAddr) (*Port, error) {
 	probe, err := net.DialUDP("udp", nil, to) // sends nothing: asks for the route
 	if err != nil {
-		return nil, fmt.Errorf("gossip: no way to %s: %w", to, err)
+		return nil, fmt.Errorf("gossip: no route to %s: %w", to, err)
 	}
 	from := probe.LocalAddr().(*net.UDPAddr)
 	_ = probe.Close()

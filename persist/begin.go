@@ -149,7 +149,7 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 			return err
 		}
 		if free >= 0 && free < size {
-			return fmt.Errorf("%s of %d bytes, %d are free: %w", name, size, free, syscall.ENOSPC)
+			return fmt.Errorf("%s needs %d bytes, but only %d are free: %w", name, size, free, syscall.ENOSPC)
 		}
 		if err := d.createFile(name, func(f File) error { return zero(f, 0, size) }); err != nil {
 			// Best effort: Load removes what is left half made.

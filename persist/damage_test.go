@@ -172,7 +172,7 @@ func TestZeroedRecords(t *testing.T) {
 				o := x.opt
 				o.FS = c
 				_, _, err := openLoad(o)
-				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: damaged record", filepath.Base(path), x.at[i]))
+				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: corrupt record", filepath.Base(path), x.at[i]))
 			}
 		}
 		// The last record: torn if a sector's worth of it or its end is missing.
@@ -221,7 +221,7 @@ func TestFirstRecord(t *testing.T) {
 		clear(z[segmentHeadBytes : segmentHeadBytes+to])
 		c.WriteFile(path, z)
 		_, _, err := openLoad(testOptions(c))
-		wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@64: damaged record", filepath.Base(path)))
+		wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@64: corrupt record", filepath.Base(path)))
 	}
 }
 
@@ -261,15 +261,15 @@ func TestValidButWrong(t *testing.T) {
 		payload []byte
 		text    string
 	}{
-		"gap":             {e(12, 1), "entry 12 to 12 of term 1 behind index 10"},
+		"gap":             {e(12, 1), "entry 12 to 12 of term 1 cannot follow index 10"},
 		"again":           {e(10, 1), "entry 10 to 10"},
-		"falling term":    {e(11, 0), "of term 0 behind"},
+		"falling term":    {e(11, 0), "of term 0 cannot follow"},
 		"not an item":     {[]byte{0xc1}, "msgpack"},
 		"unknown item":    {appendItem(nil, 9, 1), "item of kind 9"},
-		"head":            {appendHead(nil, 10, 1), "in the wrong place"},
-		"truncate entry":  {appendItem(nil, itemTruncate, 7), "in the middle of an entry"},
-		"truncate before": {append(appendItem(nil, itemReset, 10), appendItem(nil, itemTruncate, 9)...), "log begins behind 10"},
-		"seal":            {appendItem(nil, itemSeal, 2), "000002.wal is missing"},
+		"head":            {appendHead(nil, 10, 1), "unexpected item"},
+		"truncate entry":  {appendItem(nil, itemTruncate, 7), "in the middle of the entry"},
+		"truncate before": {append(appendItem(nil, itemReset, 10), appendItem(nil, itemTruncate, 9)...), "the log starts after 10"},
+		"seal":            {appendItem(nil, itemSeal, 2), "000002.wal, is missing"},
 		"half an item":    {e(11, 1)[:5], "truncated"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,14 +10,14 @@ var (
 	// ErrDamage is returned when stored bytes are not what was written: see
 	// DamageError. The member must not go on with them; it is replaced by a new
 	// member with an empty directory.
-	ErrDamage = errors.New("damaged data")
+	ErrDamage = errors.New("corrupt data")
 	// ErrFormat is returned when a file has a newer format than this program.
 	ErrFormat = errors.New("unknown format version")
 	// ErrOldFormat is returned when a directory has an older format.
-	ErrOldFormat = errors.New("made by an older build")
+	ErrOldFormat = errors.New("created by an older build")
 	// ErrIdentity is returned when a directory is not the one that was meant: the
 	// files of another node, another cluster, a changed node id.
-	ErrIdentity = errors.New("not the same identity")
+	ErrIdentity = errors.New("identity mismatch")
 	// errNoIdentity is returned by Load when the directory has none yet.
 	errNoIdentity = errors.New("directory has no identity")
 	// errNotLoaded is returned by the log's methods before Load, and by a second
@@ -27,14 +27,14 @@ var (
 	errClosed = errors.New("directory closed")
 	// ErrDead is returned by the log's methods after one of them failed to write
 	// or sync. What is on disk is decided by the next Load in a new process.
-	ErrDead = errors.New("log dead after a failed write")
+	ErrDead = errors.New("log unusable after a failed write")
 	// ErrNoSpace is returned by Flush, Sync and Reserve when the disk has no space
 	// for another segment of the log. The log lives: what was appended is kept, and
 	// written once there is space.
 	ErrNoSpace = errors.New("no space for the log")
 	// errBadSave is returned by Append for a Save that does not follow on the log.
 	// Nothing was written.
-	errBadSave = errors.New("save does not follow on the log")
+	errBadSave = errors.New("save is not contiguous with the log")
 	// errTooLarge is returned by Append for a Save above saveBytesMax, and by
 	// SetIdentity for names above nameBytesMax.
 	errTooLarge = errors.New("too large")

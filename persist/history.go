@@ -158,7 +158,7 @@ func (d *Dir) withSpace(bytes int64, write func() error) error {
 			continue
 		}
 		if failed != nil {
-			err = fmt.Errorf("%w; the history can't be removed: %w", err, failed)
+			err = fmt.Errorf("%w; cannot remove history files: %w", err, failed)
 		}
 		d.mu.Lock()
 		d.tight = true

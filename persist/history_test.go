@@ -293,7 +293,7 @@ func TestHistoryIsRemovedWhileRead(t *testing.T) {
 	k.d.opt.History.Bytes = 1
 	k.entries(100)
 	k.snapshot(100)
-	if err := p.Entries(0, func(raft.Entry, bool) error { return nil }); err == nil || !strings.Contains(err.Error(), "ask again") {
+	if err := p.Entries(0, func(raft.Entry, bool) error { return nil }); err == nil || !strings.Contains(err.Error(), "try again") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -438,13 +438,13 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 		k.last++
 		must(t, k.d.Append(save(entry(k.last, 1, 100))))
 		if err := k.d.Sync(); err != nil {
-			wantErr(t, err, ErrNoSpace, "the history can't be removed: ", "000001.wal")
+			wantErr(t, err, ErrNoSpace, "cannot remove history files: ", "000001.wal")
 		}
 	}
-	wantErr(t, k.d.Reserve(), ErrNoSpace, "the history can't be removed: ", "000001.wal")
+	wantErr(t, k.d.Reserve(), ErrNoSpace, "cannot remove history files: ", "000001.wal")
 	fs.SetSpace(0)
 	_, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
-	wantErr(t, err, syscall.ENOSPC, "the history can't be removed: ")
+	wantErr(t, err, syscall.ENOSPC, "cannot remove history files: ")
 	fs.SetFault(nil)
 	must(t, k.d.Reserve())
 	must(t, k.d.Sync())

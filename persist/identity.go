@@ -51,11 +51,11 @@ type Identity struct {
 func (id Identity) Check(want Identity) error {
 	switch {
 	case want.NodeID != 0 && id.NodeID != want.NodeID:
-		return fmt.Errorf("directory of node %v, not of node %v: %w", id.NodeID, want.NodeID, ErrIdentity)
+		return fmt.Errorf("directory belongs to node %v, not %v: %w", id.NodeID, want.NodeID, ErrIdentity)
 	case want.Cluster != "" && id.Cluster != "" && id.Cluster != want.Cluster:
-		return fmt.Errorf("directory of cluster %s, not of cluster %s: %w", id.Cluster, want.Cluster, ErrIdentity)
+		return fmt.Errorf("directory belongs to cluster %s, not %s: %w", id.Cluster, want.Cluster, ErrIdentity)
 	case want.Name != "" && id.Name != want.Name:
-		return fmt.Errorf("directory of the node named %q, not of %q: %w", id.Name, want.Name, ErrIdentity)
+		return fmt.Errorf("directory belongs to the node named %q, not %q: %w", id.Name, want.Name, ErrIdentity)
 	}
 	return nil
 }
@@ -80,13 +80,13 @@ func (d *Dir) SetIdentity(id Identity) error {
 	case d.closed:
 		return errClosed
 	case id.NodeID == 0:
-		return fmt.Errorf("node id 0: %w", ErrIdentity)
+		return fmt.Errorf("node id must not be 0: %w", ErrIdentity)
 	case old.NodeID != 0 && old.NodeID != id.NodeID:
-		return fmt.Errorf("node id %v can't become %v: %w", old.NodeID, id.NodeID, ErrIdentity)
+		return fmt.Errorf("cannot change node id from %v to %v: %w", old.NodeID, id.NodeID, ErrIdentity)
 	case old.Cluster != "" && old.Cluster != id.Cluster:
-		return fmt.Errorf("cluster %s can't become %q: %w", old.Cluster, id.Cluster, ErrIdentity)
+		return fmt.Errorf("cannot change cluster id from %s to %q: %w", old.Cluster, id.Cluster, ErrIdentity)
 	case len(id.Name) > nameBytesMax:
-		return fmt.Errorf("name of %d bytes, at most %d: %w", len(id.Name), nameBytesMax, errTooLarge)
+		return fmt.Errorf("name is %d bytes, limit is %d: %w", len(id.Name), nameBytesMax, errTooLarge)
 	}
 	if id.Cluster != "" {
 		if _, err := hex.DecodeString(id.Cluster); err != nil || len(id.Cluster) != clusterHexLen {
@@ -174,7 +174,7 @@ func (d *Dir) readFile(name string, bytesMax int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > bytesMax {
-		return nil, damage(name, 0, "%d bytes long", size)
+		return nil, damage(name, 0, "file is too large (%d bytes)", size)
 	}
 	b := make([]byte, size)
 	return b, readFull(f, b, 0)
@@ -206,14 +206,14 @@ func (d *Dir) readIdentity() error {
 	}
 	end := len(b) - 4 // all versions end with the sum: a flipped bit must not pass for another one
 	if binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
-		return damage(IdentityFile, 0, "checksum does not match")
+		return damage(IdentityFile, 0, "checksum mismatch")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != directoryVersion {
 		err := ErrFormat
 		if v < directoryVersion {
 			err = ErrOldFormat
 		}
-		return fmt.Errorf("%s: format %d, this program reads format %d: %w", filepath.Join(d.path, IdentityFile), v, directoryVersion, err)
+		return fmt.Errorf("%s: format %d, but this build reads only format %d: %w", filepath.Join(d.path, IdentityFile), v, directoryVersion, err)
 	}
 	if err := d.decodeIdentity(b[16:end]); err != nil {
 		return damage(IdentityFile, 16, "%v", err)

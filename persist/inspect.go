@@ -194,20 +194,20 @@ func (c *Contents) read(deep bool) error {
 	numbers, old := segmentNumbers(names)
 	if c.Identity.NodeID == 0 {
 		if len(c.Damage) == 0 && (len(numbers) > 0 || len(c.Snapshots) > 0) {
-			c.Damage = append(c.Damage, damage(IdentityFile, 0, "the file is missing: whose log this is can't be told"))
+			c.Damage = append(c.Damage, damage(IdentityFile, 0, "file is missing, so the owner of the log is unknown"))
 		}
 		return nil
 	}
 	if len(numbers) == 0 {
 		if d.begun || len(c.Snapshots) > 0 {
-			c.Damage = append(c.Damage, damage(segmentName(1), 0, "the log is missing, and with it this member's vote"))
+			c.Damage = append(c.Damage, damage(segmentName(1), 0, "the log is missing, including this member's vote"))
 		} else {
 			c.Read = ReadAll // the first start was cut short: nothing was promised yet
 		}
 		return nil
 	}
 	for _, n := range old {
-		c.Notes = append(c.Notes, fmt.Sprintf("%s is not part of the log any more: the next start removes it", segmentName(n)))
+		c.Notes = append(c.Notes, fmt.Sprintf("%s is no longer part of the log and will be removed at the next start", segmentName(n)))
 	}
 	return c.readLog(numbers, old)
 }
@@ -271,7 +271,7 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		return err
 	}
 	if !fits {
-		c.Notes = append(c.Notes, fmt.Sprintf("the log (up to index %d) does not lead to the snapshot at %d: the next start begins it anew behind it",
+		c.Notes = append(c.Notes, fmt.Sprintf("the log (up to index %d) does not match the snapshot at %d and will be reset to it at the next start",
 			r.last.end, c.Snapshot.Index))
 		r.last.end = r.snapshotIndex()
 	}
@@ -299,7 +299,7 @@ func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 		r.ends = append(r.ends, r.last.end)
 		if cut {
 			for _, h := range r.heads[i+1:] {
-				c.Notes = append(c.Notes, fmt.Sprintf("%s is behind the cut at %s@%d: the next start removes it", segmentName(h.number), r.torn.File, r.torn.Offset))
+				c.Notes = append(c.Notes, fmt.Sprintf("%s follows the torn record at %s@%d and will be removed at the next start", segmentName(h.number), r.torn.File, r.torn.Offset))
 			}
 			return damaged, nil
 		}
@@ -334,7 +334,7 @@ func (c *Contents) checkEach(segments []SegmentInfo) {
 	for i := range len(segments) - 1 {
 		s, next := segments[i], segments[i+1].head
 		if next.number == s.head.number+1 && s.End < next.prevEnd && !s.reported {
-			c.Damage = append(c.Damage, damage(s.Name, s.End, "damaged record"))
+			c.Damage = append(c.Damage, damage(s.Name, s.End, "corrupt record"))
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // errReadOnly is returned for every attempt to change something through what
 // readOnly gave.
-var errReadOnly = errors.New("opened to be read only")
+var errReadOnly = errors.New("opened read-only")
 
 // readOnly returns a file system that can't change anything: what looks into a
 // directory is kept from repairing it, whatever code it shares with Open.

@@ -57,7 +57,7 @@ type Torn struct {
 const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
 func (t *Torn) String() string {
-	return fmt.Sprintf("wal %s@%d: torn record, %d bytes cut", t.File, t.Offset, t.Bytes)
+	return fmt.Sprintf("wal %s@%d: torn record, %d bytes truncated", t.File, t.Offset, t.Bytes)
 }
 
 // Load reads the log and finds the newest good snapshot. It cuts a torn tail off
@@ -100,7 +100,7 @@ func (d *Dir) load() (*Recovered, error) {
 	numbers, old := segmentNumbers(names)
 	if len(numbers) == 0 {
 		if d.begun || snapshot != nil || len(bad) > 0 {
-			return nil, damage(segmentName(1), 0, "the log is missing, and with it this member's vote")
+			return nil, damage(segmentName(1), 0, "the log is missing, including this member's vote")
 		}
 		return &Recovered{}, d.beginLog()
 	}
@@ -125,7 +125,7 @@ func (d *Dir) load() (*Recovered, error) {
 		return nil, err
 	}
 	if !fits {
-		d.note("the log (up to index %d) does not lead to the snapshot at %d: begun anew behind it", r.last.end, snapshot.Index)
+		d.note("the log (up to index %d) did not match the snapshot at %d and was reset to it", r.last.end, snapshot.Index)
 		if err := d.Append(raft.Save{Reset: snapshot}); err != nil {
 			return nil, err
 		}
@@ -251,7 +251,7 @@ func (r *replay) readHead(number uint64) error {
 		return err
 	}
 	if h.size != size {
-		return damage(name, size, "file of %d bytes, was made with %d", size, h.size)
+		return damage(name, size, "file is %d bytes, expected %d", size, h.size)
 	}
 	r.heads, r.sums = append(r.heads, h), append(r.sums, sum)
 	return nil
@@ -299,7 +299,7 @@ func (r *replay) segment(i int) (cut bool, err error) {
 			return r.endOf(i, next)
 		}
 		if h.prev != r.prev {
-			return false, damage(name, r.offset, "record does not follow on the one before it")
+			return false, damage(name, r.offset, "record does not chain to the previous record")
 		}
 		// The entries keep their payload, and the buffer is used again.
 		if err := r.record(i, bytes.Clone(payload)); err != nil {
@@ -316,12 +316,12 @@ func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	if r.offset == segmentHeadBytes {
 		// It was synced before the segment got its name. In a log that begins here the
 		// vote is in no other place.
-		return false, damage(name, r.offset, "damaged record: the first one of a segment is synced before the segment is used")
+		return false, damage(name, r.offset, "corrupt record: the first record of a segment cannot be a torn write")
 	}
 	if r.syncedWhole(i) || r.laterSynced(i, from) > r.offset {
-		return false, damage(name, r.offset, "damaged record: what was stored here was synced, and good data follows")
+		return false, damage(name, r.offset, "corrupt record: it had been synced, and valid data follows")
 	} else if !r.unfinished(i) {
-		return false, damage(name, r.offset, "damaged record: all of it was written, and it is not what was written")
+		return false, damage(name, r.offset, "corrupt record: fully written, but its checksum does not match")
 	}
 	if i+1 < len(r.heads) || !allZero(r.buf[r.offset:]) {
 		r.torn = &Torn{File: name, Offset: r.offset, Bytes: int64(len(bytes.TrimRight(r.buf[r.offset:], "\x00")))}
@@ -383,7 +383,7 @@ func (r *replay) dropAfter(i int) error {
 		if err := r.d.fs.SyncDir(r.d.path); err != nil {
 			return err
 		}
-		r.d.note("removed %s, behind the cut at %s@%d", name, r.torn.File, r.torn.Offset)
+		r.d.note("removed %s, which followed the torn record at %s@%d", name, r.torn.File, r.torn.Offset)
 	}
 	r.heads, r.sums = r.heads[:i+1], r.sums[:i+1]
 	return nil
@@ -398,7 +398,7 @@ func (r *replay) record(i int, payload []byte) error {
 			return err
 		}
 		if first != (it.kind == itemHead) {
-			return fmt.Errorf("item of kind %d in the wrong place", it.kind)
+			return fmt.Errorf("unexpected item of kind %d", it.kind)
 		}
 		if err := r.item(i, &it); err != nil {
 			return err
@@ -425,17 +425,17 @@ func (r *replay) item(i int, it *item) error {
 			r.base, r.first = raft.Index(it.n), it.term
 			r.last.end, r.last.term = r.base, r.first
 		} else if r.last.end != raft.Index(it.n) {
-			return fmt.Errorf("log at index %d, but the segment was begun at %d", r.last.end, it.n)
+			return fmt.Errorf("log ends at index %d, but this segment starts after %d", r.last.end, it.n)
 		}
 	default: // itemSeal: read only when the next segment is not there
-		return fmt.Errorf("segment %s is missing, which was begun here", segmentName(it.n))
+		return fmt.Errorf("the next segment, %s, is missing", segmentName(it.n))
 	}
 	return nil
 }
 
 func (r *replay) entry(e raft.Entry) error {
 	if e.First() != r.last.end+1 || e.Term < r.last.term {
-		return fmt.Errorf("entry %d to %d of term %d behind index %d of term %d", e.First(), e.Index, e.Term, r.last.end, r.last.term)
+		return fmt.Errorf("entry %d to %d of term %d cannot follow index %d of term %d", e.First(), e.Index, e.Term, r.last.end, r.last.term)
 	}
 	r.entries = append(r.entries, e)
 	r.last.end, r.last.term = e.Index, e.Term
@@ -448,7 +448,7 @@ func (r *replay) truncate(to raft.Index) error {
 	}
 	if to < r.base {
 		if r.reset {
-			return fmt.Errorf("truncation to index %d, log begins behind %d", to, r.base)
+			return fmt.Errorf("truncation to index %d, but the log starts after %d", to, r.base)
 		}
 		// What was truncated is in segments that were compacted away: a snapshot
 		// behind r.base was there. The log before the cut is not known, the log
@@ -465,7 +465,7 @@ func (r *replay) truncate(to raft.Index) error {
 		r.last.end, r.last.term = r.entries[n-1].Index, r.entries[n-1].Term
 	}
 	if r.last.end != to {
-		return fmt.Errorf("truncation to index %d, in the middle of an entry behind %d", to, r.last.end)
+		return fmt.Errorf("truncation to index %d, in the middle of the entry after %d", to, r.last.end)
 	}
 	return nil
 }
@@ -475,12 +475,12 @@ func (r *replay) truncate(to raft.Index) error {
 func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	have := "there is no snapshot"
 	if r.snapshot != nil {
-		have = fmt.Sprintf("the newest good snapshot is at %d", r.snapshot.Index)
+		have = fmt.Sprintf("the newest valid snapshot is at %d", r.snapshot.Index)
 	}
 	if len(old) > 0 {
 		have += fmt.Sprintf("; segments between %s and %s are missing", segmentName(old[len(old)-1]), segmentName(numbers[0]))
 	}
-	err := damage(segmentName(numbers[0]), 0, "the log begins behind index %d, but %s", r.base, have)
+	err := damage(segmentName(numbers[0]), 0, "the log starts after index %d, but %s", r.base, have)
 	all := []error{fmt.Errorf("wal %w", err)}
 	for _, s := range found {
 		all = append(all, s.Err)
@@ -500,7 +500,7 @@ func (r *replay) lacks(found []SnapshotInfo) error {
 		}
 		led := slices.ContainsFunc(r.entries, func(e raft.Entry) bool { return e.Index == at.Index && e.Term == at.Term })
 		if !led {
-			return errors.Join(s.Err, damage(s.Name, 0, "the log (up to index %d) does not lead to this snapshot: what it held is lost", r.last.end))
+			return errors.Join(s.Err, damage(s.Name, 0, "the log (up to index %d) cannot replace this snapshot, so its data is lost", r.last.end))
 		}
 	}
 	return nil
@@ -527,7 +527,7 @@ func (r *replay) fit() (bool, error) {
 			break
 		}
 		if e.Index > index {
-			return false, damage(snapshotName(*r.snapshot), 0, "snapshot at index %d, in the middle of the entry %d to %d", index, e.First(), e.Index)
+			return false, damage(snapshotName(*r.snapshot), 0, "snapshot index %d is in the middle of entry %d to %d", index, e.First(), e.Index)
 		}
 		r.entries = slices.Clone(r.entries[i+1:])
 		return true, nil
@@ -583,7 +583,7 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		if err := d.giveUp(segmentName(number)); err != nil {
 			return err
 		}
-		d.note("removed %s, which is not part of the log any more", segmentName(number))
+		d.note("removed %s, which is no longer part of the log", segmentName(number))
 	}
 	if !d.begun {
 		return d.writeIdentity(d.identity, true)

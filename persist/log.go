@@ -97,7 +97,7 @@ func (d *Dir) Append(s raft.Save) error {
 		bytes += len(s.Entries[i].Data) + itemHeadMax
 	}
 	if bytes > saveBytesMax {
-		return fmt.Errorf("save of %d bytes, at most %d: %w", bytes, saveBytesMax, errTooLarge)
+		return fmt.Errorf("save is %d bytes, limit is %d: %w", bytes, saveBytesMax, errTooLarge)
 	}
 	l.openRecord()
 	l.buf = slices.Grow(l.buf, bytes)
@@ -350,7 +350,7 @@ func (d *Dir) Compact(upTo raft.Index) error {
 		return err
 	}
 	if newest := d.newestSnapshot().Index; newest < upTo {
-		return fmt.Errorf("compact to %d, newest snapshot at %d: %w", upTo, newest, errNoSnapshot)
+		return fmt.Errorf("cannot compact to %d, the newest snapshot is at %d: %w", upTo, newest, errNoSnapshot)
 	}
 	l.covered = upTo
 	if d.Space() == nil {

@@ -114,16 +114,16 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 		return s, err
 	}
 	if size, err := f.Size(); err != nil || size != h.size {
-		return s, damage(name, size, "cut short: %v", err)
+		return s, damage(name, size, "truncated file: %v", err)
 	}
 	rec, _, ok := parseRecordHead(b, place{node: h.node, segment: number, offset: segmentHeadBytes})
 	if !ok {
-		return s, damage(name, segmentHeadBytes, "damaged record")
+		return s, damage(name, segmentHeadBytes, "corrupt record")
 	}
 	r := codec.NewReader(b[segmentHeadBytes+recordHeadBytes:][:rec.length])
 	it, err := readItem(&r)
 	if err != nil || it.kind != itemHead {
-		return s, damage(name, segmentHeadBytes, "the first record has no head: %v", err)
+		return s, damage(name, segmentHeadBytes, "the first record has no head item: %v", err)
 	}
 	return begun{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
 }
@@ -146,7 +146,7 @@ func (p *Past) Starts() []raft.Index {
 func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool) error) (err error) {
 	defer func() {
 		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("the node has removed a part of its history meanwhile, ask again: %w", err)
+			err = fmt.Errorf("the node removed part of its history during the read; try again: %w", err)
 		}
 	}()
 	at := 0
@@ -230,7 +230,7 @@ func (r *replay) walk(i int, each func() error) error {
 		case last && (!ok || err != nil): // it is written there, or a segment was begun meanwhile
 			return nil
 		case !ok:
-			return damage(name, r.offset, "damaged record")
+			return damage(name, r.offset, "corrupt record")
 		case err != nil:
 			return damage(name, r.offset, "%v", err)
 		}

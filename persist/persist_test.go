@@ -285,7 +285,7 @@ func TestIdentityDamage(t *testing.T) {
 		binary.LittleEndian.PutUint32(b[end:], crc32.Checksum(b[:end], castagnoli))
 		m.WriteFile(path, b)
 		_, err = Open(testPath, testOptions(m))
-		wantErr(t, err, want, fmt.Sprintf("format %d, this program reads format %d", v, directoryVersion))
+		wantErr(t, err, want, fmt.Sprintf("format %d, but this build reads only format %d", v, directoryVersion))
 		names, err := m.List(testPath)
 		must(t, err)
 		if after, _ := m.ReadFile(path); !slices.Equal(names, files) || !bytes.Equal(after, b) {
@@ -431,17 +431,17 @@ func TestMissingPieces(t *testing.T) {
 	}{
 		"no snapshot":      {func(c *MemFS) { must(t, c.Remove(filepath.Join(testPath, snapshotName(meta)))) }, "there is no snapshot"},
 		"middle missing":   {func(c *MemFS) { must(t, c.Remove(at(1))) }, "are missing"},
-		"last missing":     {func(c *MemFS) { must(t, c.Remove(at(-1))) }, "is missing, which was begun here"},
+		"last missing":     {func(c *MemFS) { must(t, c.Remove(at(-1))) }, ".wal, is missing"},
 		"all missing":      {func(c *MemFS) { removeAll(t, c, segs) }, "the log is missing"},
-		"swapped":          {func(c *MemFS) { copyFile(c, at(0), at(1)); copyFile(c, at(1), at(0)) }, "under the name of segment"},
-		"doubled":          {func(c *MemFS) { copyFile(c, at(-1), filepath.Join(testPath, segmentName(99))) }, "under the name of segment 99"},
-		"doubled at end":   {func(c *MemFS) { copyFile(c, at(0), at(-1)) }, "under the name of segment"},
+		"swapped":          {func(c *MemFS) { copyFile(c, at(0), at(1)); copyFile(c, at(1), at(0)) }, "file contains segment"},
+		"doubled":          {func(c *MemFS) { copyFile(c, at(-1), filepath.Join(testPath, segmentName(99))) }, ", expected 99"},
+		"doubled at end":   {func(c *MemFS) { copyFile(c, at(0), at(-1)) }, "file contains segment"},
 		"cut":              {func(c *MemFS) { c.WriteFile(at(-1), nil) }, "not a log segment"},
 		"snapshot, no log": {func(c *MemFS) { removeAll(t, c, segs); must(t, c.Remove(testPath+"/"+IdentityFile)) }, "the log is missing"},
 		"identity is gone": {func(c *MemFS) { must(t, c.Remove(testPath+"/"+IdentityFile)) }, ""},
 		"snapshot renamed": {func(c *MemFS) {
 			must(t, c.Rename(filepath.Join(testPath, snapshotName(meta)), filepath.Join(testPath, snapshotName(raft.SnapshotMeta{Index: 60, Term: 1}))))
-		}, "under another name"},
+		}, "file name does not match"},
 		"snapshot with cut": {func(c *MemFS) { c.WriteFile(filepath.Join(testPath, snapshotName(meta)), []byte("SYNCSHSN")) }, "there is no snapshot"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -544,7 +544,7 @@ func TestDamagedSnapshotBehindTheLog(t *testing.T) {
 			must(t, d.Close())
 			must(t, m.FlipBit(filepath.Join(testPath, bad), 8*100))
 			_, _, err := openLoad(testOptions(m))
-			wantErr(t, err, ErrDamage, bad+"@0: the log (up to index 60) does not lead to this snapshot: what it held is lost")
+			wantErr(t, err, ErrDamage, bad+"@0: the log (up to index 60) cannot replace this snapshot, so its data is lost")
 			c, err := Inspect(testPath, InspectOptions{FS: m, Deep: true})
 			must(t, err)
 			if len(c.Stops()) != 1 {

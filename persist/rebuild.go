@@ -178,7 +178,7 @@ func (d *Dir) finished() error {
 	case at == restoring:
 		return fmt.Errorf("%w: 'syncsh restore' was interrupted here; delete the directory and restore again", ErrUnfinished)
 	}
-	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; 'syncsh recover --data %s --force-new-cluster' carries it to its end", ErrUnfinished, d.path)
+	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; 'syncsh recover --data %s --force-new-cluster' completes it", ErrUnfinished, d.path)
 }
 
 // nameReplaced names the place of the old files after the new member, which an

@@ -70,11 +70,11 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 		return h, 0, damage(file, 0, "not a log segment")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v > formatVersion {
-		return h, 0, fmt.Errorf("%s: format %d, this program reads up to %d: %w", file, v, formatVersion, ErrFormat)
+		return h, 0, fmt.Errorf("%s: format %d, but this build reads only up to %d: %w", file, v, formatVersion, ErrFormat)
 	}
 	sum = binary.LittleEndian.Uint32(b[60:])
 	if crc32.Checksum(b[:60], castagnoli) != sum || binary.LittleEndian.Uint32(b[8:]) != formatVersion {
-		return h, 0, damage(file, 0, "damaged segment head")
+		return h, 0, damage(file, 0, "corrupt segment header")
 	}
 	h = segmentHead{
 		flags:   binary.LittleEndian.Uint32(b[12:]),
@@ -86,11 +86,11 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 	}
 	switch {
 	case h.node != node:
-		return h, 0, fmt.Errorf("%s: written by node %v, this directory is of node %v: %w", file, h.node, node, ErrIdentity)
+		return h, 0, fmt.Errorf("%s: written by node %v, but this directory belongs to node %v: %w", file, h.node, node, ErrIdentity)
 	case h.number != number:
-		return h, 0, damage(file, 24, "this is segment %d under the name of segment %d", h.number, number)
+		return h, 0, damage(file, 24, "file contains segment %d, expected %d", h.number, number)
 	case h.flags&^flagsAll != 0 || h.size < segmentHeadBytes || h.prevEnd < 0:
-		return h, 0, damage(file, 12, "impossible segment head")
+		return h, 0, damage(file, 12, "invalid segment header")
 	}
 	return h, sum, nil
 }

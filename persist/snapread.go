@@ -78,7 +78,7 @@ var decoders = sync.Pool{New: func() any {
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(snapshotBlockBytes), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
-		panic(fmt.Sprintf("persist: options of the decompressor: %v", err)) // they are constants
+		panic(fmt.Sprintf("persist: invalid decompressor options: %v", err)) // they are constants
 	}
 	return dec
 }}
@@ -117,7 +117,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	stored := binary.LittleEndian.Uint32(head[4:])
 	content := binary.LittleEndian.Uint32(head[8:])
 	if stored > snapshotBlockBytes || content > snapshotBlockBytes {
-		return nil, damage(r.name, r.offset, "block of %d bytes with %d bytes of content", stored, content)
+		return nil, damage(r.name, r.offset, "block is too large: %d bytes stored, %d uncompressed", stored, content)
 	}
 	// Room as this block needs it: most snapshots are far smaller than a block.
 	r.data = slices.Grow(r.data[:0], int(stored))
@@ -126,7 +126,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 		return nil, cutShort(r.name, r.offset, err)
 	}
 	if blockSum(r.blocks, head[:], data) != binary.LittleEndian.Uint32(head[12:]) {
-		return nil, damage(r.name, r.offset, "checksum of the block does not match")
+		return nil, damage(r.name, r.offset, "block checksum mismatch")
 	}
 	if kind == blockEnd {
 		return nil, r.end(data)
@@ -143,7 +143,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 		}
 	}
 	if kind != blockZstd && kind != blockStored || len(out) != int(content) {
-		return nil, damage(r.name, r.offset, "block of kind %d has %d bytes of content, says %d", kind, len(out), content)
+		return nil, damage(r.name, r.offset, "block of kind %d has %d bytes of content, expected %d", kind, len(out), content)
 	}
 	r.offset += blockHeadBytes + int64(stored)
 	r.blocks++
@@ -155,7 +155,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 // can't be read.
 func cutShort(name string, offset int64, err error) error {
 	if err == io.ErrUnexpectedEOF {
-		return damage(name, offset, "the file ends here")
+		return damage(name, offset, "unexpected end of file")
 	}
 	return fmt.Errorf("%s@%d: %w", name, offset, err)
 }
@@ -165,7 +165,7 @@ func (r *SnapshotReader) end(data []byte) error {
 	end := r.offset + blockHeadBytes + int64(len(data))
 	if len(data) != snapshotEndBytes || uint64(end) != r.meta.Bytes ||
 		binary.LittleEndian.Uint64(data) != r.blocks || binary.LittleEndian.Uint64(data[8:]) != r.total {
-		return damage(r.name, r.offset, "the end is not where it must be")
+		return damage(r.name, r.offset, "end block does not match the file's contents")
 	}
 	return io.EOF
 }
@@ -287,7 +287,7 @@ func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	case r.err != nil:
 		return r.err
 	case offset != r.at || uint64(len(p)) > r.meta.Bytes-r.at:
-		return fmt.Errorf("snapshot at %d: %d bytes at %d, have %d of %d: %w", r.meta.Index, len(p), offset, r.at, r.meta.Bytes, errOffset)
+		return fmt.Errorf("snapshot at %d: got %d bytes at offset %d after receiving %d of %d: %w", r.meta.Index, len(p), offset, r.at, r.meta.Bytes, errOffset)
 	}
 	if err := r.write(p, int64(offset)); err != nil {
 		return r.failed(err)
@@ -305,7 +305,7 @@ func (r *SnapshotReceiver) Finish() error {
 	}
 	defer r.Abort()
 	if r.at != r.meta.Bytes {
-		r.failed(fmt.Errorf("have %d of %d bytes: %w", r.at, r.meta.Bytes, errOffset))
+		r.failed(fmt.Errorf("received only %d of %d bytes: %w", r.at, r.meta.Bytes, errOffset))
 	}
 	return r.publish()
 }

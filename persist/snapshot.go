@@ -79,7 +79,7 @@ func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err 
 		return m, 0, damage(name, 0, "not a snapshot")
 	}
 	if v := binary.LittleEndian.Uint32(fixed[8:]); v > formatVersion {
-		return m, 0, fmt.Errorf("%s: format %d, this program reads up to %d: %w", name, v, formatVersion, ErrFormat)
+		return m, 0, fmt.Errorf("%s: format %d, but this build reads only up to %d: %w", name, v, formatVersion, ErrFormat)
 	}
 	n := int64(binary.LittleEndian.Uint32(fixed[12:]))
 	size, err := f.Size()
@@ -87,7 +87,7 @@ func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err 
 		return m, 0, err
 	}
 	if n > snapshotHeadMax || n > size-int64(len(fixed))-4 {
-		return m, 0, damage(name, 12, "head of %d bytes", n)
+		return m, 0, damage(name, 12, "invalid header length %d", n)
 	}
 	b := make([]byte, int64(len(fixed))+n+4)
 	if err := readFull(f, b, 0); err != nil {
@@ -95,7 +95,7 @@ func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err 
 	}
 	body := b[:len(b)-4]
 	if binary.LittleEndian.Uint32(b[len(body):]) != crc32.Checksum(body, castagnoli) {
-		return m, 0, damage(name, 0, "checksum of the head does not match")
+		return m, 0, damage(name, 0, "header checksum mismatch")
 	}
 	if m, err = decodeMeta(body[len(fixed):]); err != nil {
 		return m, 0, damage(name, int64(len(fixed)), "%v", err)
@@ -147,7 +147,7 @@ var encoders = sync.Pool{New: func() any {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(snapshotBlockBytes), zstd.WithEncoderCRC(false))
 	if err != nil {
-		panic(fmt.Sprintf("persist: options of the compressor: %v", err)) // they are constants
+		panic(fmt.Sprintf("persist: invalid compressor options: %v", err)) // they are constants
 	}
 	return enc
 }}
@@ -163,7 +163,7 @@ func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWrite
 	meta.Bytes = 0 // counted as they are written
 	head := appendSnapshotHead(nil, meta)
 	if len(head) > snapshotHeadMax {
-		return nil, fmt.Errorf("snapshot head of %d bytes, at most %d: %w", len(head), snapshotHeadMax, errTooLarge)
+		return nil, fmt.Errorf("snapshot header is %d bytes, limit is %d: %w", len(head), snapshotHeadMax, errTooLarge)
 	}
 	u, err := d.newSnapshot(tmp, meta)
 	if err != nil {
@@ -367,11 +367,11 @@ func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
 		return err
 	}
 	if !got.SameFile(&want) {
-		return damage(name, 0, "snapshot of index %d, term %d, %d bytes and sum %x; it must be index %d, term %d, %d bytes and sum %x",
+		return damage(name, 0, "snapshot has index %d, term %d, %d bytes and checksum %x; expected index %d, term %d, %d bytes and checksum %x",
 			got.Index, got.Term, got.Bytes, got.Sum, want.Index, want.Term, want.Bytes, want.Sum)
 	}
 	if !bytes.Equal(appendSnapshotHead(nil, got), appendSnapshotHead(nil, want)) {
-		return damage(name, 0, "snapshot has another configuration than was announced")
+		return damage(name, 0, "snapshot configuration differs from the announced one")
 	}
 	return nil
 }
@@ -479,7 +479,7 @@ func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []Sn
 			return nil, nil, info.Err
 		default:
 			d.broken[name] = true
-			d.note("not usable: %v", info.Err)
+			d.note("ignoring corrupt snapshot: %v", info.Err)
 			bad = append(bad, info)
 		}
 	}
@@ -494,7 +494,7 @@ func (d *Dir) lookAt(name string, whole bool) (info SnapshotInfo, ok bool) {
 	}
 	m, err := d.readMeta(name, whole)
 	if err == nil && (m.Index != want.Index || m.Term != want.Term) {
-		err = damage(name, 0, "this is the snapshot of index %d and term %d under another name", m.Index, m.Term)
+		err = damage(name, 0, "file name does not match the snapshot's index %d and term %d", m.Index, m.Term)
 	}
 	if err != nil {
 		m = want

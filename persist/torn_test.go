@@ -165,7 +165,7 @@ func TestDamagedTail(t *testing.T) {
 					if !errors.Is(err, ErrDamage) {
 						t.Fatalf("shift %d, bit %d of byte %d of the record: torn %v, %v", shift, bit%8, bit/8-x.at, torn, err)
 					}
-					wantErr(t, err, ErrDamage, fmt.Sprintf("wal 000001.wal@%d: damaged record: all of it was written", x.at))
+					wantErr(t, err, ErrDamage, fmt.Sprintf("wal 000001.wal@%d: corrupt record: fully written", x.at))
 				}
 			}
 		})

@@ -14,7 +14,7 @@ func (r *Raft) Propose(data []byte, span uint32) (first, last Index, term Term, 
 		return 0, 0, 0, ErrNotLeader
 	}
 	if n := uint64(len(data)); n > r.cfg.EntryBytesMax {
-		return 0, 0, 0, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, n, r.cfg.EntryBytesMax)
+		return 0, 0, 0, fmt.Errorf("%w: %d bytes, limit is %d", ErrTooLarge, n, r.cfg.EntryBytesMax)
 	} else if r.uncommitted > 0 && r.uncommitted+n+entryOverhead > r.cfg.UncommittedBytesMax {
 		return 0, 0, 0, ErrOverloaded
 	}
@@ -111,7 +111,7 @@ func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
 	if !ok {
-		r.invariant("next %d of %v is behind no position; base %d last %d", p.next, p.id, r.log.base, r.log.last())
+		r.invariant("next index %d of %v does not follow an entry boundary; base %d last %d", p.next, p.id, r.log.base, r.log.last())
 	}
 	end := prev
 	if n := len(entries); n > 0 {
@@ -188,7 +188,7 @@ func (r *Raft) handleAppend(m *Message) {
 			entries = entries[1:]
 		}
 		if t, _ := r.log.term(r.commit); prev != r.commit || prevTerm != t {
-			r.alarm(AlarmLog, m.From, "an append behind %d/%d undoes what is committed here, up to %d/%d", m.LogIndex, m.LogTerm, r.commit, t)
+			r.alarm(AlarmLog, m.From, "append after %d/%d conflicts with entries committed up to %d/%d", m.LogIndex, m.LogTerm, r.commit, t)
 			return
 		}
 	} else if t, ok := r.log.term(prev); !ok || t != prevTerm {
@@ -199,11 +199,11 @@ func (r *Raft) handleAppend(m *Message) {
 	// one entry above each limit.
 	settled := min(max(r.commit, min(m.Commit, prev)), r.savedTo)
 	if most := r.cfg.UncommittedBytesMax + 3*r.cfg.EntryBytesMax; r.log.bytes > most && r.log.bytesAfter(settled, most) > most {
-		r.alarm(AlarmMessage, m.From, "it sends entries without end: more than %d bytes are not committed or not saved", most)
+		r.alarm(AlarmMessage, m.From, "sent too many entries: more than %d bytes are uncommitted or unsaved", most)
 		return
 	}
 	if in := &r.incoming; in.complete && slices.ContainsFunc(entries, func(e Entry) bool { return in.meta.splits(&e) }) {
-		r.alarm(AlarmSnapshot, in.from, "an entry goes past the end of snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
+		r.alarm(AlarmSnapshot, in.from, "an entry spans the last index of snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
 		return
 	}
 	r.appendForeign(entries)
@@ -299,7 +299,7 @@ func (r *Raft) handleAppendReply(m *Message) {
 	}
 	i := m.LogIndex
 	if _, ok := r.log.term(i); i > p.sentMax || i > r.log.base && !ok {
-		r.alarm(AlarmMessage, p.id, "it has the log up to %d, and was sent it up to %d", i, p.sentMax) // scenario 18
+		r.alarm(AlarmMessage, p.id, "acknowledged index %d, but the last index sent is %d", i, p.sentMax) // scenario 18
 		return
 	}
 	found := p.state == probing && i >= p.next-1 || p.state == snapshotting && i >= min(p.transfer.meta.Index, r.log.base)
@@ -368,14 +368,14 @@ func (r *Raft) handleHeartbeatReply(m *Message) {
 	if m.Reject {
 		// Scenario 69: what it acknowledged is not there any more. It counts for
 		// nothing until it has it again.
-		r.note("member %v lost entries: it had acknowledged %d and has %d", p.id, p.match, m.LogIndex)
+		r.note("member %v lost entries: it acknowledged index %d, but its log ends at %d", p.id, p.match, m.LogIndex)
 		r.newStream(p)
 		return
 	}
 	r.wanted(p, m.Hint)
 	r.promised(p, m.Sent)
 	if m.Round > r.round {
-		r.alarm(AlarmMessage, p.id, "it answers round %d, and %d have begun", m.Round, r.round)
+		r.alarm(AlarmMessage, p.id, "responded to heartbeat round %d, but the latest round is %d", m.Round, r.round)
 		return
 	}
 	if m.Round > p.roundAcked {
@@ -400,7 +400,7 @@ func (r *Raft) maybeCommit() {
 		return
 	}
 	if t, ok := r.log.term(i); !ok {
-		r.invariant("a majority has %d, which is no position of the log %d..%d", i, r.log.base, r.log.last())
+		r.invariant("quorum index %d is not an entry boundary in log %d..%d", i, r.log.base, r.log.last())
 	} else if t != r.term {
 		return
 	}
@@ -435,7 +435,7 @@ func (r *Raft) commitTo(i Index) {
 		// The caller replaces its state by it: its sender, or the sender of the log, is
 		// wrong, and the state and the log must stay one.
 		if t, ok := r.log.term(in.meta.Index); !ok || t != in.meta.Term {
-			r.alarm(AlarmSnapshot, in.from, "the log is not that of snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
+			r.alarm(AlarmSnapshot, in.from, "the log conflicts with snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
 			return
 		}
 	}

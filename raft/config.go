@@ -120,16 +120,16 @@ func (c *Config) setDefaults() {
 func (c *Config) validate() error {
 	switch {
 	case c.ID == 0:
-		return fmt.Errorf("raft: config: id 0")
+		return fmt.Errorf("raft: config: ID must not be 0")
 	case c.ElectionTicks < 3 || c.HeartbeatTicks < 1 || 2*c.HeartbeatTicks >= c.ElectionTicks:
 		return fmt.Errorf("raft: config: heartbeat of %d ticks and election timeout of %d: want 2*heartbeat < election, election at least 3",
 			c.HeartbeatTicks, c.ElectionTicks)
 	case c.InflightMessagesMax < 1 || c.SnapshotChunksInflightMax < 1 || c.CompactKeepEntries < 0:
 		return fmt.Errorf("raft: config: negative limit")
 	case c.LeaseMs > 0 && c.LeaseMs >= c.PromiseMs:
-		return fmt.Errorf("raft: config: a lease of %d ms on promises for %d ms: want a shorter lease", c.LeaseMs, c.PromiseMs)
+		return fmt.Errorf("raft: config: LeaseMs (%d) must be less than PromiseMs (%d)", c.LeaseMs, c.PromiseMs)
 	case c.SnapshotChunkBytes > chunkBytesMax:
-		return fmt.Errorf("raft: config: snapshot chunk of %d bytes, at most %d", c.SnapshotChunkBytes, chunkBytesMax)
+		return fmt.Errorf("raft: config: snapshot chunk size %d exceeds the limit of %d bytes", c.SnapshotChunkBytes, chunkBytesMax)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (r *Raft) resetTimer() {
 // counts: there is one leader a term, and that is the one heard first.
 func (r *Raft) acceptLeader(m *Message) bool {
 	if r.state == Leader || r.leader != 0 && r.leader != m.From {
-		r.alarm(AlarmSecondLeader, m.From, "it sends %v as leader of term %d, which another member leads", m.Kind, r.term) // scenario 12
+		r.alarm(AlarmSecondLeader, m.From, "sent %v as leader of term %d, which already has a leader", m.Kind, r.term) // scenario 12
 		return false
 	}
 	if r.state != Follower || r.leader == 0 {
@@ -279,14 +279,14 @@ func (r *Raft) tickLeader() {
 	}
 	if r.quorumValue(1, heard) == 0 {
 		// Scenario 6: nobody may wait for a leader that can't commit.
-		r.note("leader %v of term %d hears from no majority", r.id, r.term)
+		r.note("leader %v of term %d lost contact with the majority; stepping down", r.id, r.term)
 		r.becomeFollower(r.term, 0)
 		return
 	}
 	r.refetchAlone()
 	if r.transferee != 0 {
 		if r.transferTicks++; r.transferTicks >= r.responseTicks() {
-			r.note("transfer to %v abandoned", r.transferee)
+			r.note("leadership transfer to %v timed out", r.transferee)
 			r.transferee, r.changed = 0, true
 		}
 	}

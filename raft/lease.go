@@ -36,7 +36,7 @@ func (r *Raft) promise(sent uint64) uint64 {
 // promised takes a follower's promise.
 func (r *Raft) promised(p *progress, sent uint64) {
 	if sent > r.time {
-		r.alarm(AlarmMessage, p.id, "it promises from %d ms on, and it is %d", sent, r.time)
+		r.alarm(AlarmMessage, p.id, "echoed a lease timestamp from the future: %d ms, now %d ms", sent, r.time)
 		return
 	}
 	lease := r.cfg.LeaseMs

@@ -19,7 +19,7 @@ var (
 	// that stay don't answer (scenarios 38, 39).
 	ErrNotReady = errors.New("raft: members are not ready for the change")
 	// ErrBadTarget is returned when leadership can't be handed to that member.
-	ErrBadTarget = errors.New("raft: not a voter to hand over to")
+	ErrBadTarget = errors.New("raft: transfer target must be another reachable voter")
 )
 
 // ConfigChange is what ProposeConfig does to the configuration. Removals come
@@ -164,10 +164,10 @@ func (c Configuration) validate() error {
 			return err
 		}
 		if i > 0 && c.Members[i-1].ID >= m.ID {
-			return fmt.Errorf("%w: members %v and %v: double or not sorted", ErrBadConfig, c.Members[i-1].ID, m.ID)
+			return fmt.Errorf("%w: members %v and %v are duplicated or out of order", ErrBadConfig, c.Members[i-1].ID, m.ID)
 		}
 		if _, gone := slices.BinarySearch(c.Removed, m.ID); gone {
-			return fmt.Errorf("%w: member %v was removed before, ids are not used again", ErrBadConfig, m.ID)
+			return fmt.Errorf("%w: member %v was removed, and ids cannot be reused", ErrBadConfig, m.ID)
 		}
 		if m.Role == Voter {
 			voters++
@@ -175,7 +175,7 @@ func (c Configuration) validate() error {
 	}
 	switch {
 	case voters == 0:
-		return fmt.Errorf("%w: no voter", ErrBadConfig)
+		return fmt.Errorf("%w: no voters", ErrBadConfig)
 	case len(c.Members) > membersMax || len(c.Outgoing) > membersMax:
 		return fmt.Errorf("%w: more than %d members", ErrBadConfig, membersMax)
 	case len(c.Removed) > removedMax:
@@ -184,7 +184,7 @@ func (c Configuration) validate() error {
 	for _, ids := range [][]ID{c.Outgoing, c.Removed} {
 		for i, id := range ids {
 			if id == 0 || i > 0 && ids[i-1] >= id {
-				return fmt.Errorf("%w: id %v: none, double or not sorted", ErrBadConfig, id)
+				return fmt.Errorf("%w: id %v is zero, duplicated or out of order", ErrBadConfig, id)
 			}
 		}
 	}
@@ -207,7 +207,7 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	r := codec.NewReader(b)
 	r.Array(4)
 	if v := r.Uint(); v != configurationVersion {
-		r.Refuse(fmt.Errorf("%w: version %d, this program knows %d", ErrBadConfig, v, configurationVersion))
+		r.Refuse(fmt.Errorf("%w: unsupported version %d, expected %d", ErrBadConfig, v, configurationVersion))
 	}
 	c = ReadMembers(&r)
 	if err := r.End(); err != nil {
@@ -240,7 +240,7 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 		r.Array(4)
 		m := ReadMember(r)
 		if m.ID <= last {
-			r.Refuse(fmt.Errorf("%w: members %v and %v: double or not sorted", ErrBadConfig, last, m.ID))
+			r.Refuse(fmt.Errorf("%w: members %v and %v are duplicated or out of order", ErrBadConfig, last, m.ID))
 		}
 		if r.Err() != nil {
 			return c
@@ -256,7 +256,7 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 func lenUpTo(r *codec.Reader, most int) int {
 	n := r.Len()
 	if n > most {
-		r.Refuse(fmt.Errorf("%w: %d members or ids, at most %d", ErrBadConfig, n, most))
+		r.Refuse(fmt.Errorf("%w: %d members or ids, limit is %d", ErrBadConfig, n, most))
 		return 0
 	}
 	return n
@@ -288,7 +288,7 @@ func ReadMember(r *codec.Reader) Member {
 func (m *Member) validate() error {
 	switch {
 	case m.ID == 0 || m.Role < Voter || m.Role > Observer:
-		return fmt.Errorf("%w: member %v with role %d", ErrBadConfig, m.ID, m.Role)
+		return fmt.Errorf("%w: invalid member %v with role %d", ErrBadConfig, m.ID, m.Role)
 	case len(m.Name) > nameBytesMax || len(m.Addr) > nameBytesMax:
 		return fmt.Errorf("%w: member %v: name or address longer than %d bytes", ErrBadConfig, m.ID, nameBytesMax)
 	}
@@ -362,7 +362,7 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	for _, m := range change.Add {
 		i, ok := next.find(m.ID)
 		if ok {
-			return next, fmt.Errorf("%w: %v is a member already", ErrBadConfig, m.ID)
+			return next, fmt.Errorf("%w: %v is already a member", ErrBadConfig, m.ID)
 		}
 		if m.Role == Voter {
 			return next, fmt.Errorf("%w: %v must be added as a learner and promoted when it has caught up", ErrBadConfig, m.ID)
@@ -411,7 +411,7 @@ func (r *Raft) ready(next *configAt, promote []ID) error {
 		}
 	}
 	if alive <= len(next.voters)/2 {
-		return fmt.Errorf("%w: only %d of the %d voters that there would be answer", ErrNotReady, alive, len(next.voters))
+		return fmt.Errorf("%w: only %d of the %d resulting voters are reachable", ErrNotReady, alive, len(next.voters))
 	}
 	return nil
 }
@@ -516,6 +516,6 @@ func (r *Raft) stepDown() {
 	if p := r.bestPrepared(); p != nil && p.match == r.log.last() {
 		r.send(Message{Kind: MsgTimeoutNow, To: p.id, Term: r.term})
 	}
-	r.note("leader %v of term %d is not a voter any more", r.id, r.term)
+	r.note("leader %v of term %d is no longer a voter; stepping down", r.id, r.term)
 	r.becomeFollower(r.term, 0)
 }

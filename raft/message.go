@@ -151,14 +151,14 @@ func (r *Raft) check(m *Message) error {
 func checkEntries(m *Message, bytesMax uint64) error {
 	prev, prevTerm := m.LogIndex, m.LogTerm
 	if prevTerm > m.Term || (prev == 0) != (prevTerm == 0) {
-		return fmt.Errorf("%w: append from %v in term %d behind %d/%d", ErrBadMessage, m.From, m.Term, prev, prevTerm)
+		return fmt.Errorf("%w: append from %v in term %d after %d/%d", ErrBadMessage, m.From, m.Term, prev, prevTerm)
 	}
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if e.Span == 0 || e.Index <= prev || e.Index-prev != Index(e.Span) || e.Term < prevTerm || e.Term > m.Term || e.Term == 0 ||
 			e.Kind < EntryNoop || e.Kind > EntryConfig ||
 			e.Span > spanMax || e.Index > indexMax || uint64(len(e.Data)) > bytesMax {
-			return fmt.Errorf("%w: append from %v in term %d: entry %d/%d of span %d with %d bytes behind %d/%d",
+			return fmt.Errorf("%w: append from %v in term %d: entry %d/%d of span %d with %d bytes after %d/%d",
 				ErrBadMessage, m.From, m.Term, e.Index, e.Term, e.Span, len(e.Data), prev, prevTerm)
 		}
 		if e.Kind == EntryConfig {
@@ -174,11 +174,11 @@ func checkEntries(m *Message, bytesMax uint64) error {
 func checkChunk(m *Message) error {
 	c := m.Snapshot
 	if c == nil {
-		return fmt.Errorf("%w: snapshot from %v without a part", ErrBadMessage, m.From)
+		return fmt.Errorf("%w: snapshot message from %v has no chunk", ErrBadMessage, m.From)
 	}
 	if c.Meta.Index == 0 || c.Meta.Index > indexMax || c.Meta.Term == 0 || c.Meta.Term > m.Term || c.Offset > c.Meta.Bytes ||
 		uint64(c.Length) > c.Meta.Bytes-c.Offset || c.Length > chunkBytesMax || len(c.Data) != int(c.Length) {
-		return fmt.Errorf("%w: snapshot %d/%d from %v in term %d: part of %d bytes, said to be %d, at %d of %d",
+		return fmt.Errorf("%w: snapshot %d/%d from %v in term %d: chunk of %d bytes (declared length %d) at offset %d of %d",
 			ErrBadMessage, c.Meta.Index, c.Meta.Term, m.From, m.Term, len(c.Data), c.Length, c.Offset, c.Meta.Bytes)
 	}
 	if err := c.Meta.Config.validate(); err != nil {

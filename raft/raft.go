@@ -152,7 +152,7 @@ func New(cfg Config, initial Initial) (*Raft, error) {
 	r.delivered = max(initial.Applied, r.snapshot.Index)
 	r.applied = r.delivered
 	if r.delivered != 0 && r.log.floor(r.delivered) != r.delivered {
-		return nil, fmt.Errorf("raft: applied %d is not the end of an entry", r.delivered)
+		return nil, fmt.Errorf("raft: applied index %d is not the last index of an entry", r.delivered)
 	}
 	if hs.Term < r.snapshot.Term {
 		// A crash came after the snapshot of a new leader was installed and before
@@ -161,7 +161,7 @@ func New(cfg Config, initial Initial) (*Raft, error) {
 		r.setTerm(r.snapshot.Term, 0)
 	}
 	if last := r.log.lastTerm(); r.term < last {
-		return nil, fmt.Errorf("raft: term %d with an entry of term %d", hs.Term, last)
+		return nil, fmt.Errorf("raft: stored term %d is lower than the last entry's term %d", hs.Term, last)
 	}
 	r.distrust, r.startTerm = distrust{active: initial.Untrusted, term: r.term}, r.term
 	r.lastRead = ReadID(r.rand.next() >> 2) // room to grow
@@ -188,17 +188,17 @@ func (r *Raft) loadLog(initial Initial) error {
 	for i := range entries {
 		e := &entries[i]
 		if e.Span == 0 || e.Index < Index(e.Span) || e.Term == 0 {
-			return fmt.Errorf("raft: log: entry %d/%d of span %d", e.Index, e.Term, e.Span)
+			return fmt.Errorf("raft: log: invalid entry %d/%d with span %d", e.Index, e.Term, e.Span)
 		}
 		if i > 0 && (e.First() != entries[i-1].Index+1 || e.Term < entries[i-1].Term) {
-			return fmt.Errorf("raft: log: entry %d-%d/%d behind %d/%d", e.First(), e.Index, e.Term, entries[i-1].Index, entries[i-1].Term)
+			return fmt.Errorf("raft: log: entry %d-%d/%d cannot follow %d/%d", e.First(), e.Index, e.Term, entries[i-1].Index, entries[i-1].Term)
 		}
 	}
 	if len(entries) == 0 {
 		return nil
 	}
 	if first := entries[0].First(); first > snap.Index+1 {
-		return fmt.Errorf("raft: log: begins at %d, the snapshot ends at %d", first, snap.Index)
+		return fmt.Errorf("raft: log starts at %d, but the snapshot ends at %d", first, snap.Index)
 	}
 	whole := log{base: entries[0].First() - 1, entries: entries}
 	if t, ok := whole.term(snap.Index); snap.Index != whole.base && (!ok || t != snap.Term) {
@@ -211,7 +211,7 @@ func (r *Raft) loadLog(initial Initial) error {
 	} else {
 		whole.baseTerm = snap.Term
 		if t := entries[0].Term; t < snap.Term {
-			return fmt.Errorf("raft: log: entry %d/%d behind snapshot %d/%d", entries[0].Index, t, snap.Index, snap.Term)
+			return fmt.Errorf("raft: log: entry %d/%d cannot follow snapshot %d/%d", entries[0].Index, t, snap.Index, snap.Term)
 		}
 	}
 	r.log = log{base: whole.base, baseTerm: whole.baseTerm, entries: make([]Entry, 0, len(entries))}

@@ -61,7 +61,7 @@ func (r *Raft) refetched(meta *SnapshotMeta) {
 	}
 	r.refetch = 0
 	r.delivered, r.applied = meta.Index, meta.Index
-	r.note("the state was replaced by that of snapshot %d/%d", meta.Index, meta.Term)
+	r.note("replaced the state with snapshot %d/%d", meta.Index, meta.Term)
 }
 
 // refetchAlone ends the Refetch of a leader that has become the only voter: there
@@ -69,14 +69,14 @@ func (r *Raft) refetched(meta *SnapshotMeta) {
 func (r *Raft) refetchAlone() {
 	if r.refetch != 0 && r.config().config.OnlyVoter(r.id) && r.commit == r.log.last() {
 		r.refetch = 0
-		r.note("the only voter keeps its state")
+		r.note("keeping the local state: there is no other voter to fetch it from")
 	}
 }
 
 // wanted notes what a heartbeat reply says of the follower's need.
 func (r *Raft) wanted(p *progress, i Index) {
 	if i > r.log.last() {
-		r.alarm(AlarmMessage, p.id, "it wants a snapshot at %d, and the log ends at %d", i, r.log.last())
+		r.alarm(AlarmMessage, p.id, "requested a snapshot at index %d, but the log ends at %d", i, r.log.last())
 		return
 	}
 	if (i == 0) != (p.wants == 0) && p.state != snapshotting {

@@ -28,7 +28,7 @@ func (r *Raft) Compact(meta SnapshotMeta) {
 		return
 	}
 	if t, ok := r.log.term(meta.Index); meta.Index > r.delivered || !ok || t != meta.Term {
-		r.invariant("compaction at %d/%d, handed out %d, log %d..%d", meta.Index, meta.Term, r.delivered, r.log.base, r.log.last())
+		r.invariant("compaction at %d/%d, delivered %d, log %d..%d", meta.Index, meta.Term, r.delivered, r.log.base, r.log.last())
 	}
 	r.snapshot = meta
 	r.compactTo(r.keepFrom(meta.Index))
@@ -138,7 +138,7 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 	want := uint64(m.Hint)
 	switch {
 	case want > t.meta.Bytes:
-		r.alarm(AlarmMessage, p.id, "it wants snapshot %d from byte %d on, of %d", m.LogIndex, want, t.meta.Bytes)
+		r.alarm(AlarmMessage, p.id, "requested snapshot %d from offset %d, but its size is %d", m.LogIndex, want, t.meta.Bytes)
 	case m.Reject:
 		// It could not be installed. Not again before the next timeout: a damaged
 		// snapshot would otherwise be sent in a circle.
@@ -171,7 +171,7 @@ func (r *Raft) handleSnapshot(m *Message) {
 		return
 	}
 	if r.contradicts(&c.Meta) {
-		r.alarm(AlarmSnapshot, m.From, "snapshot %d/%d is not of the log that is here, committed up to %d", c.Meta.Index, c.Meta.Term, r.commit)
+		r.alarm(AlarmSnapshot, m.From, "snapshot %d/%d conflicts with the local log, committed up to %d", c.Meta.Index, c.Meta.Term, r.commit)
 		return
 	}
 	if c.Meta.Index <= r.commit && !r.refetches(&c.Meta) { // scenario 47
@@ -259,7 +259,7 @@ func (r *Raft) SnapshotInstalled(meta SnapshotMeta, err error) {
 		r.compactTo(meta.Index)
 	} else {
 		if meta.Index <= r.commit {
-			r.invariant("snapshot %d/%d does not fit the log committed to %d", meta.Index, meta.Term, r.commit)
+			r.invariant("snapshot %d/%d conflicts with the log committed up to %d", meta.Index, meta.Term, r.commit)
 		}
 		r.resetLog(&in.meta)
 		r.commit = meta.Index

@@ -47,10 +47,10 @@ func (r *Raft) refuseWhileUntrusted(m *Message) bool {
 // a leader of a later term has heard nothing from then.
 func (r *Raft) lostLog(m *Message) {
 	if m.Term > r.startTerm {
-		r.alarm(AlarmMessage, m.From, "it was told of the log up to %d, and the log ends at %d", max(m.LogIndex, m.Commit), r.log.last())
+		r.alarm(AlarmMessage, m.From, "claims that index %d was acknowledged, but the log ends at %d", max(m.LogIndex, m.Commit), r.log.last())
 		return
 	}
-	r.note("the log ends at %d, but leader %v knows %d to be here: entries were lost", r.log.last(), m.From, max(m.LogIndex, m.Commit))
+	r.note("entries were lost: the log ends at %d, but leader %v has an acknowledgement for %d", r.log.last(), m.From, max(m.LogIndex, m.Commit))
 	r.distrust = distrust{active: true, term: r.term}
 	r.refuseWhileUntrusted(m)
 }
@@ -66,7 +66,7 @@ func (r *Raft) regainTrust() {
 		return
 	}
 	if t, ok := r.log.term(r.commit); ok && t == r.term {
-		r.note("caught up to %d: takes part in elections again", r.commit)
+		r.note("caught up to index %d; taking part in elections again", r.commit)
 		r.distrust = distrust{}
 		r.changed = true
 	}

@@ -250,7 +250,7 @@ var (
 	ErrTooLarge = errors.New("raft: entry too large")
 	// ErrConfigPending is returned when a configuration change is under way, or
 	// no entry of the present term has been committed yet (scenario 35).
-	ErrConfigPending = errors.New("raft: a configuration change is under way")
+	ErrConfigPending = errors.New("raft: a configuration change is in progress")
 	// ErrBadConfig is returned for a configuration that must not be: empty, a
 	// removed id, an id twice, too many members (scenarios 41, 42).
 	ErrBadConfig = errors.New("raft: bad configuration")

@@ -229,7 +229,7 @@ func (t *try) request() wire.Request {
 func (t *try) Reply(id uint64, result []byte) {
 	w := t.call.c.w
 	if id != t.id {
-		w.fail(fmt.Errorf("%v answers request %d under id %d", t.to, t.id, id))
+		w.fail(fmt.Errorf("%v responded to request %d with id %d", t.to, t.id, id))
 		return
 	}
 	t.to.tries = slices.DeleteFunc(t.to.tries, func(x *try) bool { return x == t })
@@ -273,7 +273,7 @@ func (t *try) answered(answer []byte) {
 	d := codec.NewDecoder(answer)
 	res, err := command.DecodeResult(&d)
 	if err != nil {
-		a.c.w.fail(fmt.Errorf("%v answers with %x: %w", t.to, answer, err))
+		a.c.w.fail(fmt.Errorf("%v sent an invalid response %x: %w", t.to, answer, err))
 		return
 	}
 	a.maybe = a.maybe || res.Code.Outcome() == command.Unknown
@@ -321,7 +321,7 @@ func (a *call) again(elsewhere bool) {
 }
 
 func unknown() error {
-	return &command.Error{Code: command.CodeTimeout, Message: "no answer in time; outcome unknown"}
+	return &command.Error{Code: command.CodeTimeout, Message: "no response before the deadline; outcome unknown"}
 }
 
 // expire ends a call whose time is over.
@@ -330,7 +330,7 @@ func (a *call) expire() {
 		a.end(command.Result{}, unknown())
 		return
 	}
-	a.end(command.Result{}, &command.Error{Code: command.CodeNoLeader, Message: "no leader could be asked in time; nothing happened"})
+	a.end(command.Result{}, &command.Error{Code: command.CodeNoLeader, Message: "no leader was reachable before the deadline; safe to retry"})
 }
 
 // end ends a call.

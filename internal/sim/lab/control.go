@@ -44,7 +44,7 @@ func (w *World) member(name string) (*member, error) {
 			return m, nil
 		}
 	}
-	return nil, fmt.Errorf("no node '%s'; there are %s", name, strings.Join(w.Nodes(), ", "))
+	return nil, fmt.Errorf("no node '%s'; the nodes are %s", name, strings.Join(w.Nodes(), ", "))
 }
 
 // Kill lets a node lose its power, until Restart.
@@ -71,7 +71,7 @@ func (w *World) Restart(name string) error {
 func (w *World) Isolate(name string) error {
 	m, err := w.member(name)
 	if err == nil {
-		w.Tell("the spec cuts %v off", m)
+		w.Tell("the spec isolates %v", m)
 		w.isolate(m, w.apart)
 	}
 	return err
@@ -88,9 +88,9 @@ func (w *World) Cut(a, b string) error {
 		return err
 	}
 	if from == to {
-		return fmt.Errorf("%s can't be cut off from itself", a)
+		return fmt.Errorf("cannot partition %s from itself", a)
 	}
-	w.Tell("the spec cuts %v and %v apart", from, to)
+	w.Tell("the spec cuts the link between %v and %v", from, to)
 	w.apart[link{from.id, to.id}], w.apart[link{to.id, from.id}] = true, true
 	return nil
 }
@@ -113,7 +113,7 @@ func (w *World) Mend(a, b string) error {
 // Heal ends all cuts.
 func (w *World) Heal() {
 	if len(w.apart) > 0 {
-		w.Tell("the spec heals all cuts")
+		w.Tell("the spec heals all partitions")
 	}
 	clear(w.cut)
 	clear(w.apart)

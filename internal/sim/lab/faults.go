@@ -101,7 +101,7 @@ func (w *World) strike() {
 		w.After(lasts, m.start)
 	case 3, 4:
 		w.stats.Cuts++
-		w.Tell("%v is cut off for %v", m, lasts.Round(time.Millisecond))
+		w.Tell("%v is isolated for %v", m, lasts.Round(time.Millisecond))
 		w.isolate(m, w.cut)
 		w.After(lasts, func() { clear(w.cut) })
 	case 5:
@@ -110,12 +110,12 @@ func (w *World) strike() {
 			return
 		}
 		w.stats.Cuts++
-		w.Tell("%v does not reach %v for %v", m, other, lasts.Round(time.Millisecond))
+		w.Tell("%v cannot reach %v for %v", m, other, lasts.Round(time.Millisecond))
 		w.cut[link{m.id, other.id}] = true
 		w.After(lasts, func() { clear(w.cut) })
 	case 6:
 		w.stats.Pauses++
-		w.Tell("%v stands still for %v", m, lasts.Round(time.Millisecond))
+		w.Tell("%v is paused for %v", m, lasts.Round(time.Millisecond))
 		m.PausedTo = w.clock.Now + lasts
 	case 7:
 		if l := w.leader(); l != nil && l != m && l.Transfer(m.id) == nil {

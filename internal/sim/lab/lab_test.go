@@ -126,7 +126,7 @@ func TestControl(t *testing.T) {
 	if v := must(t, c, wire.OpQuery, get()); v < 2 || v > 3 {
 		t.Errorf("the counter is %v", v)
 	}
-	if err := w.Kill("n9"); err == nil || !strings.Contains(err.Error(), "there are n1, n2, n3") {
+	if err := w.Kill("n9"); err == nil || !strings.Contains(err.Error(), "the nodes are n1, n2, n3") {
 		t.Errorf("n9: %v", err)
 	}
 }

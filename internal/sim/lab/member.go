@@ -81,7 +81,7 @@ func (m *member) start() {
 		},
 	})
 	if err != nil {
-		w.fail(fmt.Errorf("%v does not start: %w", m, err))
+		w.fail(fmt.Errorf("%v failed to start: %w", m, err))
 		return
 	}
 	m.Process, m.up = p, true
@@ -130,7 +130,7 @@ func (m *member) Output(out *replica.Output) {
 	}
 	if leads := m.IsLeader(); leads != m.leads {
 		m.leads = leads
-		m.w.Tell("%v %s, term %d", m, map[bool]string{true: "leads", false: "leads no more"}[leads], m.Term())
+		m.w.Tell("%v %s, term %d", m, map[bool]string{true: "becomes leader", false: "steps down"}[leads], m.Term())
 	}
 }
 

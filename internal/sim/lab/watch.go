@@ -193,7 +193,7 @@ func (w *Watch) replay(v *luafsm.Version, index uint64) bool {
 		events, complete = v.EventsFrom(raft.Index(w.o.From)+1, eventsMost)
 	}
 	if !complete {
-		w.arrive(Update{Index: index, Err: &command.Error{Code: command.CodeNotFound, Message: "the events that come next are no longer kept"}})
+		w.arrive(Update{Index: index, Err: &command.Error{Code: command.CodeNotFound, Message: "the requested events are no longer retained"}})
 		w.Stop()
 		return false
 	}

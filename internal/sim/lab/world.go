@@ -126,7 +126,7 @@ func (w *World) guarded(step func() bool) (ok bool) {
 	}()
 	ok = step()
 	if w.clock.Count > eventsMax {
-		w.fail(fmt.Errorf("more than %d events", eventsMax))
+		w.fail(fmt.Errorf("simulation exceeded %d events", eventsMax))
 	}
 	return ok && w.err == nil
 }
@@ -212,6 +212,6 @@ func (s Stats) Faults() int {
 }
 
 func (s Stats) String() string {
-	return fmt.Sprintf("%d crashes (%d of leaders), %d cuts, %d pauses, %d transfers; messages: %d lost, %d late, %d doubled; clients: %d requests or answers lost, %d tries again",
+	return fmt.Sprintf("%d crashes (%d of leaders), %d partitions, %d pauses, %d leadership transfers; messages: %d lost, %d delayed, %d duplicated; clients: %d requests or responses lost, %d retries",
 		s.Crashes, s.Leaders, s.Cuts, s.Pauses, s.Transfers, s.Lost, s.Late, s.Doubled, s.Unheard, s.Retries)
 }

@@ -34,7 +34,7 @@ func (p *testRun) open(_ *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(func(l *lua.LState) int {
 		name, fn := l.CheckString(1), l.CheckFunction(2)
 		if strings.TrimSpace(name) == "" || strings.ContainsAny(name, "\r\n") {
-			l.ArgError(1, "a name on one line expected")
+			l.ArgError(1, "non-empty, single-line name expected")
 		}
 		if slices.Contains(p.names, name) {
 			l.RaiseError("two tests are named '%s'", name)
@@ -76,7 +76,7 @@ func guard(l *lua.LState, t *lua.LTable, name string, methods map[string]lua.LGF
 	for m, f := range methods {
 		t.RawSetString(m, l.NewFunction(func(l *lua.LState) int {
 			if l.Get(1) != t {
-				l.RaiseError("%s.%s(...) lacks its first argument: write %s:%s(...)", name, m, name, m)
+				l.RaiseError("%s.%s(...) must be called with a colon: write %s:%s(...)", name, m, name, m)
 			}
 			return f(l)
 		}))
@@ -148,7 +148,7 @@ func (p *testRun) differ(l *lua.LState) int {
 // truthy is t:truthy(v [, why]); it returns v.
 func (p *testRun) truthy(l *lua.LState) int {
 	if v := l.Get(2); !lua.LVAsBool(v) {
-		p.raise(l, 3, "got %s, want a value that is true", show(v))
+		p.raise(l, 3, "got %s, want a truthy value", show(v))
 	}
 	return shell.Return(l, l.Get(2))
 }
@@ -193,7 +193,7 @@ func (p *testRun) fails(l *lua.LState) int {
 		fits = c.Code.String() == want
 	}
 	if !fits {
-		p.raise(l, 0, "the error is %s%s", text, wanted(want))
+		p.raise(l, 0, "got error %s%s", text, wanted(want))
 	}
 	return shell.Return(l, raised)
 }
@@ -221,7 +221,7 @@ func (p *testRun) eventually(l *lua.LState) int {
 			return shell.Return(l, values...)
 		}
 		if p.world.Elapsed() >= end {
-			p.raise(l, 4, "not so within %v", within)
+			p.raise(l, 4, "condition not met within %v", within)
 		}
 		p.pause(l, eventuallyEvery)
 	}
@@ -361,7 +361,7 @@ func (p *testRun) user(l *lua.LState) int {
 		}
 		p.clients[key] = p.newProgram(l, c)
 	} else if permissions != nil {
-		l.RaiseError("user %s exists already", name)
+		l.RaiseError("user %s already exists", name)
 	}
 	return shell.Return(l, p.clients[key])
 }

@@ -126,7 +126,7 @@ func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*
 		all = all[n:]
 	}
 	if r.faulty >= faultySeeds && r.Passed && r.Faults.Faults() == 0 {
-		r.Passed, r.Problem = false, fmt.Sprintf("no fault happened in %d worlds: these tests show nothing of faults; have them make calls", r.faulty)
+		r.Passed, r.Problem = false, fmt.Sprintf("no faults were injected in %d runs; the tests must make calls to exercise fault handling", r.faulty)
 	}
 	return r, nil
 }
@@ -182,7 +182,7 @@ func (c *Config) jobs(ctx context.Context, files []*File) (jobs []*job, err erro
 			return nil, &shell.LuaError{Text: bad.text(f.Path)}
 		}
 		if len(p.names) == 0 {
-			return nil, &shell.UsageError{Text: f.Path + ": no test in it"}
+			return nil, &shell.UsageError{Text: f.Path + ": no tests found"}
 		}
 		for _, name := range p.names {
 			if c.Match == nil || c.Match.MatchString(name) {
@@ -191,7 +191,7 @@ func (c *Config) jobs(ctx context.Context, files []*File) (jobs []*job, err erro
 		}
 	}
 	if len(jobs) == 0 {
-		return nil, &shell.UsageError{Text: fmt.Sprintf("--run %s: no test has a name like that", c.Match)}
+		return nil, &shell.UsageError{Text: fmt.Sprintf("--run %s: no test matches", c.Match)}
 	}
 	return jobs, nil
 }
@@ -341,13 +341,13 @@ func (c *Config) line(t Result) {
 		fmt.Fprintf(c.Out, "      %s\n", line)
 	}
 	c.printed(t)
-	fmt.Fprintf(c.Out, "      again: %s\n", t.Replay)
+	fmt.Fprintf(c.Out, "      replay: %s\n", t.Replay)
 }
 
 // printed writes what a test printed, replicated code included.
 func (c *Config) printed(t Result) {
 	if t.Output != "" {
-		fmt.Fprintf(c.Out, "      it printed:\n")
+		fmt.Fprintf(c.Out, "      output:\n")
 		for line := range strings.Lines(t.Output) {
 			fmt.Fprintf(c.Out, "        %s\n", strings.TrimRight(line, "\n"))
 		}
@@ -376,6 +376,6 @@ func (c *Config) Summary(r *Report) {
 	}
 	fmt.Fprintf(c.Out, "%s passed, %s\n", tty.Count(len(r.Tests), "test"), with)
 	if c.Verbose {
-		fmt.Fprintf(c.Out, "what went wrong by itself: %v\n", r.Faults)
+		fmt.Fprintf(c.Out, "injected faults: %v\n", r.Faults)
 	}
 }

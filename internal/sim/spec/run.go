@@ -109,7 +109,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	if len(f.Scripts) > 0 {
 		_, err := w.NewClient("deploy").Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, f.Scripts))
 		if err != nil {
-			return nil, fmt.Errorf("%s: its scripts can't be deployed: %w", f.Path, err)
+			return nil, fmt.Errorf("%s: cannot deploy its scripts: %w", f.Path, err)
 		}
 	}
 	if faults {
@@ -158,7 +158,7 @@ func (p *testRun) test(l *lua.LState) error {
 		return nil
 	}
 	if p.run == nil {
-		return fmt.Errorf("the test is not there any more: which tests there are must not depend on chance")
+		return fmt.Errorf("test is not defined with this seed; the set of tests must not depend on randomness")
 	}
 	if _, err := shell.Call(l, p.run, p.newT(l)); err != nil {
 		return p.locate(err)
@@ -210,7 +210,7 @@ func (p *testRun) Write(b []byte) (int, error) {
 	if room := outputMax - p.output.Len(); len(b) > room {
 		if !p.cut {
 			p.cut = true
-			p.output.WriteString("... (more was printed)\n")
+			p.output.WriteString("... (output truncated)\n")
 		}
 		return len(b), nil
 	}

@@ -108,7 +108,7 @@ func expand(paths []string) (out []string, err error) {
 			}
 		}
 		if len(out) == n {
-			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no spec in this directory; their names end in %s", path, strings.Join(endings, " or "))}
+			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no specs in this directory; spec file names end in %s", path, strings.Join(endings, " or "))}
 		}
 		slices.Sort(out[n:])
 	}
@@ -129,7 +129,7 @@ func isSpec(path, source string) (bool, error) {
 		return false, err
 	}
 	if named && !words.Calls["test"] {
-		return true, &shell.UsageError{Text: fmt.Sprintf(`%s: no test in it; write one: test("it counts", function(t) ... end)`, path)}
+		return true, &shell.UsageError{Text: fmt.Sprintf(`%s: no tests found; define one with test("it counts", function(t) ... end)`, path)}
 	}
 	return words.Calls["test"], nil
 }
@@ -152,7 +152,7 @@ func companions(paths []string) (files []*File, err error) {
 			}
 		}
 		if !found {
-			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no test in it, and no %s beside it or in spec/", path, base+endings[0])}
+			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no tests found, and no %s next to it or in spec/", path, base+endings[0])}
 		}
 	}
 	return files, nil

@@ -21,7 +21,7 @@ const turnsMax = 10_000
 
 // ErrRefused is what Host.Fails gets, wrapped, when the replica refuses a message of
 // a peer.
-var ErrRefused = errors.New("refuses a message")
+var ErrRefused = errors.New("rejected a message")
 
 // ErrAlarm is the same for an alarm of the core: the members are all correct here.
 var ErrAlarm = errors.New("alarm")
@@ -137,7 +137,7 @@ func (p *Process) Receive(m wire.PeerMessage) {
 			return // the peer was removed and does not know yet
 		}
 		if err != nil {
-			p.host.Fails(fmt.Errorf("%w of %v: %w", ErrRefused, m.From, err))
+			p.host.Fails(fmt.Errorf("%w from %v: %w", ErrRefused, m.From, err))
 		}
 	})
 }
@@ -194,7 +194,7 @@ func (p *Process) loop() {
 func (p *Process) carryOut() {
 	for turns := 0; !p.ended && !p.busy(); turns++ {
 		if turns > turnsMax {
-			panic("virtual: a replica has ever more output")
+			panic("virtual: replica produces output endlessly")
 		}
 		out, err := p.Next()
 		if err != nil {

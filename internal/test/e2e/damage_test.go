@@ -48,7 +48,7 @@ func TestDamagedTail(t *testing.T) {
 
 	n2.start(t)
 	n3.start(t)
-	if code := n3.Wait(t); code != 2 || !strings.Contains(n3.Log(), "damaged record: all of it was written") {
+	if code := n3.Wait(t); code != 2 || !strings.Contains(n3.Log(), "corrupt record: fully written") {
 		t.Fatalf("exit code %d", code)
 	}
 	n1.start(t)
