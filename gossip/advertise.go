@@ -8,9 +8,9 @@ import (
 	"regexp"
 )
 
-// AdvertiseAddr returns the address that others use for a node that listens on
-// bind: advertise if that is given, else bind, with an address of this machine
-// in the place of 0.0.0.0 or [::]. It returns ErrBadConfig when there is none.
+// AdvertiseAddr returns the address at which other nodes can reach a node that listens on
+// bind. This is advertise if it is set, and otherwise bind, with 0.0.0.0 or [::] replaced
+// by an address of this host. It returns ErrBadConfig if there is no usable address.
 func AdvertiseAddr(bind, advertise string) (string, error) {
 	if advertise != "" {
 		if _, _, err := net.SplitHostPort(advertise); err != nil {
@@ -25,8 +25,7 @@ func AdvertiseAddr(bind, advertise string) (string, error) {
 	return a.String(), nil
 }
 
-// resolveAdvertise returns the one IP address and port that packets to this
-// member are sent to.
+// resolveAdvertise returns the IP address and port to which other members send packets.
 func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 	addr := bind
 	if advertise != "" {
@@ -40,7 +39,7 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 		err = fmt.Errorf("address %s: host has no IP addresses", addr)
 	}
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%w: %w", ErrBadConfig, err) // err names the address
+		return netip.AddrPort{}, fmt.Errorf("%w: %w", ErrBadConfig, err) // err already includes the address
 	}
 	a := addrs[0]
 	if a.Port() == 0 {

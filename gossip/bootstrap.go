@@ -13,71 +13,70 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Bootstrap decides when a node without data founds a cluster with others, and
-// when it joins one. It does no I/O: the caller hands in what gossip shows and
-// carries out the Decision.
+// Bootstrap decides whether a node without data should bootstrap a cluster with other nodes
+// or join an existing one. It performs no I/O: the caller passes in the gossip members and
+// executes the Decision.
 //
-// Why two founding sets that share a node can't both go ahead: a set is named by
-// a hash over a generation and the ids, names and addresses of its N nodes. It
-// founds only after each of the N has promised that hash. A node stores a
-// promise before it publishes it and makes at most one per generation. It moves
-// on to a later generation only while it has promised nothing in its own, or
-// with proof that the promised set can never be complete: a node of that set is
-// in a later generation, has promised another set in the same one, or belongs
-// to another cluster. The first such node had promised something else or
-// nothing, and promises never come back, so the set stays incomplete for ever.
-// How old the news are that gossip brings does not matter to any of this.
+// Two founding sets (the initial voters) that share a node can never both bootstrap. A set
+// is identified by a hash of a generation and the IDs, names and addresses of its nodes,
+// and bootstraps only after all of them have promised that hash. A node stores a promise
+// before publishing it and makes at most one per generation. It advances to a later
+// generation only if it has made no promise in the current one, or has proof that the
+// promised set can never be completed: one of its nodes is in a later generation, has
+// promised another set in the same generation, or belongs to another cluster. The first
+// such node had promised a different set or none, and generations never go back, so the set
+// remains incomplete forever. None of this depends on gossip being up to date.
 //
-// A view comes before the promise so that promises are seldom wasted: a node
-// promises a set when all of its nodes have said that they see the same one.
+// To avoid wasting promises, a node first publishes the set it sees (its view), and
+// promises that set only once all of its nodes have published the same view.
 type Bootstrap struct {
 	// ExpectName is how a Decision's Reason refers to Meta.Expect. The default is "--expect".
 	ExpectName string
 
 	state BootstrapState
-	view  string // hash of the set that this node sees as the founding one
+	view  string // hash of the founding set as this node sees it
 }
 
-// BootstrapState is what a node must remember of its bootstrap across restarts.
+// BootstrapState is the part of a Bootstrap that must survive restarts.
 type BootstrapState struct {
 	Generation uint32
-	Promise    string             // 32 hex digits, empty: none in this generation
-	Config     raft.Configuration // what was promised
+	Promise    string             // 32 hex digits, or empty if there is no promise in this generation
+	Config     raft.Configuration // the promised set
 }
 
-// DecisionKind says what to do.
+// DecisionKind is the action that a Decision calls for.
 type DecisionKind uint8
 
 const (
-	// Wait: nothing can be done yet.
+	// Wait means that nothing can be done yet.
 	Wait DecisionKind = iota + 1
-	// Publish: if Store is set, make State durable, then publish Generation,
-	// View and Promise with SetMeta, then decide again at once.
+	// Publish means: persist State if Store is set, publish Generation, View and Promise
+	// with SetMeta, and call Decide again immediately.
 	Publish
-	// Found: write the first log entry with Config and belong to Cluster. All
-	// founders write the same.
+	// Found means: bootstrap Cluster by writing the first log entry with Config. All nodes
+	// of the founding set write the same entry.
 	Found
-	// Join: ask its members to be let into Cluster.
+	// Join means: ask the members of Cluster to add this node.
 	Join
 )
 
-// Decision is what a node does next.
+// A Decision is a node's next step. Each field's comment names the kinds that set it.
 type Decision struct {
 	Kind    DecisionKind
-	Reason  string             // Wait: for people
-	Store   bool               // Publish: State differs from what was stored last
+	Reason  string             // Wait: a human-readable explanation
+	Store   bool               // Publish: State has changed since it was last stored
 	State   BootstrapState     // Publish
 	View    string             // Publish
 	Cluster string             // Found, Join: 32 hex digits
 	Config  raft.Configuration // Found
 }
 
-// NewBootstrap continues from what was stored last; the zero BootstrapState is that of a
-// new data directory.
+// NewBootstrap resumes from a stored state. Pass the zero BootstrapState for a new data
+// directory.
 func NewBootstrap(s BootstrapState) *Bootstrap { return &Bootstrap{state: s, view: s.Promise} }
 
-// Decide is called, for a node without data, with what it says of itself and
-// with what gossip shows, whenever that changes.
+// Decide returns the next step for a node without data. Call it with the node's own
+// metadata and the gossip members whenever either changes.
 func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 	others, doubles := others(self, members)
 	if doubles != "" {
@@ -98,7 +97,7 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }
 
-// decideOpen is for a node that has promised nothing in its generation.
+// decideOpen decides for a node that has made no promise in its generation.
 func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	set := []Member{me}
 	for _, m := range others {
@@ -117,8 +116,8 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	rest := set[self.Expect:]
 	set = set[:self.Expect]
 	if slices.ContainsFunc(rest, func(m Member) bool { return m.Meta.ID == self.ID }) {
-		// A node of the set may wait for this one by an older promise: a later
-		// generation tells it that this one will not come.
+		// A node in the set may have promised an earlier set that includes this node.
+		// Moving to a later generation releases it from that promise.
 		b.view = ""
 		b.pass(set, self.ID)
 		if d, ok := b.publish(self); ok {
@@ -145,7 +144,7 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	return d
 }
 
-// meet moves to the latest generation in the set.
+// meet advances to the latest generation in the set.
 func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	for _, m := range set {
 		if m.Meta.ID != self && m.Meta.Generation > b.state.Generation {
@@ -154,9 +153,9 @@ func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	}
 }
 
-// pass moves behind the generations in which a node of the set, other than this
-// one, has promised anything but this node's view; it tells whether it moved.
-// Such a promise can't be kept or is not wanted: all go on in the next.
+// pass advances past every generation in which another node of the set has promised
+// something other than this node's view, and reports whether it advanced. This voids those
+// promises, so that all nodes start over in the next generation.
 func (b *Bootstrap) pass(set []Member, self raft.ID) bool {
 	moved := false
 	for _, m := range set {
@@ -169,7 +168,7 @@ func (b *Bootstrap) pass(set []Member, self raft.ID) bool {
 	return moved
 }
 
-// decidePromised is for a node that has promised a set.
+// decidePromised decides for a node that has promised a set.
 func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	if d, ok := b.publish(self); ok {
 		return d
@@ -181,7 +180,7 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	next := b.state.Generation
 	for _, m := range others {
 		if m.Meta.Cluster == cluster {
-			// Only a set that was complete has this id.
+			// A node can have this cluster ID only if the whole set promised.
 			return Decision{Kind: Found, Cluster: cluster, Config: b.state.Config}
 		}
 		if !slices.ContainsFunc(b.state.Config.Members, func(c raft.Member) bool { return c.ID == m.Meta.ID }) {
@@ -222,19 +221,19 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	return Decision{Kind: Found, Cluster: cluster, Config: b.state.Config}
 }
 
-// publish is the decision to publish, if what this node says differs from what
-// it has to say.
+// publish returns a Publish decision if the node's published metadata is out of date.
 func (b *Bootstrap) publish(self Meta) (Decision, bool) {
 	if self.Generation == b.state.Generation && self.View == b.view && self.Promise == b.state.Promise {
 		return Decision{}, false
 	}
-	// A generation counts as evidence for others as much as a promise does, so
-	// it too has to survive a restart once it was seen.
+	// Other nodes rely on a generation as much as on a promise, so it too must be durable
+	// before it is published.
 	store := self.Generation != b.state.Generation || self.Promise != b.state.Promise
 	return Decision{Kind: Publish, Store: store, State: b.state, View: b.view}, true
 }
 
-// join is the decision to join, if there is a cluster to join.
+// join returns a Join decision if a live member belongs to a cluster, or a Wait decision if
+// members of several clusters are visible.
 func join(others []Member) (Decision, bool) {
 	d := Decision{Kind: Join}
 	for _, m := range others {
@@ -249,9 +248,9 @@ func join(others []Member) (Decision, bool) {
 	return d, d.Cluster != ""
 }
 
-// others returns the members without self, sorted by ID, and the names of two
-// alive ones of the same id, if there are such. Of two entries of one id the
-// alive one counts: the other is a life of the node under an earlier name.
+// others returns the members other than self, sorted by ID. If two live members share an
+// ID, it returns their names instead. A dead entry with the ID of a live one is the same
+// node under an earlier name, and is dropped.
 func others(self Meta, members []Member) ([]Member, string) {
 	list := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Meta.ID == self.ID })
 	slices.SortStableFunc(list, func(a, b Member) int {
@@ -287,7 +286,8 @@ func wait(format string, args ...any) Decision {
 	return Decision{Kind: Wait, Reason: fmt.Sprintf(format, args...)}
 }
 
-// configuration has the members of set, sorted by ID, as voters.
+// configuration returns a configuration with the members of set, which must be sorted by
+// ID, as voters.
 func configuration(set []Member) raft.Configuration {
 	var c raft.Configuration
 	for _, m := range set {
@@ -296,7 +296,7 @@ func configuration(set []Member) raft.Configuration {
 	return c
 }
 
-// setHash names a founding set of a generation.
+// setHash returns the hash that identifies a founding set in a generation.
 func setHash(generation uint32, c raft.Configuration) string {
 	b := codec.AppendString(nil, "syncsh-founding-set")
 	b = codec.AppendUint(b, uint64(generation))
@@ -304,8 +304,8 @@ func setHash(generation uint32, c raft.Configuration) string {
 	return hex.EncodeToString(sum[:hashBytes])
 }
 
-// clusterID is the id of the cluster that a promised set founds. It is random
-// because the ids of its nodes are.
+// clusterID derives the cluster ID from a promised set. It is random because the node IDs
+// are.
 func clusterID(promise string) string {
 	sum := sha256.Sum256([]byte("syncsh-cluster" + promise))
 	return hex.EncodeToString(sum[:hashBytes])
@@ -322,13 +322,13 @@ func appendConfig(b []byte, c raft.Configuration) []byte {
 
 const stateVersion = 1
 
-// Encode returns the bytes to store.
+// Encode returns the encoding of s for storage.
 func (s BootstrapState) Encode() []byte {
 	b := codec.AppendUints(codec.AppendArrayLen(nil, 4), stateVersion, uint64(s.Generation))
 	return appendConfig(codec.AppendString(b, s.Promise), s.Config)
 }
 
-// DecodeState reads what Encode wrote.
+// DecodeState decodes the output of BootstrapState.Encode.
 func DecodeState(b []byte) (BootstrapState, error) {
 	r := codec.NewReader(b)
 	r.Array(4)

@@ -14,16 +14,16 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate is what memberlist calls. memberlist holds its lock during most of
-// these calls, so none of them calls back.
+// delegate implements memberlist's callbacks. memberlist holds its lock during most of
+// them, so they must not call back into it.
 type delegate struct{ g *Gossip }
 
-// foreign tells whether two members belong to different clusters.
+// foreign reports whether two members belong to different clusters.
 func foreign(a, b Meta) bool {
 	return a.Cluster != "" && b.Cluster != "" && a.Cluster != b.Cluster
 }
 
-// foreignError says that a member of another cluster was met.
+// foreignError is the error for a node that belongs to another cluster.
 type foreignError struct {
 	name, addr, theirs, ours string
 }
@@ -36,7 +36,7 @@ func nodeAddr(n *memberlist.Node) string {
 	return net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port)))
 }
 
-// admit returns an error if a node is not to be let in.
+// admit returns an error if a node must be rejected.
 func (g *Gossip) admit(n *memberlist.Node) error {
 	if n.Name == "" || len(n.Name) > NameBytesMax || !printable(n.Name) {
 		return fmt.Errorf("%w: name %.100q at %s", errBadMeta, n.Name, nodeAddr(n))
@@ -56,8 +56,8 @@ func (g *Gossip) admit(n *memberlist.Node) error {
 	return nil
 }
 
-// makeRoom tells whether the table has room for one more name. If it must, it
-// forgets one that is gone. The caller holds g.mu.
+// makeRoom reports whether the member table has room for another name, evicting a dead
+// member if necessary. The caller must hold g.mu.
 func (g *Gossip) makeRoom() bool {
 	if len(g.members) < membersMax {
 		return true
@@ -74,9 +74,8 @@ func (g *Gossip) makeRoom() bool {
 // NotifyAlive is part of memberlist.AliveDelegate.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == d.g.name {
-		// What others remember of an earlier life of this member must reach
-		// memberlist, which refutes it; another node of this name is a
-		// conflict that memberlist finds by its address.
+		// Let messages about this node's name through. memberlist refutes those about an
+		// earlier incarnation, and detects another node with the same name by its address.
 		return nil
 	}
 	err := d.g.admit(n)
@@ -86,9 +85,9 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return err
 }
 
-// NotifyMerge is part of memberlist.MergeDelegate. It cancels a join with a
-// member all of whose peers belong to another cluster, so that the join fails
-// with a reason; NotifyAlive keeps out single ones.
+// NotifyMerge is part of memberlist.MergeDelegate. It cancels a join if all peers belong to
+// another cluster, so that the join fails with a reason. NotifyAlive rejects individual
+// nodes.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 	own := d.g.Meta()
 	var refused error
@@ -119,11 +118,11 @@ func (g *Gossip) logRefused(err error) {
 	g.log.warn("refused a node", "err", err)
 }
 
-// NotifyConflict is part of memberlist.ConflictDelegate: two alive nodes have
-// one name.
+// NotifyConflict is part of memberlist.ConflictDelegate. It is called when two live nodes
+// have the same name.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
-	// The leader decides who becomes a member: it admits the other one if it
-	// hears nothing of the member.
+	// Only log the conflict. The leader decides on membership, and admits the other node if
+	// the existing member is unresponsive.
 	msg := "two nodes have the same name; ignoring the second until the first is gone; names must be unique"
 	if other.Name == d.g.name {
 		msg = "another node has this node's name; names must be unique"
@@ -132,12 +131,12 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 		"other", nodeAddr(other), "otherid", metaID(other.Meta))
 }
 
-// AckPayload is part of memberlist.PingDelegate: a response to a probe names its cluster.
+// AckPayload is part of memberlist.PingDelegate. It adds the cluster ID to probe responses.
 func (d delegate) AckPayload() []byte { return []byte(d.g.Meta().Cluster) }
 
-// NotifyPingComplete is part of memberlist.PingDelegate. A node responds to any probe for its
-// name, so a namesake of another cluster at a dead member's address would keep that member
-// alive. Nothing is sent there until memberlist has noticed the death.
+// NotifyPingComplete is part of memberlist.PingDelegate. A node responds to any probe for
+// its name, so a node from another cluster that has a dead member's name and address would
+// keep that member alive. The address is blocked until memberlist declares the member dead.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluster []byte) {
 	if own := d.g.Meta(); foreign(own, Meta{Cluster: string(cluster)}) {
 		d.g.logRefused(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
@@ -145,7 +144,7 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluste
 	}
 }
 
-// metaID is the id in b for a log line.
+// metaID returns the node ID in encoded metadata, for logging.
 func metaID(b []byte) string {
 	m, err := decodeMeta(b)
 	if err != nil {
@@ -166,20 +165,20 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.seen(n, false)
 }
 
-// seen notes what memberlist reports of n. The table is our own because
-// memberlist changes the nodes that it returns while others read them.
+// seen records a membership event. Gossip keeps its own table because memberlist modifies
+// the nodes it returns, which would race with readers.
 func (g *Gossip) seen(n *memberlist.Node, alive bool) {
 	if n.Name == g.name {
 		return
 	}
 	meta, err := decodeMeta(n.Meta)
 	if err != nil {
-		return // NotifyAlive has refused it
+		return // already rejected by NotifyAlive
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, known := g.members[n.Name]; !known && !alive {
-		return // forgotten to make room, or never let in
+		return // evicted, or never admitted
 	}
 	g.members[n.Name] = Member{Name: n.Name, Meta: meta, Alive: alive, gossipAddr: nodeAddr(n)}
 	signal(g.changed)
@@ -192,7 +191,7 @@ func (d delegate) NodeMeta(int) []byte {
 	return d.g.encoded
 }
 
-// The rest of memberlist.Delegate: messages of our own are not sent.
+// The remaining memberlist.Delegate methods are no-ops, since there are no user messages.
 
 func (d delegate) NotifyMsg([]byte)                {}
 func (d delegate) GetBroadcasts(int, int) [][]byte { return nil }
@@ -200,14 +199,14 @@ func (d delegate) LocalState(bool) []byte          { return nil }
 func (d delegate) MergeRemoteState([]byte, bool)   {}
 
 const (
-	// noticeAgain is when an equal line may be logged again: gossip repeats
-	// itself several times a second.
+	// noticeAgain is the minimum interval between identical log lines. Gossip repeats its
+	// messages several times a second.
 	noticeAgain = time.Minute
 	noticesMax  = 256
 )
 
-// notices writes gossip's log lines, equal ones once a minute, and takes
-// memberlist's own lines at debug level.
+// notices is a logger that suppresses repeated lines. It also logs memberlist's own output
+// at debug level.
 type notices struct {
 	out *slog.Logger
 
@@ -221,7 +220,7 @@ func newNotices(out *slog.Logger) *notices {
 
 func (n *notices) warn(msg string, args ...any) { n.say(slog.LevelWarn, msg, args...) }
 
-// say logs a line, unless it did so within the last minute.
+// say logs a line unless the same line was logged within noticeAgain.
 func (n *notices) say(level slog.Level, msg string, args ...any) {
 	key := msg + fmt.Sprint(args...)
 	now := time.Now()
@@ -240,7 +239,7 @@ func (n *notices) say(level slog.Level, msg string, args ...any) {
 	}
 }
 
-// Write takes a line of memberlist's.
+// Write logs a line from memberlist.
 func (n *notices) Write(line []byte) (int, error) {
 	n.out.Debug(strings.TrimSpace(string(line)))
 	return len(line), nil

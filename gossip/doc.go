@@ -1,36 +1,34 @@
-// Package gossip tells a node who is out there: addresses, liveness hints,
-// versions and roles, by hashicorp/memberlist. Gossip suggests, the log decides:
-// nothing in here changes who votes.
+// Package gossip discovers nodes and their addresses, liveness, versions and roles, using
+// hashicorp/memberlist. Its information is only advisory: cluster membership is decided by
+// the Raft log.
 //
-// # What it promises
+// # Guarantees
 //
-// Members converge on what each of them last said of itself with SetMeta, as
-// long as packets get through at times. A member that stops answering is gone
-// within a few seconds. Addresses to join through are tried for ever. Members
-// of another cluster, and those whose metadata does not decode, are not let in.
+// As long as some packets get through, all members converge on the metadata that each last
+// set with SetMeta. An unresponsive member is marked dead within a few seconds. Join
+// addresses are retried indefinitely. Nodes from another cluster, or with invalid metadata,
+// are rejected.
 //
-// Bootstrap decides when nodes without data found a cluster. Two founding sets
-// that share a node never both go ahead; bootstrap.go says why.
+// Bootstrap decides when nodes without data form a cluster. No node ever takes part in
+// bootstrapping two clusters; see Bootstrap for the argument.
 //
-// # What it asks of the caller
+// # Requirements
 //
-//   - One port number serves everything: packets use the UDP port that has the
-//     number of the service's TCP port, streams come over the service port. The
-//     caller accepts connections, reads the preamble and gives those of
-//     wire.RoleGossip to HandleStream.
-//   - Whatever is read from Members is a hint. It may be old, and without
-//     Config.Packets anyone who reaches the port may have made it up.
+//   - Gossip shares the service port. Packets use the UDP port with the same number, and
+//     streams use the TCP port itself. The caller accepts connections, reads the preamble
+//     and passes those with wire.RoleGossip to HandleStream.
+//   - Treat the result of Members as a hint. It may be stale and, without Config.Packets,
+//     anyone who can reach the port can forge it.
 //
 // # Caveats
 //
-// memberlist does not show which members it suspects, so there is no state
-// between alive and gone. A member's name is its identity for memberlist: of
-// two alive nodes of one name at different addresses, only the first is seen,
-// and both log the conflict.
+// memberlist does not expose which members it suspects, so a member is either alive or
+// dead. It identifies members by name: if two live nodes at different addresses have the
+// same name, only the first is visible, and both log the conflict.
 //
 // # Where to start reading
 //
-// meta.go has the data, gossip.go the life of a member, transport.go how the
-// port is shared, delegate.go what is let in, join.go the search for others,
-// bootstrap.go the founding.
+// meta.go defines the metadata and gossip.go a member's lifecycle. transport.go shares the
+// port, delegate.go admits nodes, join.go contacts the join addresses, and bootstrap.go
+// forms a new cluster.
 package gossip

@@ -18,69 +18,70 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// Times of memberlist, which can't change them while it runs. A probe allows for a round
-// trip of 500 ms, and a killed member of a small cluster is still noticed sooner than
-// with memberlist's defaults for a LAN. A member that is wrongly held for gone on an
-// overloaded machine refutes that by itself, and nothing but hints depends on it.
+// memberlist's timing, which cannot change at run time. Probes allow for a round trip of
+// 500 ms, yet a small cluster detects a dead member sooner than with memberlist's LAN
+// defaults. False positives on an overloaded host are harmless: the member refutes them,
+// and liveness is only a hint.
 const (
 	probeInterval    = 800 * time.Millisecond
 	probeTimeout     = 600 * time.Millisecond
-	suspicionMult    = 2 // suspected for 2 probe intervals before it is gone
-	suspicionMaxMult = 2 // at most twice as long without a second opinion
+	suspicionMult    = 2 // a member is suspect for 2 probe intervals before it is declared dead
+	suspicionMaxMult = 2 // up to twice as long if no other member confirms
 	gossipInterval   = 100 * time.Millisecond
-	pushPullInterval = 5 * time.Second // repairs what lost packets left behind
+	pushPullInterval = 5 * time.Second // full state sync, which makes up for lost packets
 	streamTimeout    = 3 * time.Second
 	gossipToTheDead  = 30 * time.Second
-	goneReclaim      = 5 * time.Second // then its name may come back at another address
+	goneReclaim      = 5 * time.Second // after this, a dead member's name may be reused at another address
 	broadcastTimeout = time.Second
-	membersMax       = 1000 // names in the table; a liar can't fill the memory
+	membersMax       = 1000 // limits the member table, so that a malicious peer cannot exhaust memory
 )
 
-// Errors of Start, SetMeta and Leave.
+// Errors returned by Start, SetMeta and Leave.
 var (
-	// ErrBadConfig is returned for a Config that can't be started.
+	// ErrBadConfig is returned for an invalid name or address.
 	ErrBadConfig = errors.New("gossip: bad configuration")
 	// errClosed is returned after Close.
 	errClosed = errors.New("gossip: closed")
 )
 
-// Config is what a member is started with.
+// Config holds the settings for Start.
 type Config struct {
 	Name string   // unique in the cluster
 	Port *Port    // from Listen
-	Join []string // service addresses of any members; names are resolved at each try
-	// Packets seals what is sent, nil: everything goes in the clear. With Open packets
-	// in the clear are sent and taken too, while a cluster gets its key.
+	Join []string // service addresses of other members; host names are resolved on every attempt
+	// Packets encrypts and authenticates packets; if it is nil, they are sent in plaintext.
+	// Open additionally sends and accepts plaintext packets, while a cluster is migrating
+	// to a key.
 	Packets *secure.Packets
 	Open    bool
-	// Dial connects to the service port of a member; nil: TCP. What it returns is for
-	// the preamble.
+	// Dial connects to a member's service port; nil means plain TCP. The preamble is
+	// written to the connection it returns.
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
-	Meta   Meta // what this member says of itself; an empty Addr is filled in
+	Meta   Meta // this member's metadata; an empty Addr defaults to the advertised address
 	Logger *slog.Logger
-	// OnChange is called from a goroutine of its own after members or what they
-	// say have changed, once for all changes since it was called last.
+	// OnChange is called on a dedicated goroutine after the members or their metadata have
+	// changed. One call may cover several changes.
 	OnChange func()
 
 	// resolve, if set, replaces DNS in tests.
 	resolve func(ctx context.Context, addr string) ([]netip.AddrPort, error)
 }
 
-// Member is what gossip knows of one member.
+// Member is a node known through gossip.
 type Member struct {
 	Name       string
 	Meta       Meta
-	Alive      bool   // has not left, and answers
+	Alive      bool   // responsive, and has not left
 	gossipAddr string // ip:port
 }
 
-// Host is where its packets come from.
+// Host returns the IP address that the member uses for gossip.
 func (m Member) Host() string {
 	host, _, _ := net.SplitHostPort(m.gossipAddr)
 	return host
 }
 
-// Gossip is a running member.
+// Gossip is the local node's gossip instance.
 type Gossip struct {
 	name      string
 	advertise netip.AddrPort
@@ -93,17 +94,17 @@ type Gossip struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
-	changed chan struct{} // a change waits for OnChange
-	publish chan struct{} // this node's metadata waits to be broadcast
+	changed chan struct{} // signals that OnChange is due
+	publish chan struct{} // signals that this node's metadata must be broadcast
 
 	mu      sync.Mutex
 	meta    Meta
 	encoded []byte
-	members map[string]Member // by name, without this one
+	members map[string]Member // the other members, by name
 	closed  bool
 }
 
-// Start begins to gossip. It takes cfg.Port over unless it fails.
+// Start starts gossiping. On success it takes ownership of cfg.Port.
 func Start(cfg Config) (*Gossip, error) {
 	if cfg.Name == "" || len(cfg.Name) > NameBytesMax || !printable(cfg.Name) {
 		return nil, fmt.Errorf("%w: name %q: want 1 to %d printable characters", ErrBadConfig, cfg.Name, NameBytesMax)
@@ -155,7 +156,7 @@ func Start(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// settings is memberlist's configuration.
+// settings returns the memberlist configuration.
 func (g *Gossip) settings() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.name
@@ -177,7 +178,7 @@ func (g *Gossip) settings() *memberlist.Config {
 	return c
 }
 
-// notify calls OnChange.
+// notify calls OnChange after changes, until Close.
 func (g *Gossip) notify() {
 	for {
 		select {
@@ -191,7 +192,7 @@ func (g *Gossip) notify() {
 	}
 }
 
-// signal wakes the goroutine that waits at c, or will.
+// signal sends on c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -199,14 +200,14 @@ func signal(c chan struct{}) {
 	}
 }
 
-// broadcast tells the others what SetMeta changed. It is the only caller of
-// UpdateNode, which must not run twice at once.
+// broadcast publishes the changes made by SetMeta. It is the only caller of UpdateNode,
+// which must not run concurrently.
 func (g *Gossip) broadcast() {
 	for {
 		select {
 		case <-g.publish:
-			// A timeout means that nobody has heard it yet; memberlist keeps
-			// it queued and push/pull repeats it.
+			// A timeout only means that no member has received the update yet. It stays
+			// queued, and push/pull also delivers it.
 			_ = g.list.UpdateNode(broadcastTimeout)
 		case <-g.ctx.Done():
 			return
@@ -214,8 +215,8 @@ func (g *Gossip) broadcast() {
 	}
 }
 
-// SetMeta changes what this member says of itself and returns before others
-// have heard it. An empty Addr keeps the present one.
+// SetMeta updates this member's metadata and broadcasts it asynchronously. An empty Addr
+// keeps the current one.
 func (g *Gossip) SetMeta(m Meta) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -234,19 +235,19 @@ func (g *Gossip) SetMeta(m Meta) error {
 	}
 	g.meta, g.encoded = m, encoded
 	signal(g.publish)
-	signal(g.changed) // which members count depends on this node's cluster
+	signal(g.changed) // Members filters by this node's cluster
 	return nil
 }
 
-// Meta is what this member says of itself.
+// Meta returns this member's metadata.
 func (g *Gossip) Meta() Meta {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.meta
 }
 
-// Members returns this member and the others that were seen, those that are
-// gone included, sorted by ID and name. Members of another cluster are left out.
+// Members returns all known members, including this one and dead ones, sorted by ID and
+// name. It omits members of other clusters.
 func (g *Gossip) Members() []Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -260,12 +261,13 @@ func (g *Gossip) Members() []Member {
 	return list
 }
 
-// HandleStream takes over a connection to the service port whose preamble had
-// wire.RoleGossip. Nothing behind the preamble may have been read from it.
+// HandleStream takes ownership of a connection whose preamble had wire.RoleGossip. The
+// caller must not have read past the preamble.
 func (g *Gossip) HandleStream(conn net.Conn) { g.transport.handleStream(conn) }
 
-// Leave tells the others that this member goes, so that they need not find out.
-// It waits until one has heard it, or timeout. It must not run beside Close.
+// Leave announces that this member is leaving, so that the others need not detect a
+// failure. It waits until the announcement has been sent or the timeout expires. It must
+// not be called concurrently with Close.
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.mu.Lock()
 	closed := g.closed
@@ -279,8 +281,8 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 	return nil
 }
 
-// Close ends gossiping; without Leave before it the others notice after a while.
-// It must not be called from OnChange.
+// Close stops gossiping. Unless Leave was called first, the other members detect this as a
+// failure. It must not be called from OnChange.
 func (g *Gossip) Close() error {
 	g.mu.Lock()
 	if g.closed {

@@ -15,15 +15,15 @@ import (
 const (
 	seekWaitMin = 250 * time.Millisecond
 	seekWaitMax = 10 * time.Second
-	// seekAfter is when addresses that are all members are looked at again.
+	// seekAfter is the interval between checks while all join addresses are live members.
 	seekAfter = 2 * time.Second
-	// joinAddrsMax bounds what one name to join may resolve to.
+	// joinAddrsMax is the maximum number of addresses used for one host name.
 	joinAddrsMax  = 32
 	lookupTimeout = 5 * time.Second
 )
 
-// seek contacts the addresses in join that are no alive member's, for ever: two
-// halves of a cluster that lost sight of each other for long meet again only so.
+// seek keeps contacting the join addresses that do not belong to a live member. It runs
+// until Close, because nothing else reunites a cluster after a long partition.
 func (g *Gossip) seek(join []string) {
 	if len(join) == 0 {
 		return
@@ -31,7 +31,7 @@ func (g *Gossip) seek(join []string) {
 	wait := seekWaitMin
 	for {
 		missing := g.missing(join)
-		var contacts sync.WaitGroup // in parallel: an address that is down takes seconds
+		var contacts sync.WaitGroup // in parallel, since an unreachable address takes seconds to fail
 		for _, addr := range missing {
 			contacts.Go(func() { g.contact(addr) })
 		}
@@ -50,8 +50,7 @@ func (g *Gossip) seek(join []string) {
 	}
 }
 
-// missing returns the addresses to join, resolved, that belong neither to this
-// member nor to an alive one.
+// missing resolves the join addresses and returns those that belong to no live member.
 func (g *Gossip) missing(join []string) []string {
 	known := map[string]bool{g.advertise.String(): true, g.transport.conn.LocalAddr().String(): true}
 	for _, m := range g.Members() {
@@ -75,9 +74,9 @@ func (g *Gossip) missing(join []string) []string {
 	return missing
 }
 
-// unknownAddrs selects the addresses of one name that are worth contacting. Knowing some of
-// them is not enough: the others may be the far side of a partition. But once members were
-// found in one IP family, addresses of the other are taken for the same hosts again.
+// unknownAddrs selects which addresses of one host name to contact. Knowing some of them is
+// not enough: the others may be on the far side of a partition. But once members have been
+// found in one IP family, addresses in the other are assumed to be the same hosts.
 func unknownAddrs(addrs []netip.AddrPort, known map[string]bool, alone bool) (unknown []string) {
 	familyKnown := map[bool]bool{}
 	for _, a := range addrs {
@@ -93,7 +92,7 @@ func unknownAddrs(addrs []netip.AddrPort, known map[string]bool, alone bool) (un
 	return unknown
 }
 
-// alone tells whether no other member is alive.
+// alone reports whether no other member is alive.
 func (g *Gossip) alone() bool {
 	for _, m := range g.Members() {
 		if m.Alive && m.Name != g.name {
@@ -103,20 +102,20 @@ func (g *Gossip) alone() bool {
 	return true
 }
 
-// contact exchanges what both sides know with the member at addr.
+// contact exchanges state with the member at addr.
 func (g *Gossip) contact(addr string) {
 	if addr == g.advertise.String() {
 		return
 	}
 	if _, err := g.list.Join([]string{addr}); err != nil && g.ctx.Err() == nil {
 		if one := errors.Unwrap(err); one != nil {
-			err = one // memberlist gives a list of one, laid out over several lines
+			err = one // memberlist wraps it in a multi-line error list
 		}
 		g.log.say(slog.LevelInfo, "cannot reach join address; retrying", "addr", addr, "err", err)
 	}
 }
 
-// resolve looks up host:port. An address resolves to itself.
+// resolve looks up host:port. An IP address resolves to itself.
 func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
 	if ap, err := netip.ParseAddrPort(addr); err == nil {
 		return []netip.AddrPort{unmap(ap)}, nil

@@ -13,51 +13,51 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Limits of what a member says of itself. With every part at its limit the
-// encoding stays under memberlist's 512 bytes (meta_test.go holds it there).
+// Limits on Meta. Even with every field at its limit, the encoding fits in memberlist's 512
+// bytes, which meta_test.go verifies.
 const (
 	metaBytesMax  = memberlist.MetaMaxSize
 	AddrBytesMax  = 200
 	NameBytesMax  = 64
 	buildBytesMax = 64
 	roleBytesMax  = 16
-	// ExpectMax bounds a founding set; more voters make a slow cluster.
+	// ExpectMax is the maximum number of initial voters. More would slow the cluster down.
 	ExpectMax = 9
 	paceMsMax = 1 << 30
 )
 
-// metaVersion is the first value of an encoded Meta. A reader takes the values
-// it knows of the same version and skips those behind them.
+// metaVersion is the first element of an encoded Meta. Within a version, readers skip
+// trailing elements that they do not know.
 const metaVersion = 1
 
 const metaValues = 14
 
-// hashBytes is the size of a cluster id, a view and a promise before hex.
+// hashBytes is the size of a cluster ID, view or promise before hex encoding.
 const hashBytes = 16
 
-// errBadMeta is returned for metadata that does not decode or is out of bounds.
+// errBadMeta is returned for metadata that is malformed or exceeds a limit.
 var errBadMeta = errors.New("gossip: bad metadata")
 
-// Meta is what a member says of itself.
+// Meta is the metadata that a member publishes about itself.
 type Meta struct {
 	ID      raft.ID
 	Cluster string // 32 hex digits; empty while the member has no cluster
-	Addr    string // service address that others use
-	Expect  int    // size of the founding set it waits for; 0: it does not found
-	// Generation, View and Promise are Bootstrap's. A member keeps publishing
-	// its Promise and Generation after it has founded or joined.
+	Addr    string // advertised service address
+	Expect  int    // number of nodes to bootstrap with; 0 if it only joins
+	// Generation, View and Promise are managed by Bootstrap. A member keeps publishing its
+	// Promise and Generation after it has bootstrapped or joined a cluster.
 	Generation uint32
 	View       string // 32 hex digits or empty
 	Promise    string // 32 hex digits or empty
 	Observer   bool   // never votes
-	HasData    bool   // has a log or a snapshot: it neither founds nor joins afresh
-	Full       bool   // its disk has no space for the log: it should not lead
+	HasData    bool   // has a log or snapshot, so it neither bootstraps nor joins as a new member
+	Full       bool   // has no disk space for its log, so it should not be leader
 	Build      string
-	Role       string // leader, follower, ...: a hint for people
+	Role       string // "leader", "follower" and so on; for display only
 	Term       uint64
-	Leader     string // name of the leader that it knows: a hint
-	// SaveTime is how long its disk takes for a save, in whole milliseconds: a leader
-	// that is much slower hands over.
+	Leader     string // name of the leader as this member sees it; only a hint
+	// SaveTime is the member's disk write latency, in whole milliseconds. A leader that is
+	// much slower than the others transfers leadership.
 	SaveTime time.Duration
 }
 
@@ -67,7 +67,7 @@ const (
 	flagFull     = 1 << 2
 )
 
-// encode returns the msgpack array that gossip carries.
+// encode returns m as a msgpack array.
 func (m Meta) encode() ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
@@ -97,8 +97,8 @@ func (m Meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta reads what encode wrote. It returns errBadMeta for anything that
-// encode would not have written, except for values behind those it knows.
+// decodeMeta is the inverse of encode. It ignores unknown trailing elements and returns
+// errBadMeta for anything else that encode would reject.
 func decodeMeta(b []byte) (Meta, error) {
 	m, err := readMeta(b)
 	if err == nil {
@@ -141,7 +141,7 @@ func readMeta(b []byte) (Meta, error) {
 
 func readHash(r *codec.Reader) string { return hex.EncodeToString(r.Bytes()) }
 
-// check returns errBadMeta if a part is out of bounds.
+// check returns errBadMeta if a field is invalid.
 func (m Meta) check() error {
 	for _, s := range []struct {
 		what, value string
@@ -179,7 +179,8 @@ func (m Meta) check() error {
 	return nil
 }
 
-// printable keeps terminal escapes and line ends out of logs and tables.
+// printable reports whether s is printable ASCII. The check keeps terminal escapes and
+// newlines out of logs and tables.
 func printable(s string) bool {
 	for _, c := range []byte(s) {
 		if c < ' ' || c > '~' {
@@ -190,6 +191,6 @@ func printable(s string) bool {
 }
 
 func appendHash(b []byte, h string) []byte {
-	raw, _ := hex.DecodeString(h) // checked before
+	raw, _ := hex.DecodeString(h) // validated by check
 	return codec.AppendBytes(b, raw)
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// ErrNoAnswer is returned by Ping when no packet came back.
+// ErrNoAnswer is returned by Ping when no response arrives.
 var ErrNoAnswer = errors.New("gossip: no response")
 
-// Ping sends one packet to the member of this name at an address and waits for
-// the answer, from a port of the system's choice and without becoming a member.
-// A member that runs with another key does not answer.
+// Ping probes the named member at addr and returns the round-trip time. It uses an
+// ephemeral port and does not join the cluster. A member with a different key does not
+// respond.
 func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time.Duration) (time.Duration, error) {
 	to, err := net.ResolveUDPAddr("udp", addr)
 	if err != nil {
@@ -39,7 +39,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 	c.Transport = newTransport(port, sealed, false, func(netip.Addr) {})
 	c.BindPort, c.AdvertisePort = int(port.advertise.Port()), int(port.advertise.Port())
 	c.ProbeTimeout = timeout
-	c.ProbeInterval = 2 * timeout // how long memberlist waits for the answer
+	c.ProbeInterval = 2 * timeout // how long memberlist waits for the response
 	c.GossipInterval, c.PushPullInterval = 0, 0
 	c.UDPBufferSize = 0 // no room to piggyback its own announcement, which the member would reject and log
 	c.Logger = log.New(io.Discard, "", 0)
@@ -48,7 +48,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 		_ = port.Close()
 		return 0, fmt.Errorf("gossip: %w", err)
 	}
-	defer list.Shutdown() //nolint:errcheck // nothing is left to do about it
+	defer list.Shutdown()
 	type answer struct {
 		trip time.Duration
 		err  error
@@ -64,16 +64,17 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 		if errors.As(a.err, &none) {
 			return 0, ErrNoAnswer
 		}
-		// memberlist counts from when the packet is sent: the answer may have come by then.
+		// memberlist starts timing after the send, so a fast response can give a negative
+		// time.
 		return max(a.trip, 0), a.err
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
 }
 
-// towards opens a port whose address is the one that the other side can answer.
+// towards opens an ephemeral port on the local address that routes to the destination.
 func towards(to *net.UDPAddr) (*Port, error) {
-	probe, err := net.DialUDP("udp", nil, to) // sends nothing: asks for the route
+	probe, err := net.DialUDP("udp", nil, to) // sends nothing; only looks up the route
 	if err != nil {
 		return nil, fmt.Errorf("gossip: no route to %s: %w", to, err)
 	}

@@ -18,21 +18,23 @@ import (
 )
 
 const (
-	// packetBytesMax is the largest UDP payload there is.
+	// packetBytesMax is the maximum size of a UDP packet.
 	packetBytesMax = 65535
-	// packetReadBufferBytes is what the kernel is asked to hold while this
-	// process is busy, so that probes survive a burst of calls.
+	// packetReadBufferBytes is the socket's receive buffer size. It is large so that probes
+	// are not dropped while the process is busy with a burst of requests.
 	packetReadBufferBytes = 1 << 20
-	// streamsMax bounds the streams of others that are handled at once: each
-	// costs a goroutine and up to a push/pull of memory.
+	// streamsMax limits concurrent incoming streams. Each costs a goroutine and the memory
+	// for a full state sync.
 	streamsMax = 32
-	// unheardAfter is how long a member whose packets can't be opened is given.
+	// unheardAfter is how long a host must have sent no valid packet before its
+	// undecryptable packets are logged.
 	unheardAfter = 10 * time.Second
-	// shunMax is how long an address is shunned at most: long enough for every member to probe it.
+	// shunMax is the maximum time an address is blocked: long enough for every member to
+	// probe it.
 	shunMax = 30 * time.Second
 )
 
-// ErrPortInUse is returned when the UDP port is taken.
+// ErrPortInUse is returned by Listen when the UDP port is already in use.
 var ErrPortInUse = errors.New("gossip: UDP port is in use")
 
 // transport lets memberlist share the service port: packets go through a UDP
@@ -42,30 +44,29 @@ type transport struct {
 	conn      *net.UDPConn
 	advertise netip.AddrPort
 
-	ctx     context.Context // ends dials that are under way at Shutdown
+	ctx     context.Context // cancelled by Shutdown to abort dials in progress
 	cancel  context.CancelFunc
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	slots   chan struct{} // one taken per stream that is handled
+	slots   chan struct{} // semaphore for incoming streams
 	reader  sync.WaitGroup
-	shunned sync.Map // members' addresses to which nothing is sent, each until a time.Time
+	shunned sync.Map // blocked addresses, each mapped to the time.Time when the block expires
 
-	sealed *secure.Packets // nil: packets are in the clear
-	open   bool            // packets in the clear are sent and taken too
+	sealed *secure.Packets // nil if packets are not encrypted
+	open   bool            // also send and accept plaintext packets
 	refuse func(from netip.Addr)
 	dial   func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// Port is the UDP socket of a member that is yet to be started, with the address
-// that others send to.
+// Port is a bound UDP socket and its advertised address, ready to be passed to Start.
 type Port struct {
 	conn      *net.UDPConn
 	advertise netip.AddrPort
 }
 
-// Listen takes what Start could be refused: the UDP port of bind, and the address
-// that advertise, or else bind, stands for. It returns ErrPortInUse when the port
-// is taken.
+// Listen binds the UDP port of bind and resolves the advertised address, which defaults to
+// bind. It is separate from Start so that these steps can fail early. It returns
+// ErrPortInUse if the port is already in use.
 func Listen(bind, advertise string) (*Port, error) {
 	others, err := resolveAdvertise(bind, advertise)
 	if err != nil {
@@ -85,10 +86,10 @@ func Listen(bind, advertise string) (*Port, error) {
 	return &Port{conn, others}, nil
 }
 
-// Close gives the port back; Gossip.Close does that for a member that was started.
+// Close releases the port. After a successful Start, use Gossip.Close instead.
 func (p *Port) Close() error { return p.conn.Close() }
 
-// newTransport takes a port over. refuse hears of packets that no key fits.
+// newTransport takes ownership of p. It calls refuse for packets that no key can decrypt.
 func newTransport(p *Port, sealed *secure.Packets, open bool, refuse func(from netip.Addr)) *transport {
 	_ = p.conn.SetReadBuffer(packetReadBufferBytes) // the kernel's default works too
 	t := &transport{
@@ -107,22 +108,23 @@ func newTransport(p *Port, sealed *secure.Packets, open bool, refuse func(from n
 	return t
 }
 
-// read hands packets to memberlist until the socket is closed.
+// read passes packets to memberlist until the socket is closed.
 func (t *transport) read() {
 	buf := make([]byte, packetBytesMax)
-	heard := map[netip.Addr]time.Time{} // whose packets could be opened, and when last
+	heard := map[netip.Addr]time.Time{} // time of each host's last valid packet
 	for {
 		n, from, err := t.conn.ReadFromUDPAddrPort(buf)
 		if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil || n == 0 {
-			continue // an ICMP answer to an earlier packet, or an empty one
+			continue // an ICMP error for an earlier packet, or an empty packet
 		}
 		packet, ok := t.unseal(buf[:n])
 		now := time.Now()
 		if !ok {
-			// While keys are replaced each packet comes under both, and one may be unknown.
+			// During key rotation each packet is sent under both keys, and one may be
+			// unknown here.
 			if now.Sub(heard[from.Addr()]) > unheardAfter {
 				t.refuse(from.Addr())
 			}
@@ -141,7 +143,7 @@ func (t *transport) read() {
 	}
 }
 
-// unseal returns a copy of what was sent.
+// unseal returns a copy of a packet's plaintext.
 func (t *transport) unseal(b []byte) (packet []byte, ok bool) {
 	if t.sealed != nil {
 		if packet, ok := t.sealed.Open(b); ok || !t.open {
@@ -151,12 +153,12 @@ func (t *transport) unseal(b []byte) (packet []byte, ok bool) {
 	return bytes.Clone(b), true
 }
 
-// handleStream gives an accepted connection to memberlist, which closes it.
+// handleStream passes an accepted connection to memberlist, which closes it.
 func (t *transport) handleStream(conn net.Conn) {
 	select {
 	case t.slots <- struct{}{}:
 	default:
-		_ = conn.Close() // the other side tries again at its next round
+		_ = conn.Close() // the peer retries in its next round
 		return
 	}
 	c := &stream{Conn: conn, release: func() { <-t.slots }}
@@ -167,7 +169,7 @@ func (t *transport) handleStream(conn net.Conn) {
 	}
 }
 
-// stream frees its slot when it is closed.
+// stream is a connection that releases its slot when closed.
 type stream struct {
 	net.Conn
 	once    sync.Once

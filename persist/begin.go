@@ -7,18 +7,18 @@ import (
 	"syscall"
 )
 
-// segmentOverhead bounds what the head of a segment and its first record take.
+// segmentOverhead is the maximum size of a segment's header and first record.
 const segmentOverhead = segmentHeadBytes + recordHeadBytes + 72
 
-// begin makes the segment that l writes to from now on, of at least head.size
-// bytes; m is where the log is. Its file has its full size, its head and its first
-// record before it gets its name, so a segment that is there is whole.
+// begin creates a segment of at least head.size bytes and makes it the active one; m is the
+// current state of the log. The file gets its full size, header and first record before it
+// is renamed into place, so any segment that exists is complete.
 func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	final := segmentName(head.number)
 	name, size := d.takeSpare(head.size)
 	if name == "" {
 		if err := d.Space(); err != nil {
-			return err // Reserve tries again: each try may write a segment of zeros
+			return err // leave retries to Reserve: each may write a whole segment of zeros
 		}
 		name, size = final+tmpSuffix, head.size
 		if err := spaceError(d.makeZeroed(name, size)); err != nil {
@@ -30,7 +30,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	}
 	f, err := d.fs.Open(d.file(name))
 	if name == spareName && inUse(err) {
-		return d.begin(l, head, m) // with a new file, as the spare is taken
+		return d.begin(l, head, m) // retry with a new file; the spare has been consumed
 	}
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 		err = d.fs.Rename(d.file(name), d.file(final))
 	}
 	if name == spareName && inUse(err) {
-		return d.begin(l, wanted, m) // as above; Load removes what was written to the spare
+		return d.begin(l, wanted, m) // as above; Load removes the partly written spare
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -68,8 +68,8 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	return nil
 }
 
-// encodeStart returns the head of a segment and its first record, and the head
-// sum of the latter.
+// encodeStart returns a segment's header and first record, and that record's header
+// checksum.
 func encodeStart(head segmentHead, m mark) (b []byte, prev uint32) {
 	b = head.append(make([]byte, 0, segmentOverhead))
 	headSum := crc32.Checksum(b[:segmentHeadBytes-4], castagnoli)
@@ -78,8 +78,8 @@ func encodeStart(head segmentHead, m mark) (b []byte, prev uint32) {
 	return append(b, first...), prev
 }
 
-// takeSpare returns the name and size of the prepared segment if it has at least
-// size bytes; else the name is empty.
+// takeSpare claims the preallocated segment and returns its name and size. The name is
+// empty if there is none of at least size bytes.
 func (d *Dir) takeSpare(size int64) (name string, got int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -90,10 +90,10 @@ func (d *Dir) takeSpare(size int64) (name string, got int64) {
 	return spareName, got
 }
 
-// prepareAhead has a segment zeroed on another goroutine, if there is none to
-// use: so a full disk is noticed before a record finds no space. size is that of
-// the present segment. After a try that found no space the next one is Reserve's,
-// which says again.
+// prepareAhead preallocates a spare segment in the background if there is none, so that a
+// full disk is noticed before a record needs the space. size is the size of the active
+// segment. After a failure for lack of space, it retries only if again is set, as Reserve
+// does.
 func (d *Dir) prepareAhead(size int64, again bool) {
 	if d.opt.Go == nil && !again {
 		return
@@ -119,7 +119,7 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 	}
 }
 
-// prepare makes a spare segment.
+// prepare creates the spare segment.
 func (d *Dir) prepare(size int64) {
 	err := d.makeZeroed(spareName+tmpSuffix, size)
 	if err == nil {
@@ -136,14 +136,14 @@ func (d *Dir) prepare(size int64) {
 		d.spareBytes, d.full = size, nil
 	case errors.Is(err, ErrNoSpace):
 		d.full = err
-	} // any other error the log will meet itself, when it needs the segment
+	} // other errors will recur, and be reported, when the log needs the segment
 }
 
-// makeZeroed makes a file of zeros that are on disk, not only allocated: a sync
-// of data written over them then has no metadata to write.
+// makeZeroed creates a file of zeros. They are written rather than just allocated, so that
+// later syncs of the file have no metadata to update.
 func (d *Dir) makeZeroed(name string, size int64) error {
 	return d.withSpace(size, func() error {
-		// A disk that is all but full is not filled up by trying.
+		// Check first, so that a failing attempt does not fill a nearly full disk.
 		free, err := d.fs.Free(d.path)
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 			return fmt.Errorf("%s needs %d bytes, but only %d are free: %w", name, size, free, syscall.ENOSPC)
 		}
 		if err := d.createFile(name, func(f File) error { return zero(f, 0, size) }); err != nil {
-			// Best effort: Load removes what is left half made.
+			// Best effort: Load removes leftover temporary files.
 			_ = d.fs.Remove(d.file(name))
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -160,7 +160,7 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 	})
 }
 
-// zero writes zeros from one offset to another.
+// zero fills the range [from, to) with zeros.
 func zero(f File, from, to int64) error {
 	b := make([]byte, min(zeroBytes, to-from))
 	for at := from; at < to; at += int64(len(b)) {

@@ -18,48 +18,47 @@ const (
 	defaultSegmentBytes = 64 << 20
 	segmentBytesMin     = 4096
 	segmentBytesMax     = 1 << 30
-	// firstSegmentBytes keeps a new directory from starting with a long write of
-	// zeros; each segment is segmentGrowth times the one before, up to
+	// firstSegmentBytes is small so that a new directory does not start with a long write
+	// of zeros. Each segment is segmentGrowth times the size of the previous one, up to
 	// Options.SegmentBytes.
 	firstSegmentBytes = 1 << 20
 	segmentGrowth     = 4
-	// saveBytesMax bounds one Save, and so one record.
+	// saveBytesMax is the maximum size of a Save, which also bounds a record.
 	saveBytesMax = 512 << 20
-	// recordBytesTarget is the payload from which on the next Save begins another
-	// record, in the same write: a damaged record then costs no more than needed.
+	// recordBytesTarget is the payload size at which the next Save starts a new record
+	// within the same write. It limits the data lost with one corrupt record.
 	recordBytesTarget = 1 << 20
-	// keepBufferBytes is how large a write buffer may be to be used again.
+	// keepBufferBytes is the size of the largest write buffer that is reused.
 	keepBufferBytes = 8 << 20
-	// zeroBytes is how much is zeroed by one write.
+	// zeroBytes is the size of each write when zeroing a file.
 	zeroBytes = 256 << 10
-	// sectorBytes is what a disk writes whole or not at all, and the unit in which a
-	// crash of a MemFS keeps or loses unsynced writes.
+	// sectorBytes is the unit that a disk writes atomically, and in which MemFS.Crash keeps
+	// or loses unsynced writes.
 	sectorBytes = 512
-	// snapshotsKept is how many snapshots stay: the newest may turn out to be damaged.
-	// Others stay while they are sent.
+	// snapshotsKept is the number of snapshots retained, in case the newest turns out to be
+	// corrupt. Older ones are kept only while they are being sent.
 	snapshotsKept = 2
 )
 
-// Options say how a directory is used. The zero value is good but for Sync.
+// Options configures a Dir. The zero value is usable but does not sync the log.
 type Options struct {
 	// FS is the file system; nil means OSFS().
 	FS FS
-	// SegmentBytes is the size of a log segment, 64 MiB if 0. The first segments
-	// are smaller, and one with a large Save is larger.
+	// SegmentBytes is the size of a log segment; 0 means 64 MiB. The first segments are
+	// smaller, and one that holds a large Save is larger.
 	SegmentBytes int64
-	// Sync makes Sync sync. Without it nothing waits for the disk: the end of the
-	// process loses nothing, that of the machine what it likes, and Load then
-	// returns what is left up to the first gap.
+	// Sync makes Dir.Sync call fsync. Without it, a process crash loses nothing, but a host
+	// crash may lose any unsynced data; Load then returns the log up to the first gap.
 	Sync bool
-	// Go, if not nil, runs f on another goroutine: segments are then prepared
-	// ahead of need. If nil they are prepared when needed, by the caller of Sync
-	// or Flush. Close waits for what Go runs.
+	// Go, if not nil, runs f on another goroutine, and is used to preallocate segments in
+	// the background. If it is nil, Sync and Flush create segments on demand. Close waits
+	// for these goroutines.
 	Go func(f func())
-	// History keeps what Compact and new snapshots give up.
+	// History sets the retention of segments and snapshots that are no longer needed.
 	History History
-	// Rewrite, if not nil, is called by Restore and Recover with the content of the
-	// snapshot, nil if there is none, and the entries after it. The new directory then
-	// has one snapshot instead: at the index returned, with the content that write writes.
+	// Rewrite, if not nil, is called by Restore and Recover with the snapshot's content
+	// (nil if there is none) and the entries after it. Instead of these, the new directory
+	// gets a single snapshot at the returned index, whose content is produced by write.
 	Rewrite func(snapshot io.Reader, entries []raft.Entry) (index raft.Index, write func(io.Writer) error, err error)
 }
 
@@ -78,7 +77,7 @@ func roundUp(n int64) int64 {
 	return (n + segmentRoundBytes - 1) / segmentRoundBytes * segmentRoundBytes
 }
 
-// Dir is an open data directory. See the package doc for who may call what.
+// Dir is an open data directory. See the package documentation for the concurrency rules.
 type Dir struct {
 	path string
 	fs   FS
@@ -86,36 +85,36 @@ type Dir struct {
 	lock io.Closer
 
 	identity Identity
-	begun    bool // the log was begun: its absence is a loss
+	begun    bool // the log has been created, so a missing log means data loss
 	closed   bool
 	log      *log     // nil before Load
 	loaded   bool     // Load was called
-	notes    []string // of Load
+	notes    []string // returned by Load
 
 	background sync.WaitGroup
 
-	publishing sync.Mutex      // held while a snapshot gets its name and old ones go
-	broken     map[string]bool // names of snapshots that are not good
+	publishing sync.Mutex      // held while a snapshot is renamed into place and old ones are pruned
+	broken     map[string]bool // file names of corrupt snapshots
 
-	mu         sync.Mutex          // of what follows: the log and the snapshots have goroutines of their own
-	snapshots  []raft.SnapshotMeta // verified ones, ascending
-	older      raft.Index          // of the snapshot before the newest one; 0: there is none
-	sending    map[string]bool     // names of snapshots that ReadRaw read since the last one was published
+	mu         sync.Mutex          // guards the fields below, which log and snapshot goroutines share
+	snapshots  []raft.SnapshotMeta // verified snapshots, oldest first
+	older      raft.Index          // index of the second newest snapshot, or 0
+	sending    map[string]bool     // snapshots read by ReadRaw since the last one was published
 	tmpNext    int
-	spareBytes int64 // size of the prepared segment; 0: there is none
+	spareBytes int64 // size of the preallocated segment, or 0
 	preparing  bool
-	full       error  // why there was no space for another segment; nil: there was
+	full       error  // non-nil if there was no space for another segment
 	missing    error  // see CheckFiles
-	tight      bool   // something found no space since Reserve looked
-	tail       logEnd // of the log
+	tight      bool   // a write has run out of space since the last Reserve
+	tail       logEnd // end of the written log
 
-	trimming sync.Mutex      // held while the history is made smaller
-	heads    map[string]head // guarded by trimming: of the files that were there then
+	trimming sync.Mutex      // held while the history is trimmed
+	heads    map[string]head // cached file headers by name; guarded by trimming
 }
 
-// Open opens a data directory, which is made if need be, takes its lock and reads
-// its identity. The log is read by Load, which also removes what an interrupted
-// process left half made: opening another node's directory by mistake changes nothing.
+// Open opens a data directory, creating it if necessary, locks it and reads its identity.
+// Reading the log and removing temporary files are left to Load, so opening another node's
+// directory by mistake changes nothing.
 func Open(path string, o Options) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{path: filepath.Clean(path), fs: o.FS, opt: o, sending: map[string]bool{}}
@@ -144,8 +143,8 @@ func (d *Dir) open() error {
 	return d.readIdentity()
 }
 
-// tidy removes half-made files and a prepared segment, which may have been begun:
-// nothing refers to them.
+// tidy removes temporary files and the spare segment, which may be partly written. Nothing
+// refers to them.
 func (d *Dir) tidy(names []string) error {
 	for _, name := range names {
 		half := strings.HasSuffix(name, tmpSuffix)
@@ -162,7 +161,7 @@ func (d *Dir) tidy(names []string) error {
 	return nil
 }
 
-// file is the path of a file of the directory.
+// file returns the path of a file in the directory.
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
 func (d *Dir) note(format string, args ...any) {
@@ -171,10 +170,10 @@ func (d *Dir) note(format string, args ...any) {
 	}
 }
 
-// notesMax bounds the notes of Load.
+// notesMax limits the length of Recovered.Notes.
 const notesMax = 100
 
-// Close frees the directory. What was appended and not flushed is lost.
+// Close closes and unlocks the directory. Saves that have not been flushed are lost.
 func (d *Dir) Close() error {
 	if d.closed {
 		return nil
@@ -191,7 +190,7 @@ func (d *Dir) Close() error {
 	return err
 }
 
-// readFull reads len(p) bytes at off; fewer are io.ErrUnexpectedEOF.
+// readFull reads len(p) bytes at off. A short read returns io.ErrUnexpectedEOF.
 func readFull(f io.ReaderAt, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)
 	if n == len(p) {

@@ -1,74 +1,70 @@
-// Package persist keeps a member's data directory: its identity, the
-// write-ahead log and the snapshots. All I/O goes through the small FS
-// interface, so that a simulator can tear writes, lose unsynced data, fill the
-// disk and flip bits.
+// Package persist manages a member's data directory: its identity, write-ahead log and
+// snapshots. All I/O goes through the FS interface, so that a simulator can tear writes,
+// lose unsynced data, fill the disk and flip bits.
 //
-// # What it promises
+// # Guarantees
 //
-// What Sync returned nil for is found again by Load after a crash of the
-// process or the machine, byte for byte, or Load fails and says where the
-// damage is. A torn tail (the last write that was under way) is cut and
-// reported. Snapshots appear whole or not at all. Options.Sync is what makes
-// this hold for a crash of the machine; without it only the process may crash.
+// Once Sync has returned nil, Load either recovers the data byte for byte after a crash, or
+// fails and reports where the corruption is. A torn tail (an incomplete last write) is
+// truncated and reported. Snapshots appear atomically. These guarantees cover a host crash
+// only if Options.Sync is set; otherwise they cover a process crash.
 //
-// # What it asks of the caller
+// # Requirements
 //
-// Open, SetIdentity if there is no identity yet, Load, and then Append, Flush,
-// Sync and Compact by one goroutine at a time, which also writes, reads and
-// removes notes (small files of the caller's) and does Close. After an error of
-// a write or a sync of the log it is dead (ErrDead): the process stops and the
-// next Load decides what the disk holds. A failed fsync is never retried.
-// Snapshots are written, read and received on any goroutines, each writer or
-// reader by one at a time, and all are done before Close. An error there leaves
-// the log alive; the snapshot is given up.
+// Call Open, then SetIdentity if the directory has no identity, then Load. After that, one
+// goroutine at a time may call Append, Flush, Sync, Compact, Close and the methods for
+// notes (the caller's own small files). After a failed write or sync, the log returns
+// ErrDead: the process must stop, and the next Load determines what is on disk. A failed
+// fsync is never retried.
 //
-// A snapshot is durable (Finish has returned nil) before the Save that resets
-// the log to it is appended, and before Compact is called for what it covers.
+// Snapshots may be written, read and received on any goroutine, but each writer or reader
+// must be used by one at a time, and all must finish before Close. An error abandons the
+// snapshot and does not affect the log.
 //
-// # Torn or damaged
+// A snapshot must be durable (Finish has returned nil) before a Save resets the log to it,
+// and before Compact is called for the entries it covers.
 //
-// Every record of the log says up to which offset of its segment everything was
-// synced when it was written, and every segment whether everything before it
-// was. So when a record is not good, Load knows:
+// # Torn writes and corruption
 //
-//   - If a record or segment that was written later says that the place was
-//     synced before, stored data was lost: DamageError. Later records are looked
-//     for in all of the segment and count even if only their head is good.
-//   - Otherwise, if a part of it that a disk writes in one piece (a sector of 512
-//     bytes), or its end, is still zero as it was before, its write did not come
-//     to its end: the log is cut there, and Recovered.Torn says so. All that was
-//     written after it was under way at the same time, and is cut with it.
-//   - Otherwise all of it was written, and may have been acknowledged: DamageError.
+// Every record stores the offset up to which its segment had been synced when it was
+// written, and every segment stores whether all earlier segments had been synced. Load uses
+// these to classify an invalid record:
 //
-// For that the log lies in zeros, head and record end in a byte that is never
-// zero, and the head counts the sectors that are zeros by themselves.
+//   - If a later record or segment shows that the record had been synced, durable data was
+//     lost, and Load returns a DamageError. Load searches the whole segment for later
+//     records, and counts them even if only their header is valid.
+//   - Otherwise, if one of the record's 512-byte sectors or its last byte is still zero,
+//     the write did not complete. Load truncates the log there and sets Recovered.Torn. Any
+//     later records were in flight at the same time and are discarded too.
+//   - Otherwise the record was fully written and may have been acknowledged, so Load
+//     returns a DamageError.
 //
-// What can't be told apart is damage that makes zeros of a whole sector, or of
-// the end, of the very last record: it is cut like a torn write. If all its bytes
-// became zeros it looks like the end of the log and is not even reported. This is
-// for the other members to make good: the log is one copy of several.
+// This works because segments are zero-filled, every record and record header ends in a
+// non-zero byte, and the header counts the sectors that legitimately hold only zeros.
 //
-// A file that is shorter or longer than it was made is damage, a missing last
-// segment too, as the one before it says that it was there. Damage is never
-// repaired here: the member is replaced by a new one with an empty directory.
+// Corruption that zeroes a whole sector or the end of the very last record cannot be
+// distinguished from a torn write, and is truncated like one. If the whole record is
+// zeroed, it looks like the end of the log and is not reported at all. The other members'
+// copies of the log must make up for such a loss.
 //
-// # The log's files
+// A file whose size has changed is corrupt. A missing last segment is detected too, because
+// its predecessor records that it existed. This package never repairs corruption: replace
+// the member with a new one that has an empty directory.
 //
-// Segments are written to their full size with zeros before they are used, so that
-// a sync has no metadata to write. A record is good in one place only: its checksum
-// covers the node, the segment and the offset. The first segments are small, so that
-// a new directory is there at once; a Save that does not fit a segment gets one of its
-// own size. A Save is never divided. All Saves between two calls of Sync are one write
-// and, up to recordBytesTarget, one record.
+// # Log files
 //
-// The log reaches back to the older of the two snapshots that are kept, and to its
-// beginning while there is one: Load does without a newest one that is damaged. On a
-// full disk this part of it goes first.
+// Segments are filled with zeros before use, so that a sync has no metadata to write. A
+// record's checksum covers the node ID, segment and offset, so it is valid only at its own
+// location. The first segments are small, so that a new directory is ready quickly. A Save
+// is never split; one that does not fit a segment gets a larger segment. All Saves between
+// two calls to Sync share one write and, up to recordBytesTarget, one record. A crash
+// during Sync preserves a prefix of those Saves, each of them whole.
 //
-// After a crash while a Sync was under way, each Save of it is there or not; of
-// the Saves, a first part is there.
+// Two snapshots are kept, and the log extends back to the older one (or to its beginning
+// while there is only one), so Load can tolerate corruption of the newest. When the disk is
+// full, this part of the log is dropped first.
 //
-// It is assumed that a sector of 512 bytes is written whole or not at all, that a
-// write of bytes that are already there harms nothing else in the sector, and that a
-// rename is atomic. docs/FORMATS.md has the byte tables.
+// The package assumes that a 512-byte sector is written atomically, that rewriting existing
+// bytes does not harm the rest of their sector, and that renames are atomic. See
+// docs/FORMATS.md for the byte layouts.
 package persist

@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// ErrLocked is returned by Open, and by FS.Lock, when another Dir or process
-// holds the lock of the data directory.
+// ErrLocked is returned by Open and FS.Lock when another Dir or process has locked the data
+// directory.
 var ErrLocked = errors.New("locked by another process")
 
-// FS is all that this package asks of a file system. Paths are those of the
-// operating system. Errors can be told apart with errors.Is against fs.ErrNotExist,
-// fs.ErrExist and syscall.ENOSPC.
+// FS is the file system interface used by this package. Paths are native OS paths. Where
+// applicable, errors must match fs.ErrNotExist, fs.ErrExist or syscall.ENOSPC.
 type FS interface {
 	// MkdirAll creates a directory and its parents.
 	MkdirAll(path string) error
 	// Open opens a file for reading and writing.
 	Open(path string) (File, error)
-	// Create creates a file that must not exist, for reading and writing.
+	// Create creates a file for reading and writing. It fails if the file exists.
 	Create(path string) (File, error)
 	// Rename replaces newpath atomically.
 	Rename(oldpath, newpath string) error
@@ -27,13 +26,12 @@ type FS interface {
 	List(path string) ([]string, error)
 	// SyncDir makes creations, renames and removals in a directory durable.
 	SyncDir(path string) error
-	// ModTime is when a file was last written to.
+	// ModTime returns a file's modification time.
 	ModTime(path string) (time.Time, error)
-	// Free is how many bytes files below a directory may still grow by; -1 when
-	// that can't be told.
+	// Free returns the bytes available to files under a directory, or -1 if unknown.
 	Free(path string) (int64, error)
-	// Lock takes an exclusive lock on a file, created if need be, until the
-	// Closer is closed or the process ends. ErrLocked when another holds it.
+	// Lock locks a file exclusively, creating it if necessary, until the Closer is closed
+	// or the process exits. It returns ErrLocked if the lock is already held.
 	Lock(path string) (io.Closer, error)
 }
 
@@ -42,7 +40,7 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Sync makes written data, and the size, durable (fdatasync).
+	// Sync makes the file's data and size durable (fdatasync).
 	Sync() error
 	Truncate(size int64) error
 	Size() (int64, error)

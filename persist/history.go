@@ -12,27 +12,27 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// HistoryDir, in a data directory, has the segments and snapshots that the log does not need any more, as
-// they were. Nothing relies on them: it may be deleted at any time.
+// HistoryDir is the subdirectory that holds segments and snapshots that are no longer
+// needed, unmodified. Nothing depends on it, so it may be deleted at any time.
 const HistoryDir = "history"
 
-// History says how much is kept of what a compaction gives up. The zero value keeps
-// nothing. The oldest goes first, after each snapshot, and whenever the disk has no
-// space for the log or a snapshot.
+// History is the retention policy for HistoryDir. The zero value keeps nothing. The oldest
+// files are pruned after each snapshot, and whenever the log or a snapshot runs out of
+// space.
 type History struct {
-	Bytes int64         // of its files but one snapshot; 0: no bound
-	Age   time.Duration // that can be asked for; 0: no bound
+	Bytes int64         // maximum total size, not counting one snapshot; 0 means no limit
+	Age   time.Duration // how far back the history should reach; 0 means no limit
 }
 
-// giveUp takes a file out of the directory, into the history if there is one. What
-// can't be kept is removed: the history stops nobody.
+// giveUp retires a file by moving it into the history. It deletes the file if the history
+// is disabled or the move fails, so that the history never blocks the node.
 func (d *Dir) giveUp(name string) error {
 	if d.opt.History == (History{}) {
 		return d.remove(name)
 	}
 	to := d.file(filepath.Join(HistoryDir, name))
 	err := d.fs.Rename(d.file(name), to)
-	if errors.Is(err, fs.ErrNotExist) { // the directory is not there yet, or was deleted
+	if errors.Is(err, fs.ErrNotExist) { // the directory does not exist yet, or was deleted
 		if err = d.fs.MkdirAll(d.file(HistoryDir)); err == nil {
 			err = d.fs.Rename(d.file(name), to)
 		}
@@ -43,7 +43,7 @@ func (d *Dir) giveUp(name string) error {
 	return err
 }
 
-// remove deletes a file that is no longer needed, unless somebody else already has.
+// remove deletes a file, if it still exists.
 func (d *Dir) remove(name string) error {
 	if err := d.fs.Remove(d.file(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -51,17 +51,16 @@ func (d *Dir) remove(name string) error {
 	return nil
 }
 
-// part is a file of the history. A replay that can begin at the snapshot until, or behind
-// it, does not need it.
+// part is a file in the history. A replay that starts at or after the snapshot until does
+// not need it.
 type part struct {
 	name  string
 	size  int64
 	until raft.SnapshotMeta
 }
 
-// trimHistory chooses among the snapshots that came into the history, given by their
-// names, and keeps it within its bounds. It is called on the goroutine of a snapshot,
-// never on that of the log.
+// trimHistory thins out the newly retired snapshots named in fresh and enforces the
+// retention limits. It runs on a snapshot's goroutine, never on the log's.
 func (d *Dir) trimHistory(fresh []string) {
 	h := d.opt.History
 	if h == (History{}) {
@@ -71,21 +70,22 @@ func (d *Dir) trimHistory(fresh []string) {
 	defer d.trimming.Unlock()
 	p, names, err := d.history()
 	if err != nil {
-		return // the next snapshot tries again
+		return // retried after the next snapshot
 	}
 	d.thinHistory(p, names, fresh)
 	most := h.Bytes
 	if one := int64(d.newestSnapshot().Bytes); one < most {
-		most += one // where there is space for only one, all would go with it
+		most += one // otherwise a limit that fits only one snapshot would empty the history
 	}
 	d.shortenHistory(p, names, func(left int64, until time.Time) bool {
 		return h.Bytes > 0 && left > most || h.Age > 0 && !until.IsZero() && time.Since(until) > h.Age
 	})
 }
 
-// thinHistory removes fresh snapshots that are larger than the log from the last kept one
-// to them: to play that is less work than to keep them. But what lies between two is
-// removed as a whole, so that is a part of the bounds at most.
+// thinHistory removes each fresh snapshot that is larger than the log since the last
+// retained one, because replaying that log is cheaper than keeping the snapshot. The
+// history is pruned one snapshot interval at a time, so an interval is limited to a
+// fraction of the retention limits.
 func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	d.mu.Lock()
 	tail := d.tail
@@ -93,7 +93,7 @@ func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	h := d.opt.History
 	last, written := int64(0), time.Time{}
 	if !p.has(1) {
-		last = -apart // the history begins with its first snapshot
+		last = -apart // always keep the snapshot that the history starts with
 	}
 	p.Snapshots = slices.DeleteFunc(p.Snapshots, func(s raft.SnapshotMeta) bool {
 		name := snapshotName(s)
@@ -111,24 +111,24 @@ func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	})
 }
 
-// has tells whether the log has the entry at an index. If not, nothing leads to a snapshot
-// there: it came from another member or a backup, and the log goes on behind it.
+// has reports whether the log contains the entry at index. If not, a snapshot at that index
+// came from another member or a backup, and cannot be rebuilt by replay.
 func (p *Past) has(index raft.Index) (has bool) {
-	_ = p.Entries(index-1, func(e raft.Entry, _ bool) error { // what can't be read is not there
+	_ = p.Entries(index-1, func(e raft.Entry, _ bool) error { // an unreadable entry counts as missing
 		has = e.First() <= index
 		return fs.SkipAll
 	})
 	return has
 }
 
-// shortenHistory removes the oldest parts for as long as more says so of the bytes
-// that are left and of the time from which on the parts are not needed. It returns how
-// many bytes it removed, and why a part could not be.
+// shortenHistory removes the oldest parts while more returns true. more receives the bytes
+// left and the time of the snapshot that supersedes the next parts. The results are the
+// number of bytes removed and the first error.
 func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, until time.Time) bool) (removed int64, failed error) {
 	parts, bytes := p.parts(names)
 	for i, f := range parts {
 		if i == 0 || f.until.Index != parts[i-1].until.Index {
-			var at time.Time // of what lies before no snapshot: unknown
+			var at time.Time // zero if no snapshot supersedes the part
 			if f.until.Index > 0 {
 				at, _ = p.dir.fs.ModTime(d.file(snapshotName(f.until)))
 			}
@@ -145,8 +145,8 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 	return removed, failed
 }
 
-// withSpace runs write, and again for as long as it finds no space and the history has
-// parts to remove: the oldest ones, of at least so many bytes.
+// withSpace calls write. While that fails for lack of space, it removes at least the given
+// number of bytes from the history and retries, until nothing is left to remove.
 func (d *Dir) withSpace(bytes int64, write func() error) error {
 	for {
 		err := write()
@@ -167,13 +167,13 @@ func (d *Dir) withSpace(bytes int64, write func() error) error {
 	}
 }
 
-// shrinkHistory removes at least so many bytes of the history, if it has them.
+// shrinkHistory removes at least the given number of bytes from the history, if possible.
 func (d *Dir) shrinkHistory(bytes int64) (removed int64, failed error) {
 	d.trimming.Lock()
 	defer d.trimming.Unlock()
 	p, names, err := d.history()
 	if err != nil {
-		return 0, nil // there is none
+		return 0, nil // no history
 	}
 	all := int64(-1)
 	return d.shortenHistory(p, names, func(left int64, _ time.Time) bool {
@@ -182,10 +182,11 @@ func (d *Dir) shrinkHistory(bytes int64) (removed int64, failed error) {
 	})
 }
 
-// history reads what there is, and the names of what is in the history: of thousands of
-// files only the new ones. The caller holds trimming.
+// history returns a view of all log and snapshot files, and the names of those in the
+// history. Headers are cached, since there may be thousands of files. The caller must hold
+// d.trimming.
 func (d *Dir) history() (*Past, []string, error) {
-	all, err := d.fs.List(d.path) // files move from there into the history
+	all, err := d.fs.List(d.path) // list this first, since files move from here into the history
 	if err != nil {
 		return nil, nil, err
 	}
@@ -202,7 +203,7 @@ func (d *Dir) history() (*Past, []string, error) {
 	return p, names, nil
 }
 
-// parts are the files of the history, the oldest first, and how large they are.
+// parts returns the files in the history, oldest first, and their total size.
 func (p *Past) parts(names []string) (parts []part, bytes int64) {
 	add := func(name string, size int64, from int) {
 		if _, old := slices.BinarySearch(names, name); !old {
@@ -222,20 +223,20 @@ func (p *Past) parts(names []string) (parts []part, bytes int64) {
 		from, _ := slices.BinarySearchFunc(p.Snapshots, end, func(m raft.SnapshotMeta, i raft.Index) int { return cmp.Compare(m.Index, i) })
 		add(segmentName(s.number), s.size, from)
 	}
-	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.until.Index-1, b.until.Index-1) }) // 0 is the end
+	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.until.Index-1, b.until.Index-1) }) // 0 wraps around and sorts last
 	return parts, bytes
 }
 
-// logEnd is where the last segment ends.
+// logEnd is the last index and the write offset of the active segment.
 type logEnd struct {
 	index  raft.Index
 	offset int64
 }
 
-// apart is more than any log has: the distance of what no log connects.
+// apart is the distance assigned to a gap in the log. It exceeds the size of any log.
 const apart = 1 << 50
 
-// position is about how many bytes of log lie before an index.
+// position estimates the number of log bytes before index.
 func (p *Past) position(index raft.Index, end logEnd) (at int64) {
 	for i, s := range p.segments {
 		if i > 0 && s.number != p.segments[i-1].number+1 {

@@ -13,41 +13,40 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// IdentityFile is what a data directory has from its first start on.
+// IdentityFile is the name of the file that holds a data directory's Identity.
 const IdentityFile = "identity"
 
-// directoryVersion says how the log of a directory is to be run. One of another
-// version is refused: its entries would give another state.
+// directoryVersion identifies the semantics of a directory's log. Other versions are
+// rejected, because replaying their entries would produce a different state.
 //
 //	2  scripts are compiled by internal/lua/luacode
-//	3  commands name the login of their user, not only the name
+//	3  commands carry their user's login, not only the name
 const directoryVersion = 3
 
 const (
 	identityMagic = "SYNCSHID"
-	// identityBytesMax bounds the file that is read at Open.
+	// identityBytesMax is the maximum size of the identity file.
 	identityBytesMax = 4096
-	// nameBytesMax bounds Identity.Name.
+	// nameBytesMax is the maximum length of Identity.Name.
 	nameBytesMax = 255
-	// clusterHexLen is the length of a cluster's id.
+	// clusterHexLen is the length of a cluster ID in hex digits.
 	clusterHexLen = 32
 )
 
-// Identity says whose directory this is.
+// Identity identifies the node and cluster that own a data directory.
 type Identity struct {
-	// NodeID never changes once it is set: every record of the log is bound to it.
+	// NodeID never changes once set, because every log record's checksum depends on it.
 	NodeID raft.ID
 	Name   string
-	// Cluster is 32 hexadecimal digits, or empty until the member has learned it.
-	// It never changes once it is set.
+	// Cluster is the cluster ID as 32 hexadecimal digits, or empty until the member has
+	// learned it. It never changes once set.
 	Cluster string
-	// Version is that of the directory's format; SetIdentity ignores it.
+	// Version is the directory's format version. SetIdentity ignores it.
 	Version uint32
 }
 
-// Check returns ErrIdentity when the directory is not that of the node or the
-// cluster that is meant. What want leaves empty is not compared, nor is a
-// cluster that the directory does not know yet.
+// Check returns ErrIdentity if id does not match want. It ignores the empty fields of want,
+// and the cluster if id has none yet.
 func (id Identity) Check(want Identity) error {
 	switch {
 	case want.NodeID != 0 && id.NodeID != want.NodeID:
@@ -60,20 +59,19 @@ func (id Identity) Check(want Identity) error {
 	return nil
 }
 
-// Identity returns whose directory this is; all is zero before the first
-// SetIdentity.
+// Identity returns the directory's identity, which is zero before the first SetIdentity.
 func (d *Dir) Identity() Identity { return d.identity }
 
-// ReadIdentity returns the identity of a data directory without locking or changing it. It
-// is zero if the directory has none.
+// ReadIdentity returns the identity of a data directory without locking or modifying it.
+// The result is zero if the directory has none.
 func ReadIdentity(path string) (Identity, error) {
 	d := &Dir{path: path, fs: readOnly(OSFS())}
 	err := d.readIdentity()
 	return d.identity, err
 }
 
-// SetIdentity stores id, atomically and durably. A node id and a cluster that
-// are set can't be changed.
+// SetIdentity stores id atomically and durably. NodeID and Cluster cannot be changed once
+// set.
 func (d *Dir) SetIdentity(id Identity) error {
 	old := d.identity
 	switch {
@@ -97,9 +95,8 @@ func (d *Dir) SetIdentity(id Identity) error {
 	return d.writeIdentity(id, d.begun)
 }
 
-// writeIdentity stores id and whether the log was begun. The latter tells a
-// directory whose log is lost from one that never had any: a lost log is a lost
-// vote.
+// writeIdentity stores id and whether the log has been created. That flag distinguishes a
+// new directory from one that has lost its log, and with it its vote.
 func (d *Dir) writeIdentity(id Identity, begun bool) error {
 	p := codec.AppendUint(codec.AppendArrayLen(nil, 4), uint64(id.NodeID))
 	p = codec.AppendString(codec.AppendString(p, id.Name), id.Cluster)
@@ -117,8 +114,8 @@ func (d *Dir) writeIdentity(id Identity, begun bool) error {
 	return nil
 }
 
-// WriteNote stores a small file, the identity or one of the caller's, atomically and
-// durably: after a crash there is the old or the new one.
+// WriteNote stores a small file atomically and durably. After a crash, the file has either
+// its old or its new content.
 func (d *Dir) WriteNote(name string, b []byte) error {
 	tmp := name + tmpSuffix
 	err := d.RemoveNote(tmp)
@@ -140,7 +137,7 @@ func (d *Dir) WriteNote(name string, b []byte) error {
 	return nil
 }
 
-// createFile makes a durable file with what write puts there.
+// createFile creates a file, fills it by calling write, and syncs it.
 func (d *Dir) createFile(name string, write func(File) error) error {
 	f, err := d.fs.Create(d.file(name))
 	if err != nil {
@@ -156,13 +153,13 @@ func (d *Dir) createFile(name string, write func(File) error) error {
 	return err
 }
 
-// noteBytesMax bounds a note that is read.
+// noteBytesMax is the size of the largest note that can be read.
 const noteBytesMax = 1 << 20
 
-// ReadNote returns what WriteNote stored, or fs.ErrNotExist.
+// ReadNote returns the content stored by WriteNote, or fs.ErrNotExist.
 func (d *Dir) ReadNote(name string) ([]byte, error) { return d.readFile(name, noteBytesMax) }
 
-// readFile reads a file of at most bytesMax bytes as a whole.
+// readFile reads a whole file of at most bytesMax bytes.
 func (d *Dir) readFile(name string, bytesMax int64) ([]byte, error) {
 	f, err := d.fs.Open(d.file(name))
 	if err != nil {
@@ -180,11 +177,11 @@ func (d *Dir) readFile(name string, bytesMax int64) ([]byte, error) {
 	return b, readFull(f, b, 0)
 }
 
-// RemoveNote removes a note durably, if there is one.
+// RemoveNote durably removes a note, if it exists.
 func (d *Dir) RemoveNote(name string) error {
 	err := d.fs.Remove(d.file(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // Load made earlier removals durable
+		return nil // Load has already made earlier removals durable
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -192,7 +189,7 @@ func (d *Dir) RemoveNote(name string) error {
 	return err
 }
 
-// readIdentity reads the identity file, if there is one.
+// readIdentity reads the identity file, if it exists.
 func (d *Dir) readIdentity() error {
 	b, err := d.readFile(IdentityFile, identityBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -204,7 +201,7 @@ func (d *Dir) readIdentity() error {
 	if len(b) < 20 || string(b[:8]) != identityMagic {
 		return damage(IdentityFile, 0, "not an identity file")
 	}
-	end := len(b) - 4 // all versions end with the sum: a flipped bit must not pass for another one
+	end := len(b) - 4 // verify the checksum first, so that a flipped bit is not mistaken for another version
 	if binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return damage(IdentityFile, 0, "checksum mismatch")
 	}

@@ -12,84 +12,83 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// InspectOptions say how closely a directory is looked at.
+// InspectOptions configures Inspect.
 type InspectOptions struct {
-	// FS is the file system; nil means OSFS(). It is only read from.
+	// FS is the file system; nil means OSFS(). Inspect never writes to it.
 	FS FS
-	// Deep reads every snapshot to its end; otherwise only the heads.
+	// Deep verifies every snapshot in full. Otherwise only the headers are read.
 	Deep bool
-	// Beside reads a directory although a node uses it: what the node writes
-	// meanwhile may show as torn or missing. Otherwise ErrLocked.
+	// Beside allows inspecting a directory that a node is using, instead of returning
+	// ErrLocked. Concurrent writes may appear torn or missing.
 	Beside bool
 }
 
-// Contents is what a look at a data directory found. Nothing was changed: a torn
-// tail is still there, and so is what the next Load would tidy away.
+// Contents is the result of Inspect. It includes a torn tail and any files that the next
+// Load would remove.
 type Contents struct {
 	Path     string
 	Identity Identity
-	// InUse says that a node had the directory open; see InspectOptions.Beside.
+	// InUse means that a node had the directory open; see InspectOptions.Beside.
 	InUse bool
-	// Recovered is as Load would return it, if the log was read to its end; else it
-	// is what there is up to the first damage. HardState is then the last one that
-	// could be read. Term and Commit never go back, so the real ones are at least
-	// these; the vote may be any.
+	// Recovered is what Load would return if the whole log was readable, and otherwise the
+	// data before the first corruption. In that case HardState is the last readable one:
+	// its Term and Commit are lower bounds, and the actual vote is unknown.
 	Recovered
-	// Read says how far that is.
+	// Read indicates how much of the log was readable.
 	Read      Extent
-	Snapshots []SnapshotInfo // ascending
-	Segments  []SegmentInfo  // ascending
-	// Damage is all that makes the directory unusable or would be lost with it;
-	// most are DamageErrors.
+	Snapshots []SnapshotInfo // oldest first
+	Segments  []SegmentInfo  // oldest first
+	// Damage lists all problems found, whether or not they prevent a start (see Stops).
+	// Most are DamageErrors.
 	Damage []error
 
-	dir   *Dir   // to read from
-	first uint64 // segment that Load reads; those in front of it are for an older snapshot
+	dir   *Dir   // read-only
+	first uint64 // first segment that Load reads; earlier ones serve only an older snapshot
 }
 
-// Extent is how far the log could be read.
+// Extent indicates how much of the log could be read.
 type Extent uint8
 
 const (
-	ReadNothing Extent = iota // no hard state was read: there is one, and it is unknown
-	ReadPart                  // up to a damage
-	ReadAll                   // to its end
+	ReadNothing Extent = iota // the hard state is unknown
+	ReadPart                  // up to the first corruption
+	ReadAll                   // the whole log
 )
 
-// SnapshotInfo is a snapshot's file. Meta.Sum is known after a deep look only.
+// SnapshotInfo describes a snapshot file. Meta.Sum is set only with InspectOptions.Deep.
 type SnapshotInfo struct {
 	Name string
 	Meta raft.SnapshotMeta
-	Err  error // why it is not good
+	Err  error // non-nil if the file is invalid
 }
 
-// SegmentInfo is a file of the log.
+// SegmentInfo describes a log segment file.
 type SegmentInfo struct {
 	Name    string
-	Size    int64      // of the file
-	End     int64      // behind its last good record
-	Records int        // good ones
-	First   raft.Index // of its entries; 0 if it has none
+	Size    int64      // file size
+	End     int64      // offset after the last valid record
+	Records int        // number of valid records
+	First   raft.Index // first index, or 0 if there are no entries
 	Last    raft.Index
-	Synced  bool // all before the segment was synced when it was begun
+	Synced  bool // all earlier segments had been synced when this one was created
 
 	head     segmentHead
 	sum      uint32
-	reported bool // an error in its records is in Contents.Damage
+	reported bool // Contents.Damage already has an error for its records
 }
 
 // Record is one record of the log.
 type Record struct {
 	Segment string
 	Offset  int64
-	Bytes   int64 // that it takes in the file
-	Synced  int64 // up to where the segment was synced when it was written
+	Bytes   int64 // size on disk
+	Synced  int64 // the segment's synced offset when the record was written
 	Items   []Item
 }
 
 // Item is one part of a record.
 type Item struct {
-	Kind      string // hardstate, truncate, entry, reset, head, seal
+	Kind      string // "hardstate", "truncate", "entry", "reset", "head" or "seal"
 	Index     raft.Index
 	HardState raft.HardState
 	Entry     raft.Entry // Data aliases the record
@@ -98,15 +97,15 @@ type Item struct {
 var itemNames = [...]string{itemHardState: "hardstate", itemTruncate: "truncate", itemEntry: "entry",
 	itemReset: "reset", itemHead: "head", itemSeal: "seal"}
 
-// livePasses is how often a directory in use is read again when it looks
-// damaged: a node may have begun or retired a segment in between.
+// livePasses is the maximum number of times to read a directory in use that looks corrupt.
+// The node may simply have created or retired a segment during the read.
 const livePasses = 5
 
-// Inspect reads a data directory as Load would, and beyond the first damage
-// where it can. It changes nothing. An error means that the directory could not
-// be read at all; what is damaged in it is in Contents.
+// Inspect reads a data directory as Load would, without modifying it, and continues past
+// corruption where it can. Corruption is reported in Contents; an error means that the
+// directory could not be read at all.
 //
-// All entries behind the newest snapshot are held in memory, as Load does.
+// Like Load, it holds all entries after the newest snapshot in memory.
 func Inspect(path string, o InspectOptions) (*Contents, error) {
 	if o.FS == nil {
 		o.FS = OSFS()
@@ -137,10 +136,9 @@ func Inspect(path string, o InspectOptions) (*Contents, error) {
 	}
 }
 
-// Stops is the part of Damage that Load refuses the directory for: all but
-// damaged snapshots, and the log that only an older one needs. Load passes over
-// snapshots as long as the log goes on from an older one; that it does not is a
-// damage of its own.
+// Stops returns the errors in Damage that would make Load fail. It omits corrupt snapshots,
+// and corrupt segments that only an older snapshot needs. Load skips a corrupt snapshot if
+// the log continues from an older one; if it does not, Damage has a separate error.
 func (c *Contents) Stops() []error {
 	var stops []error
 	for _, d := range c.Damage {
@@ -157,7 +155,7 @@ func (c *Contents) Stops() []error {
 	return stops
 }
 
-// found adds a damage. Any other error is returned.
+// found records err in c.Damage if it indicates bad data, and returns any other error.
 func (c *Contents) found(err error) error {
 	if err == nil || errors.Is(err, ErrDamage) || errors.Is(err, ErrFormat) || errors.Is(err, ErrIdentity) {
 		if err != nil {
@@ -202,7 +200,7 @@ func (c *Contents) read(deep bool) error {
 		if d.begun || len(c.Snapshots) > 0 {
 			c.Damage = append(c.Damage, damage(segmentName(1), 0, "the log is missing, including this member's vote"))
 		} else {
-			c.Read = ReadAll // the first start was cut short: nothing was promised yet
+			c.Read = ReadAll // the first start was interrupted before anything was acknowledged
 		}
 		return nil
 	}
@@ -212,7 +210,7 @@ func (c *Contents) read(deep bool) error {
 	return c.readLog(numbers, old)
 }
 
-// readLog replays the log without cutting or cleaning anything.
+// readLog replays the log without truncating or removing anything.
 func (c *Contents) readLog(numbers, old []uint64) error {
 	r := &replay{d: c.dir, snapshot: c.Snapshot}
 	needed := r.passOver(numbers)
@@ -224,7 +222,7 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 			return err
 		}
 		if damaged = err != nil && n >= c.first; damaged {
-			break // what follows can't be told from garbage
+			break // later segments cannot be trusted
 		}
 		if n < c.first {
 			passed = len(r.heads)
@@ -259,7 +257,7 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		return nil
 	}
 	if damaged {
-		// The log up to the damage may end before the snapshot.
+		// The readable part of the log may end before the snapshot.
 		c.Entries = slices.DeleteFunc(r.entries, func(e raft.Entry) bool { return e.Index <= r.snapshotIndex() })
 		return nil
 	}
@@ -280,20 +278,22 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 	return nil
 }
 
-// readSegments replays the segments up to damage or a cut. damaged is whether a
-// head behind them is, and then whether anything is.
+// readSegments replays the segments up to the first corruption or torn record. damaged
+// indicates that the segment after them has a corrupt header. The result reports whether
+// there is any corruption.
 func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 	for i := range r.heads {
 		cut, err := r.segment(i)
 		if err != nil {
-			// Before a damaged head the log ends in a seal that says nothing new.
+			// The last segment's seal reports its successor missing, which is already
+			// known.
 			if damaged && i == len(r.heads)-1 && errors.Is(err, ErrDamage) {
 				return true, nil
 			}
 			if err := c.found(err); err != nil {
 				return true, err
 			}
-			c.checkEach(c.Segments[len(c.Segments)-len(r.heads)+i+1:]) // more may be damaged, and it helps to know what is not
+			c.checkEach(c.Segments[len(c.Segments)-len(r.heads)+i+1:]) // report which of the remaining segments are corrupt too
 			return true, nil
 		}
 		r.ends = append(r.ends, r.last.end)
@@ -307,7 +307,7 @@ func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 	return damaged, nil
 }
 
-// measure counts the records of a segment.
+// measure fills in the record count, end offset and index range of s.
 func (c *Contents) measure(s *SegmentInfo) error {
 	buf, err := c.dir.readFile(s.Name, s.Size)
 	if err != nil {
@@ -329,7 +329,8 @@ func (c *Contents) measure(s *SegmentInfo) error {
 	return c.found(err)
 }
 
-// checkEach checks all but the last of some segments, each for itself.
+// checkEach checks that the valid records of each segment but the last extend as far as its
+// successor's header says.
 func (c *Contents) checkEach(segments []SegmentInfo) {
 	for i := range len(segments) - 1 {
 		s, next := segments[i], segments[i+1].head
@@ -339,7 +340,8 @@ func (c *Contents) checkEach(segments []SegmentInfo) {
 	}
 }
 
-// scan follows the good records of a segment and returns where they end.
+// scan calls visit for each valid record of a segment and returns the offset after the
+// last.
 func (s *SegmentInfo) scan(buf []byte, visit func(*Record) error) (end int64, err error) {
 	offset, prev := int64(segmentHeadBytes), s.sum
 	for {
@@ -368,7 +370,7 @@ func (s *SegmentInfo) scan(buf []byte, visit func(*Record) error) (end int64, er
 	}
 }
 
-// LastIndex is where the log ends.
+// LastIndex returns the last index of the log or, if it is empty, of the snapshot.
 func (c *Contents) LastIndex() raft.Index {
 	if n := len(c.Entries); n > 0 {
 		return c.Entries[n-1].Index
@@ -379,8 +381,8 @@ func (c *Contents) LastIndex() raft.Index {
 	return 0
 }
 
-// Records calls visit for all good records, segment by segment, up to the first
-// bad one of each. One segment is held in memory.
+// Records calls visit for the records of each segment, up to the segment's first invalid
+// record. It holds one segment in memory at a time.
 func (c *Contents) Records(visit func(*Record) error) error {
 	for i := range c.Segments {
 		s := &c.Segments[i]
@@ -395,18 +397,17 @@ func (c *Contents) Records(visit func(*Record) error) error {
 	return nil
 }
 
-// OpenSnapshot opens one of the snapshots that the look found.
+// OpenSnapshot opens one of c.Snapshots.
 func (c *Contents) OpenSnapshot(meta raft.SnapshotMeta) (*SnapshotReader, error) {
 	return c.dir.openSnapshot(snapshotName(meta))
 }
 
-// OpenSnapshotFile opens a snapshot's file outside of a data directory, as a
-// backup is one. Its Meta has no Sum.
+// OpenSnapshotFile opens a standalone snapshot file, such as a backup. Its Meta has no Sum.
 func OpenSnapshotFile(path string, f FS) (*SnapshotReader, error) {
 	return outside(path, f).openSnapshot(filepath.Base(path))
 }
 
-// outside is a directory that is no data directory, to read from.
+// outside returns a read-only Dir for the directory that contains a standalone file.
 func outside(file string, f FS) *Dir {
 	if f == nil {
 		f = OSFS()
@@ -414,11 +415,11 @@ func outside(file string, f FS) *Dir {
 	return &Dir{path: filepath.Dir(file), fs: readOnly(f)}
 }
 
-// CheckSnapshotFile reads a snapshot's file outside of a data directory to its
-// end and returns what it is. ErrDamage says where it is not what was written.
+// CheckSnapshotFile verifies a standalone snapshot file in full and returns its metadata.
+// It returns a DamageError if the file is corrupt.
 func CheckSnapshotFile(path string, f FS) (raft.SnapshotMeta, error) {
 	return outside(path, f).readMeta(filepath.Base(path), true)
 }
 
-// Meta is what the head of the file says, and its size.
+// Meta returns the metadata in the file's header, and the file's size.
 func (r *SnapshotReader) Meta() raft.SnapshotMeta { return r.meta }

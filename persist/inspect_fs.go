@@ -9,13 +9,12 @@ import (
 	"time"
 )
 
-// errReadOnly is returned for every attempt to change something through what
-// readOnly gave.
+// errReadOnly is returned for any attempt to modify a readOnly file system.
 var errReadOnly = errors.New("opened read-only")
 
-// readOnly returns a file system that can't change anything: what looks into a
-// directory is kept from repairing it, whatever code it shares with Open.
-// With OSFS files are opened without the right to write to them.
+// readOnly wraps f so that all modifications fail. This ensures that inspection never
+// repairs a directory, even through code that it shares with Load. With OSFS, files are
+// also opened read-only.
 func readOnly(f FS) FS {
 	if c, ok := f.(countedFS); ok {
 		return countedFS{readOnly(c.FS), c.read}
@@ -49,8 +48,8 @@ func (r readOnlyFS) Open(path string) (File, error) {
 	return readOnlyFile{f}, nil
 }
 
-// Lock takes the lock of a directory if there is a file for it; without one no
-// node has used the directory since it was copied, and nothing is made.
+// Lock locks the directory without creating the lock file. If that file is missing, the
+// directory is a copy that no node has used.
 func (r readOnlyFS) Lock(path string) (io.Closer, error) {
 	if _, ok := r.fs.(osFS); !ok {
 		return r.fs.Lock(path)
@@ -69,15 +68,14 @@ func (r readOnlyFS) Lock(path string) (io.Closer, error) {
 	return f, nil
 }
 
-// readOnlyFile is a file that can't be changed.
 type readOnlyFile struct{ File }
 
 func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, errReadOnly }
 func (readOnlyFile) Truncate(int64) error               { return errReadOnly }
 func (readOnlyFile) Sync() error                        { return errReadOnly }
 
-// Counted returns a file system that tells how many bytes are read from its
-// files, as they are: for those who wait for long work.
+// Counted wraps f so that read is called with the size of every read, for progress
+// reporting.
 func Counted(f FS, read func(bytes int)) FS { return countedFS{f, read} }
 
 type countedFS struct {

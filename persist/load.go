@@ -12,24 +12,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Recovered is what a directory holds.
+// Recovered is the state that Load found in a directory.
 type Recovered struct {
 	HardState raft.HardState
-	// Snapshot is the newest good one, or nil.
+	// Snapshot is the newest valid snapshot, or nil.
 	Snapshot *raft.SnapshotMeta
-	// Entries follow on the snapshot without a gap.
+	// Entries are the entries after the snapshot, without gaps.
 	Entries []raft.Entry
-	// Torn is what was cut off the end of the log, or nil.
+	// Torn describes the incomplete write truncated from the log, or is nil.
 	Torn *Torn
-	// Notes are facts that stop nothing.
+	// Notes are informational messages for the caller to log.
 	Notes []string
 }
 
-// HasData tells whether there is a log or a snapshot.
+// HasData reports whether there are any entries or a snapshot.
 func (r *Recovered) HasData() bool { return r.Snapshot != nil || len(r.Entries) > 0 }
 
-// Configuration is the one that the member goes by, the newest that it has,
-// committed or not.
+// Configuration returns the member's active configuration: the newest, committed or not.
 func (r *Recovered) Configuration() raft.Configuration {
 	for _, e := range slices.Backward(r.Entries) {
 		if e.Kind != raft.EntryConfig {
@@ -45,24 +44,23 @@ func (r *Recovered) Configuration() raft.Configuration {
 	return raft.Configuration{}
 }
 
-// Torn is an unfinished write at the end of the log.
+// Torn describes an incomplete write at the end of the log.
 type Torn struct {
 	File   string // name in the data directory
-	Offset int64  // where the record began
-	Bytes  int64  // from there to the last byte that was not zero
+	Offset int64  // start of the record
+	Bytes  int64  // length up to the last non-zero byte
 }
 
-// TornMeaning is for people, beside what a Torn says: what was cut may have been
-// acknowledged after all.
+// TornMeaning explains a Torn to operators. A torn record is normally unacknowledged, but
+// may have been acknowledged if durability is async or the disk lost synced sectors.
 const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
 func (t *Torn) String() string {
 	return fmt.Sprintf("wal %s@%d: torn record, %d bytes truncated", t.File, t.Offset, t.Bytes)
 }
 
-// Load reads the log and finds the newest good snapshot. It cuts a torn tail off
-// and readies the log for Append. It is called once, after the directory has its
-// identity.
+// Load reads the log, finds the newest valid snapshot, truncates a torn tail and prepares
+// the log for Append. Call it once, after the directory has an identity.
 func (d *Dir) Load() (*Recovered, error) {
 	switch {
 	case d.closed:
@@ -133,14 +131,14 @@ func (d *Dir) load() (*Recovered, error) {
 			return nil, err
 		}
 	}
-	// Commit is a hint, and may be ahead of a log that lost its unsynced end.
+	// Commit is only a hint, and may be ahead of a log that lost its unsynced tail.
 	rec.HardState.Commit = max(min(rec.HardState.Commit, d.log.last.end), r.snapshotIndex())
 	return rec, nil
 }
 
-// segmentNumbers returns the numbers of the log's segments: the last ones that
-// have no gap. Those before a gap, which old has, were retired by a Compact that
-// was not synced; if they were not, the log does not reach back to the snapshot.
+// segmentNumbers returns the last run of consecutive segment numbers, which form the log,
+// and in old the numbers before it. Old segments were normally retired by a Compact that
+// was not synced. Otherwise, the log will not extend back to the snapshot.
 func segmentNumbers(names []string) (numbers, old []uint64) {
 	for _, name := range names {
 		if n, ok := parseNumber(name, segmentSuffix); ok {
@@ -156,7 +154,7 @@ func segmentNumbers(names []string) (numbers, old []uint64) {
 	return numbers, nil
 }
 
-// beginLog makes the first segment of a new directory.
+// beginLog creates the first segment of a new directory.
 func (d *Dir) beginLog() error {
 	l := &log{id: d.identity.NodeID}
 	first := segmentHead{number: 1, size: min(d.opt.SegmentBytes, firstSegmentBytes), flags: flagSynced}
@@ -167,25 +165,25 @@ func (d *Dir) beginLog() error {
 	return d.writeIdentity(d.identity, true)
 }
 
-// replay reads the log from its first segment to its end.
+// replay holds the state of a pass over the log.
 type replay struct {
 	d        *Dir
 	snapshot *raft.SnapshotMeta
 
-	passed  []segment // in front of the first that is read
+	passed  []segment // segments skipped by passOver
 	heads   []segmentHead
 	sums    []uint32
-	ends    []raft.Index // where the log ended behind each segment
-	base    raft.Index   // the log begins behind it
-	first   raft.Term    // of the entry at base, 0 when not known
-	reset   bool         // because of a reset that was read
+	ends    []raft.Index // last index after each segment
+	base    raft.Index   // the index before the first entry
+	first   raft.Term    // term at base, or 0 if unknown
+	reset   bool         // base was set by a reset item
 	last    mark
 	entries []raft.Entry
 	buf     []byte
 
-	offset int64  // in the last segment that was read: behind its last record
-	prev   uint32 // head sum of the last record
-	synced int64  // as the last record knew it
+	offset int64  // offset after the last record read
+	prev   uint32 // header checksum of the last record
+	synced int64  // synced offset stored in the last record
 	torn   *Torn
 }
 
@@ -196,9 +194,10 @@ func (r *replay) snapshotIndex() raft.Index {
 	return r.snapshot.Index
 }
 
-// passOver returns the segments that are to be read: not those that the snapshot does
-// without. They are kept for the older one, should this one be damaged, and damage in
-// them stops nobody. Behind an index below the snapshot's its own entry must be found.
+// passOver returns the segments to read, skipping those that the snapshot makes
+// unnecessary. They are kept only as a fallback for the older snapshot, so corruption in
+// them is not fatal. Reading starts before the snapshot's index, so that its entry can be
+// checked.
 func (r *replay) passOver(numbers []uint64) []uint64 {
 	for i := len(numbers) - 1; i > 0; i-- {
 		if s, err := r.d.begunAt(numbers[i]); err == nil && s.synced && s.from < r.snapshotIndex() {
@@ -230,7 +229,7 @@ func (r *replay) run(numbers []uint64) error {
 	return nil
 }
 
-// readHead reads the head of a segment and checks the size of its file.
+// readHead reads a segment's header and checks the file size.
 func (r *replay) readHead(number uint64) error {
 	name := segmentName(number)
 	f, err := r.d.fs.Open(r.d.file(name))
@@ -257,8 +256,7 @@ func (r *replay) readHead(number uint64) error {
 	return nil
 }
 
-// syncedWhole tells whether all of segment i was synced: a later segment says
-// so.
+// syncedWhole reports whether a later segment shows that all of segment i was synced.
 func (r *replay) syncedWhole(i int) bool {
 	for _, h := range r.heads[i+1:] {
 		if h.flags&flagSynced != 0 {
@@ -268,8 +266,8 @@ func (r *replay) syncedWhole(i int) bool {
 	return false
 }
 
-// segment replays segment i. cut says that the log ends in it although there are
-// later segments or bytes.
+// segment replays segment i. cut reports whether the log ends in this segment although more
+// bytes or segments follow.
 func (r *replay) segment(i int) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	f, err := r.d.fs.Open(r.d.file(name))
@@ -301,7 +299,7 @@ func (r *replay) segment(i int) (cut bool, err error) {
 		if h.prev != r.prev {
 			return false, damage(name, r.offset, "record does not chain to the previous record")
 		}
-		// The entries keep their payload, and the buffer is used again.
+		// Copy the payload: the entries alias it, and the buffer is reused.
 		if err := r.record(i, bytes.Clone(payload)); err != nil {
 			return false, damage(name, r.offset, "%v", err)
 		}
@@ -309,13 +307,13 @@ func (r *replay) segment(i int) (cut bool, err error) {
 	}
 }
 
-// endOf judges the bytes at r.offset of segment i, where no good record is. from
-// is where later records may begin.
+// endOf classifies the invalid record at r.offset of segment i as the end of the log, a
+// torn write or corruption. Later records may start at offset from.
 func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	if r.offset == segmentHeadBytes {
-		// It was synced before the segment got its name. In a log that begins here the
-		// vote is in no other place.
+		// The first record is synced before the segment is renamed into place. If the log
+		// starts with this segment, the record holds the only copy of the vote.
 		return false, damage(name, r.offset, "corrupt record: the first record of a segment cannot be a torn write")
 	}
 	if r.syncedWhole(i) || r.laterSynced(i, from) > r.offset {
@@ -330,14 +328,13 @@ func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	return false, nil
 }
 
-// unfinished tells whether the write of the record at r.offset of segment i, which
-// is not good, did not come to its end: a part of it that the disk writes in one
-// piece, or its end, is as it was before, zero. Where neither is so, all of the
-// record is there, and it is damaged.
+// unfinished reports whether the invalid record at r.offset of segment i is an incomplete
+// write: one of its sectors, or its last byte, is still zero. Otherwise the record was
+// fully written and is corrupt.
 func (r *replay) unfinished(i int) bool {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}
 	if r.offset+recordHeadBytes > int64(len(r.buf)) {
-		return true // no record has room here
+		return true // no room for a record
 	}
 	if h, _, ok := parseRecordHead(r.buf, at); ok {
 		rec := r.buf[r.offset:][:recordBytes(int(h.length))]
@@ -347,17 +344,17 @@ func (r *replay) unfinished(i int) bool {
 	if head[recordHeadBytes-1] == 0 || allZero(head[:recordHeadBytes-1]) {
 		return true
 	}
-	// A head may lie in two sectors, and the first one be missing.
+	// The header may span two sectors, of which only the second was written.
 	border := sectorBytes - r.offset%sectorBytes
 	return border < recordHeadBytes && allZero(head[:border])
 }
 
-// laterSynced looks for heads of records at and behind from, and returns the
-// highest offset that one of them knew to be synced.
+// laterSynced searches for record headers at or after from, and returns the highest synced
+// offset stored in any of them.
 func (r *replay) laterSynced(i int, from int64) (synced int64) {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number}
 	end := int64(len(r.buf))
-	for end >= sectorBytes && allZero(r.buf[end-sectorBytes:end]) { // most of the last segment; no head is all zeros
+	for end >= sectorBytes && allZero(r.buf[end-sectorBytes:end]) { // skip the unused tail; no header is all zeros
 		end -= sectorBytes
 	}
 	for at.offset = from; at.offset < end; at.offset += recordAlign {
@@ -369,11 +366,11 @@ func (r *replay) laterSynced(i int, from int64) (synced int64) {
 }
 
 func allZero(b []byte) bool {
-	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) // each is as the one before it
+	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) // each byte equals its predecessor
 }
 
-// dropAfter removes the segments behind i, in which the log was cut: the last
-// one first and each for good, so that there is never a gap before one of them.
+// dropAfter removes the segments after segment i, where the log was truncated. It goes from
+// last to first and syncs each removal, so that a crash cannot leave a gap.
 func (r *replay) dropAfter(i int) error {
 	for j := len(r.heads) - 1; j > i; j-- {
 		name := segmentName(r.heads[j].number)
@@ -418,7 +415,7 @@ func (r *replay) item(i int, it *item) error {
 	case itemReset:
 		r.base, r.first, r.entries, r.reset = raft.Index(it.n), 0, nil, true
 		r.last.end, r.last.term = r.base, 0
-		// What is in earlier segments is void.
+		// The reset invalidates all earlier segments.
 		clear(r.ends)
 	case itemHead:
 		if i == 0 {
@@ -427,7 +424,7 @@ func (r *replay) item(i int, it *item) error {
 		} else if r.last.end != raft.Index(it.n) {
 			return fmt.Errorf("log ends at index %d, but this segment starts after %d", r.last.end, it.n)
 		}
-	default: // itemSeal: read only when the next segment is not there
+	default: // itemSeal, which is reached only if the next segment is missing
 		return fmt.Errorf("the next segment, %s, is missing", segmentName(it.n))
 	}
 	return nil
@@ -450,9 +447,8 @@ func (r *replay) truncate(to raft.Index) error {
 		if r.reset {
 			return fmt.Errorf("truncation to index %d, but the log starts after %d", to, r.base)
 		}
-		// What was truncated is in segments that were compacted away: a snapshot
-		// behind r.base was there. The log before the cut is not known, the log
-		// behind it is whole.
+		// The truncation reaches into compacted segments, so a snapshot covered r.base. The
+		// log before the truncation point is unknown, but it is complete after it.
 		r.base, r.first, r.entries = to, 0, nil
 	}
 	n := len(r.entries)
@@ -470,8 +466,8 @@ func (r *replay) truncate(to raft.Index) error {
 	return nil
 }
 
-// gap is the error for a log that begins behind the snapshot. found are the
-// snapshots that were read, good ones or not.
+// gap returns the error for a gap between the snapshot and the start of the log. It
+// includes the errors of the snapshots in found.
 func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	have := "there is no snapshot"
 	if r.snapshot != nil {
@@ -488,10 +484,10 @@ func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	return errors.Join(all...)
 }
 
-// lacks is the error for a damaged snapshot that the log does not lead to: a crash
-// came between its installation and the log's reset. What it held may have been
-// acknowledged, and is in no other place here. (Or it is the dump of a leader whose
-// own disk was behind the majority's. That can't be told apart.)
+// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log, as after a
+// crash between installing it and resetting the log. Its data may have been acknowledged
+// and exists nowhere else in the directory. The snapshot might instead be that of a leader
+// whose own disk lagged the majority, but the two cases are indistinguishable.
 func (r *replay) lacks(found []SnapshotInfo) error {
 	for _, s := range found {
 		at := s.Meta
@@ -506,9 +502,9 @@ func (r *replay) lacks(found []SnapshotInfo) error {
 	return nil
 }
 
-// fit drops the entries that the snapshot contains. It reports false, and drops
-// all, when the log does not lead to the snapshot (scenario 46): then the
-// snapshot came from a leader, and a crash hit before the log's reset.
+// fit drops the entries that the snapshot covers. If the log does not match the snapshot
+// (scenario 46), it drops all entries and returns false. That happens after a crash between
+// installing a leader's snapshot and resetting the log.
 func (r *replay) fit() (bool, error) {
 	index := r.snapshotIndex()
 	if r.base == index {
@@ -536,7 +532,7 @@ func (r *replay) fit() (bool, error) {
 	return false, nil
 }
 
-// finishLoad cleans the end of the log and readies it for Append.
+// finishLoad cleans up the end of the log and prepares it for Append.
 func (d *Dir) finishLoad(r *replay, old []uint64) error {
 	n := len(r.heads) - 1
 	l := &log{
@@ -557,15 +553,15 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 			return err
 		}
 	}
-	// What was read may be in the cache only: the last process ended before its
-	// sync, or the sync failed, and the kernel holds bytes that it takes for stored
-	// and that are not. Written once more they are stored by the next sync.
+	// The data just read may exist only in the page cache: the previous process may have
+	// exited before syncing, or its sync failed and the kernel marked the pages clean.
+	// Rewrite it so that the next sync stores it.
 	from := min(r.synced, r.offset)
 	if _, err := f.WriteAt(r.buf[from:r.offset], from); err != nil {
 		return err
 	}
-	// With Sync others are told from here on that all is durable, and a reset lets
-	// segments go.
+	// Sync now if the caller will treat everything loaded as durable, or if a reset allows
+	// earlier segments to be deleted.
 	if d.opt.Sync || r.reset {
 		if err := d.storeEarlier(r); err != nil {
 			return err
@@ -575,7 +571,8 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		}
 		l.synced, l.behind, l.unsynced = l.offset, false, false
 	}
-	// The same for names: Compact relies on a snapshot that is seen here.
+	// Sync the directory too, since Compact relies on the snapshot found here being
+	// durable.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
@@ -591,10 +588,9 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 	return nil
 }
 
-// wipe takes what is left of a torn write off the end of a segment: it must not
-// turn into records once new ones lie before it. First, by itself, goes the mark
-// that the record's head was written, so that an interrupted wipe does not leave
-// what looks like a damaged record.
+// wipe zeroes the remains of a torn write, so that they cannot be read as records once new
+// ones precede them. It first clears and syncs the header's writtenMark, so that an
+// interrupted wipe does not look like corruption.
 func wipe(f File, from, to int64) error {
 	if mark := from + recordHeadBytes - 1; mark < to {
 		if _, err := f.WriteAt([]byte{0}, mark); err != nil {
@@ -610,8 +606,8 @@ func wipe(f File, from, to int64) error {
 	return f.Sync()
 }
 
-// storeEarlier makes the segments before the last durable that no later one says
-// to be so. There are such only where Options.Sync was not set before.
+// storeEarlier rewrites and syncs the earlier segments that are not known to be durable.
+// These exist only if the previous process ran without Options.Sync.
 func (d *Dir) storeEarlier(r *replay) error {
 	for i := len(r.heads) - 2; i >= 0 && !r.syncedWhole(i); i-- {
 		f, err := d.fs.Open(d.file(segmentName(r.heads[i].number)))

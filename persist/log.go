@@ -8,26 +8,26 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// log is the write-ahead log at its end.
+// log is the write side of the write-ahead log.
 type log struct {
-	segments []segment // ascending, contiguous; the last one is written to
-	file     File      // of the last segment
-	size     int64     // of the file
-	offset   int64     // where the next record goes
-	prev     uint32    // head sum of the last record, or of the segment's head
-	synced   int64     // in this segment all before it is durable
+	segments []segment // consecutive, oldest first; the last is the active segment
+	file     File      // the active segment
+	size     int64     // size of file
+	offset   int64     // offset of the next record
+	prev     uint32    // header checksum of the last record, or of the segment
+	synced   int64     // file is durable up to this offset
 	behind   bool      // an earlier segment was not synced
-	unsynced bool      // this segment was written to since its last sync
+	unsynced bool      // file has been written since its last sync
 
-	at   mark // the log's state behind the records that were written
-	last mark // the same behind what was appended
+	at   mark // state after the written records
+	last mark // state after all appended records
 
-	buf     []byte    // records that were appended and not written, with room for their heads
-	pending []pending // where they are in buf
-	// voidBefore is the number of the segment with a reset that is not known to be
-	// durable; 0 if there is none.
+	buf     []byte    // appended records not yet written, with room for their headers
+	pending []pending // the records in buf
+	// voidBefore is the number of the segment that holds a reset not yet known to be
+	// durable, or 0.
 	voidBefore uint64
-	covered    raft.Index // the newest snapshot stands for what lies before it
+	covered    raft.Index // the newest snapshot covers the log up to this index
 	dead       error
 	id         raft.ID
 }
@@ -35,28 +35,27 @@ type log struct {
 // segment is one file of the log.
 type segment struct {
 	number uint64
-	// end is the index at which the log ended behind its records, as far as the
-	// records of later segments still need it. While entries above an index may
-	// be asked for, the segments whose end is above it stay. 0 after a reset in
-	// a later segment.
+	// end is the last index of the log after this segment's records, or 0 if a later
+	// segment resets the log. The segment must be kept while entries up to end may be
+	// needed.
 	end raft.Index
 }
 
-// mark is what every segment repeats at its head.
+// mark is the log state that each segment repeats in its first record.
 type mark struct {
 	hard raft.HardState
 	end  raft.Index
-	term raft.Term // of the entry at end, 0 when not known
+	term raft.Term // term at end, or 0 if unknown
 }
 
 // pending is a record in buf.
 type pending struct {
-	start, end int // of the payload; the head is before it
+	start, end int // payload range in buf; the header precedes it
 	after      mark
-	reset      bool // has a reset
+	reset      bool // contains a reset
 }
 
-// ready returns the log, if it can be used.
+// ready returns the log, or an error if it is not usable.
 func (d *Dir) ready() (*log, error) {
 	switch {
 	case d.closed:
@@ -69,8 +68,8 @@ func (d *Dir) ready() (*log, error) {
 	return d.log, nil
 }
 
-// die ends the log: after a failed write or sync nobody knows what is on disk,
-// and a second sync of the same file may report success for data that is lost.
+// die marks the log as dead. After a failed write or sync the contents of the disk are
+// unknown, and a second fsync may report success for data that was lost.
 func (l *log) die(err error) error {
 	if l.dead == nil {
 		l.dead = fmt.Errorf("%w: %w", ErrDead, err)
@@ -78,8 +77,8 @@ func (l *log) die(err error) error {
 	return l.dead
 }
 
-// Append takes a Save, which Sync makes durable. It does not keep s. After an
-// error nothing of s was taken.
+// Append buffers a Save, which Sync makes durable. It does not retain s. On error, no part
+// of s is appended.
 func (d *Dir) Append(s raft.Save) error {
 	l, err := d.ready()
 	if err != nil {
@@ -119,8 +118,7 @@ func (d *Dir) Append(s raft.Save) error {
 	return nil
 }
 
-// follow checks that s follows on what was appended and returns the state
-// behind it.
+// follow checks that s is contiguous with the log and returns the state after it.
 func (l *log) follow(s raft.Save) (mark, error) {
 	m := l.last
 	if s.HardState != nil {
@@ -143,21 +141,21 @@ func (l *log) follow(s raft.Save) (mark, error) {
 	return m, nil
 }
 
-// openRecord makes the last pending record one that can take a Save.
+// openRecord starts a new pending record unless the last one has room for another Save.
 func (l *log) openRecord() {
 	if n := len(l.pending); n > 0 {
 		if p := &l.pending[n-1]; p.end-p.start < recordBytesTarget {
 			return
 		}
-		l.buf = endRecord(l.buf) // the next one begins aligned
+		l.buf = endRecord(l.buf) // pad so that the next record is aligned
 	}
 	l.buf = append(l.buf, make([]byte, recordHeadBytes)...)
 	l.pending = append(l.pending, pending{start: len(l.buf), end: len(l.buf)})
 }
 
-// Flush writes what was appended. The end of the process can't lose it any
-// more, that of the machine can. After ErrNoSpace a first part of it may be
-// written, and the rest is kept: see Reserve.
+// Flush writes the appended Saves to the OS, so that they survive a process crash but not
+// necessarily a host crash. After ErrNoSpace, a prefix may have been written and the rest
+// remains buffered; see Reserve.
 func (d *Dir) Flush() error {
 	l, err := d.ready()
 	if err != nil {
@@ -169,8 +167,8 @@ func (d *Dir) Flush() error {
 	return err
 }
 
-// Sync writes what was appended and, if Options.Sync is set, makes it durable.
-// After ErrNoSpace that holds for a first part of it: see Reserve.
+// Sync writes the appended Saves and, if Options.Sync is set, makes them durable. After
+// ErrNoSpace, this holds only for a prefix of them; see Reserve.
 func (d *Dir) Sync() error {
 	l, err := d.ready()
 	if err != nil {
@@ -194,7 +192,7 @@ func (d *Dir) segmentError(l *log, err error) error {
 	return fmt.Errorf("wal %s@%d: %w", segmentName(l.segments[len(l.segments)-1].number), l.offset, err)
 }
 
-// sealBytes is the space kept at the end of a segment for the seal.
+// sealBytes is the space reserved at the end of a segment for its seal record.
 var sealBytes = recordBytes(len(appendItem(nil, itemSeal, 1<<64-1)))
 
 // flush writes the pending records with one write for each segment.
@@ -203,7 +201,7 @@ func (d *Dir) flush(l *log) error {
 		return nil
 	}
 	l.buf = endRecord(l.buf)
-	from := 0 // first pending record that was not written
+	from := 0 // first pending record not yet written
 	at := l.offset
 	for i := range l.pending {
 		p := &l.pending[i]
@@ -250,9 +248,8 @@ func (d *Dir) flush(l *log) error {
 	return nil
 }
 
-// syncReset makes a reset durable, in whatever mode, before the segments that it
-// makes void may go: without it, and them, the log would begin behind its
-// snapshot.
+// syncReset makes a reset durable, regardless of Options.Sync, and only then releases the
+// segments that it invalidates. Losing both would leave a gap after the snapshot.
 func (d *Dir) syncReset(l *log) error {
 	if err := l.file.Sync(); err != nil {
 		return d.segmentError(l, err)
@@ -267,7 +264,7 @@ func (d *Dir) syncReset(l *log) error {
 	return nil
 }
 
-// sealRecord fills in the head of a record that goes to offset at.
+// sealRecord fills in the header of a record to be written at offset at.
 func (l *log) sealRecord(p *pending, at int64) {
 	n := p.end - p.start
 	rec := l.buf[p.start-recordHeadBytes:][:recordBytes(n)]
@@ -279,8 +276,7 @@ func (l *log) place(offset int64) place {
 	return place{node: l.id, segment: s.number, offset: offset}
 }
 
-// write writes records that lie one behind the other, up to offset end of the
-// segment.
+// write writes consecutive records, which end at offset end of the segment.
 func (d *Dir) write(l *log, records []pending, end int64) error {
 	if len(records) == 0 {
 		return nil
@@ -294,7 +290,7 @@ func (d *Dir) write(l *log, records []pending, end int64) error {
 	return nil
 }
 
-// rotate begins a segment with space for a record of the given size.
+// rotate starts a new segment with room for a record of the given size.
 func (d *Dir) rotate(l *log, bytes int64) error {
 	old := l.file
 	if l.unsynced && (d.opt.Sync || l.voidBefore != 0) {
@@ -319,8 +315,8 @@ func (d *Dir) rotate(l *log, bytes int64) error {
 		}
 		return errors.Join(err, old.Close())
 	}
-	// Only now, with the new segment durable, may the old one say that there is
-	// one: so a lost last segment is noticed.
+	// Seal the old segment only once the new one is durable. The seal lets Load detect a
+	// missing last segment.
 	err := writeSeal(old, next.number, oldPlace, prev, oldSynced)
 	if err == nil && sync {
 		err = old.Sync()
@@ -340,10 +336,9 @@ func writeSeal(f File, next uint64, at place, prev uint32, synced int64) error {
 	return err
 }
 
-// Compact gives up the segments whose entries all lie at or below upTo, or are
-// void. The entries up to upTo must be in a snapshot that is durable. What lies
-// behind the older snapshot stays, as the newest one may turn out to be damaged,
-// while the disk has space.
+// Compact retires the segments that hold no valid entries after upTo. A durable snapshot
+// must cover upTo. Unless the disk is full, the entries after the older snapshot are kept,
+// in case the newest turns out to be corrupt.
 func (d *Dir) Compact(upTo raft.Index) error {
 	l, err := d.ready()
 	if err != nil {
@@ -362,15 +357,14 @@ func (d *Dir) Compact(upTo raft.Index) error {
 	return nil
 }
 
-// shorten gives up the segments whose entries all lie at or below upTo, or are void.
-// They are not used again as they are: behind the log's end are zeros, or nobody could
-// tell what of the last write arrived.
+// shorten retires the segments that hold no valid entries after upTo. They are not
+// recycled, because detecting torn writes requires zeros after the end of the log.
 func (d *Dir) shorten(l *log, upTo raft.Index) error {
 	before := len(l.segments)
 	for len(l.segments) > 1 && l.segments[0].end <= upTo {
 		err := d.giveUp(segmentName(l.segments[0].number))
 		if inUse(err) {
-			break // until the next compaction; removing later segments would leave a gap
+			break // retry at the next compaction; removing later segments would leave a gap
 		}
 		if err != nil {
 			return err

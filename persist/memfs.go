@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// Op is a kind of operation of a MemFS, as a fault sees it.
+// Op is the kind of a MemFS operation, as passed to a Fault.
 type Op string
 
-// The operations that a fault can hit.
+// The operations that a Fault can fail.
 const (
 	OpCreate   Op = "create"
 	OpOpen     Op = "open"
@@ -31,52 +31,50 @@ const (
 	OpList     Op = "list"
 )
 
-// Fault decides about the n-th operation of a MemFS, counted from 1. An error
-// makes it fail. A write that fails stores keep of its bytes first.
+// A Fault is called for the n-th operation of a MemFS, counting from 1, and fails it by
+// returning an error. A failing write still stores its first keep bytes.
 type Fault func(n int, op Op, path string) (keep int, err error)
 
-// MemFS is a file system in memory that remembers what was not synced. Crash
-// loses it, in whole or in parts, as a power failure may: a write keeps any
-// subset of its sectors, a directory any subset of its changes. Directories
-// themselves, once made, stay. It is for tests and for the simulator: the same
-// calls and seeds give the same bytes. All methods may be called from several
-// goroutines.
+// MemFS is an in-memory file system for tests and the simulator. It tracks unsynced changes
+// so that Crash can lose them as a power failure would: any subset of a write's sectors,
+// and of a directory's changes, may survive. Directories themselves always survive. The
+// same calls and seeds produce the same bytes. A MemFS is safe for concurrent use.
 type MemFS struct {
 	mu    sync.Mutex
 	dirs  map[string]*memDir
 	locks map[string]*memLock
-	epoch int // raised by Kill and Crash: older files and locks are void
+	epoch int // incremented by Kill and Crash to invalidate open files
 	ops   int
 	fault Fault
-	space int64 // bytes left, if limited
-	full  bool  // whether space counts
+	space int64 // bytes left, if full is set
+	full  bool  // space is limited
 
 	volatile bool // see NewVolatileFS
 }
 
 type memDir struct {
-	names   map[string]*memNode // as seen
-	durable map[string]*memNode // after a crash that loses everything
+	names   map[string]*memNode // currently visible
+	durable map[string]*memNode // after a crash that loses all unsynced changes
 	changes []dirChange         // since the last SyncDir
 
-	volatile bool // it has only names
+	volatile bool // only names is maintained
 }
 
-// dirChange takes a name away from a node, gives it one, or both at once.
+// dirChange unlinks a node, links it, or does both (a rename).
 type dirChange struct {
 	from, to string
 	node     *memNode
 }
 
 type memNode struct {
-	data    []byte // as seen
+	data    []byte // currently visible
 	durable []byte
 	writes  []memWrite // since the last Sync
 
-	blocks blocks // instead of all that, in a volatile file system
+	blocks blocks // replaces the other fields in a volatile file system
 }
 
-// memWrite is an unsynced write, or, with data nil, an unsynced Truncate.
+// memWrite is an unsynced write or, if data is nil, an unsynced Truncate.
 type memWrite struct {
 	off  int64
 	data []byte
@@ -92,31 +90,31 @@ func NewMemFS() *MemFS {
 	return &MemFS{dirs: map[string]*memDir{}, locks: map[string]*memLock{}}
 }
 
-// SetFault makes f decide about every operation from now on; nil ends that. It
-// restarts the count of operations.
+// SetFault installs f for all later operations and resets the operation count. A nil f
+// disables fault injection.
 func (m *MemFS) SetFault(f Fault) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fault, m.ops = f, 0
 }
 
-// Ops is the number of operations since the start or the last SetFault.
+// Ops returns the number of operations since NewMemFS or the last SetFault.
 func (m *MemFS) Ops() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.ops
 }
 
-// SetSpace limits the bytes by which files may still grow; then writes fail with
-// ENOSPC after storing what had space. A negative number ends the limit.
+// SetSpace sets the free space. A write that exceeds it stores what fits and fails with
+// ENOSPC. A negative value removes the limit.
 func (m *MemFS) SetSpace(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.full, m.space = bytes >= 0, bytes
 }
 
-// Kill ends the process that uses the file system: open files become void and
-// locks free, faults end, nothing is lost.
+// Kill simulates a process crash: it invalidates open files, releases locks and removes the
+// Fault. No data is lost.
 func (m *MemFS) Kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -129,8 +127,8 @@ func (m *MemFS) kill() {
 	m.fault = nil
 }
 
-// Crash is Kill and a power failure. What was not synced is kept or lost as the
-// seed decides: all, nothing, or each write and each of its sectors by itself.
+// Crash simulates a power failure. In addition to the effects of Kill, the seed determines
+// which unsynced changes to each file survive: all, none, or random writes and sectors.
 func (m *MemFS) Crash(seed int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -138,14 +136,14 @@ func (m *MemFS) Crash(seed int64) {
 	m.crash(r, func() int { return r.Intn(3) })
 }
 
-// What a crash does with unsynced changes of a file or directory.
+// Loss modes for the unsynced changes to a file or directory.
 const (
 	lossNone = iota
 	lossAll
-	lossSome // each change by itself, the last write torn
+	lossSome // each change is lost at random, and the last write is torn
 )
 
-// crash is Crash with a mode for each file and directory.
+// crash implements Crash. It calls mode to choose the loss mode of each file and directory.
 func (m *MemFS) crash(r *rand.Rand, mode func() int) {
 	m.kill()
 	done := map[*memNode]bool{}
@@ -161,7 +159,7 @@ func (m *MemFS) crash(r *rand.Rand, mode func() int) {
 	}
 }
 
-// nodes returns every file that a crash may leave, in a fixed order.
+// nodes returns every file that could survive a crash, in a deterministic order.
 func (d *memDir) nodes() []*memNode {
 	var out []*memNode
 	for _, name := range slices.Sorted(maps.Keys(d.durable)) {
@@ -205,12 +203,12 @@ func (n *memNode) crash(r *rand.Rand, mode int) {
 	n.data = bytes.Clone(n.durable)
 }
 
-// keep decides about one change.
+// keep reports whether one unsynced change survives.
 func keep(r *rand.Rand, mode int) bool {
 	return mode == lossNone || mode == lossSome && r.Intn(2) == 0
 }
 
-// writeTorn stores some of the sectors of a write, often only the first ones.
+// writeTorn applies a random subset of a write's sectors, often a prefix.
 func writeTorn(b []byte, w memWrite, r *rand.Rand) []byte {
 	prefix := r.Intn(2) == 0
 	end := w.off + int64(len(w.data))
@@ -250,7 +248,7 @@ func resize(b []byte, size int64) []byte {
 	return append(b, make([]byte, size-int64(len(b)))...)
 }
 
-// ReadFile returns a copy of a file's bytes as they are seen.
+// ReadFile returns a copy of a file's current content, synced or not.
 func (m *MemFS) ReadFile(path string) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -261,7 +259,7 @@ func (m *MemFS) ReadFile(path string) ([]byte, error) {
 	return bytes.Clone(n.data), nil
 }
 
-// WriteFile makes or replaces a file, durably and whatever the faults.
+// WriteFile durably creates or replaces a file, bypassing fault injection.
 func (m *MemFS) WriteFile(path string, data []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -271,7 +269,7 @@ func (m *MemFS) WriteFile(path string, data []byte) {
 	d.names[name], d.durable[name] = n, n
 }
 
-// FlipBit inverts one bit of a file, as a disk may.
+// FlipBit inverts one bit of a file to simulate disk corruption.
 func (m *MemFS) FlipBit(path string, bit int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -287,8 +285,8 @@ func (m *MemFS) FlipBit(path string, bit int64) error {
 	return nil
 }
 
-// Clone returns a copy of what is seen, all of it durable, without locks,
-// faults and limits.
+// Clone returns a copy of the current files, all durable, without locks, Fault or space
+// limit.
 func (m *MemFS) Clone() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -302,7 +300,7 @@ func (m *MemFS) Clone() *MemFS {
 	return c
 }
 
-// do counts an operation and asks the fault.
+// do counts an operation and consults the Fault.
 func (m *MemFS) do(op Op, path string) (int, error) {
 	m.ops++
 	if m.fault == nil {
@@ -391,7 +389,7 @@ func (d *memDir) change(c dirChange) {
 	}
 }
 
-// ModTime implements FS: there is no clock here.
+// ModTime implements FS. It returns the zero time, since a MemFS has no clock.
 func (m *MemFS) ModTime(path string) (time.Time, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -399,7 +397,8 @@ func (m *MemFS) ModTime(path string) (time.Time, error) {
 	return time.Time{}, err
 }
 
-// Rename implements FS. Between directories a crash may keep both names, or none.
+// Rename implements FS. After a rename across directories, a crash may keep both names or
+// neither.
 func (m *MemFS) Rename(oldpath, newpath string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -410,7 +409,7 @@ func (m *MemFS) Rename(oldpath, newpath string) error {
 	if err != nil {
 		return err
 	}
-	d, from, _ := m.dir(oldpath) // it is there, or its node were not
+	d, from, _ := m.dir(oldpath) // cannot fail, since the node was found
 	d2, to, err := m.dir(newpath)
 	switch {
 	case err != nil:
@@ -503,7 +502,7 @@ func (m *MemFS) Lock(path string) (io.Closer, error) {
 	return l, nil
 }
 
-// Close frees the lock.
+// Close releases the lock.
 func (l *memLock) Close() error {
 	l.m.mu.Lock()
 	defer l.m.mu.Unlock()
@@ -578,8 +577,8 @@ func (f *memFile) write(p []byte, off int64) {
 	f.n.writes = append(f.n.writes, memWrite{off: off, data: bytes.Clone(p)})
 }
 
-// Sync makes what was written durable. If it fails, what was not synced is as
-// it is with Linux: still seen, and never written by any later Sync.
+// Sync makes the written data durable. If it fails, then as on Linux the unsynced data
+// remains visible, but no later Sync stores it.
 func (f *memFile) Sync() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

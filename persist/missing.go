@@ -5,15 +5,14 @@ import (
 	"fmt"
 )
 
-// ErrMissing is returned by CheckFiles when a file that a restart needs has been
-// deleted or replaced. Writes to an open file still succeed then, but nobody could
-// read them back.
+// ErrMissing is returned by CheckFiles when a file that a restart needs has been deleted or
+// replaced. Writes to the open file would still succeed, but could never be read back.
 var ErrMissing = errors.New("data directory is incomplete")
 
-// CheckFiles verifies that the files a restart needs are still in place: the identity,
-// the newest snapshot and the log after it. Like Append it belongs to the goroutine of
-// the log. Until a later call succeeds, Space and Reserve report the error together with
-// ErrNoSpace, so the log pauses as it does on a full disk.
+// CheckFiles verifies that the files a restart needs are still in place: the identity, the
+// newest snapshot and the log after it. It must not be called concurrently with the other
+// log methods. Until a later call succeeds, Space and Reserve report the error together
+// with ErrNoSpace, so the log pauses as it does on a full disk.
 //
 // A new snapshot repairs the loss of anything but the identity and the active segment.
 func (d *Dir) CheckFiles() error {

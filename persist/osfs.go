@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// OSFS returns the file system of the operating system. File.Sync is fdatasync
-// where there is one, Lock is flock.
+// OSFS returns the operating system's file system. File.Sync uses fdatasync where
+// available, and Lock uses flock or its equivalent.
 func OSFS() FS { return osFS{} }
 
 type osFS struct{}
@@ -77,8 +77,8 @@ func (osFS) Lock(path string) (io.Closer, error) {
 	return f, nil
 }
 
-// osFile is an *os.File whose Sync is fdatasync: the times of a file are not
-// worth a second write.
+// osFile is an *os.File whose Sync uses fdatasync, which avoids a second write for the
+// file's timestamps.
 type osFile struct{ *os.File }
 
 func (f osFile) Sync() error { return datasync(f.File) }
@@ -91,8 +91,8 @@ func (f osFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
-// stillNamed detects a directory that was swapped for a copy: the name exists, but it is
-// not that of the open file.
+// stillNamed returns an error if path no longer refers to the open file f, as happens when
+// the directory is replaced by a copy.
 func stillNamed(f File, path string) error {
 	open, ok := f.(osFile)
 	if !ok {

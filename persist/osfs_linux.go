@@ -8,14 +8,14 @@ import (
 func datasync(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))
-		// A signal before anything was done is not a failed sync.
+		// EINTR means that the sync did not start, so retrying is safe.
 		if err != syscall.EINTR {
 			return os.NewSyscallError("fdatasync", err)
 		}
 	}
 }
 
-// freeBytes is what is left for this process, without what is kept for root.
+// freeBytes returns the space available to unprivileged processes.
 func freeBytes(path string) (int64, error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(path, &st); err != nil {

@@ -6,6 +6,6 @@ import "os"
 
 func datasync(f *os.File) error { return f.Sync() }
 
-// freeBytes is not asked here: a segment that finds no space is noticed when its
-// zeros are written.
+// freeBytes reports the free space as unknown. A full disk is then detected when a segment
+// is zeroed.
 func freeBytes(string) (int64, error) { return -1, nil }

@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// lockFile refuses: two processes on one directory would destroy it, and there
-// is no lock here that ends with the process.
+// lockFile always fails. Two processes would corrupt a shared directory, and this platform
+// has no lock that is released when the process exits.
 func lockFile(*os.File) error { return errors.ErrUnsupported }
 
 func syncDir(string) error { return nil }

@@ -36,6 +36,6 @@ func lockFile(f *os.File) error {
 	return os.NewSyscallError("LockFileEx", err)
 }
 
-// syncDir does nothing: a directory can't be synced here, NTFS journals renames
-// in order.
+// syncDir does nothing: Windows cannot sync a directory, and NTFS journals renames in
+// order.
 func syncDir(string) error { return nil }

@@ -16,33 +16,31 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Past is the log and the snapshots of a data directory as far back as they are
-// there, in the directory and in its history. It reads beside a node that uses the
-// directory, and changes nothing.
+// Past is a read-only view of all segments and snapshots in a data directory and its
+// history. It may be used while a node is running in the directory.
 type Past struct {
 	Identity  Identity
-	Snapshots []raft.SnapshotMeta // ascending; without their sums
-	segments  []begun             // ascending; there may be gaps
+	Snapshots []raft.SnapshotMeta // oldest first, without Sum
+	segments  []begun             // oldest first; there may be gaps
 	dir       *Dir
-	heads     map[string]head // by names of files, those that were read
+	heads     map[string]head // cached file headers by name
 }
 
-// head is what a file begins with: a snapshot's, or a segment's if that has a number. It
-// stays what it is.
+// head is the immutable header of a segment or, if segment.number is 0, of a snapshot.
 type head struct {
 	snapshot raft.SnapshotMeta
 	segment  begun
 }
 
-// begun is a segment and the index at which the log was when it was begun.
+// begun describes a segment and the last log index before it.
 type begun struct {
 	number uint64
 	size   int64
 	from   raft.Index
-	synced bool // all before it was synced
+	synced bool // all earlier segments had been synced
 }
 
-// OpenPast looks into a data directory. f may be nil: the system's.
+// OpenPast opens a data directory for reading its history. A nil f means OSFS().
 func OpenPast(path string, f FS) (*Past, error) {
 	if f == nil {
 		f = OSFS()
@@ -60,12 +58,12 @@ func OpenPast(path string, f FS) (*Past, error) {
 	return p, nil
 }
 
-// read finds the files. One that can't be read, or is not there any more, is as if
-// it was not there.
+// read loads the headers of the named files, skipping any that are unreadable or have
+// disappeared.
 func (p *Past) read(names []string) {
 	heads := make(map[string]head, len(names))
 	for _, name := range names {
-		if _, twice := heads[name]; twice { // it moved into the history meanwhile
+		if _, twice := heads[name]; twice { // it moved into the history while being listed
 			continue
 		}
 		h, ok := p.heads[name]
@@ -78,16 +76,17 @@ func (p *Past) read(names []string) {
 			p.segments = append(p.segments, h.segment)
 		} else {
 			p.Snapshots = append(p.Snapshots, h.snapshot)
-			h.snapshot.Config = raft.Configuration{} // not needed when the files are read again
+			h.snapshot.Config = raft.Configuration{} // not needed in the cache
 		}
 		heads[name] = h
 	}
 	p.heads = heads
-	slices.SortFunc(p.segments, func(a, b begun) int { return cmp.Compare(a.number, b.number) }) // names are longer from a million on
+	slices.SortFunc(p.segments, func(a, b begun) int { return cmp.Compare(a.number, b.number) }) // names do not sort numerically beyond 999999
 	slices.SortFunc(p.Snapshots, func(a, b raft.SnapshotMeta) int { return cmp.Compare(a.Index, b.Index) })
 }
 
-// headOf reads the head of a file; ok is false if it has none.
+// headOf reads the header of a segment or snapshot. ok is false for any other file, or on
+// error.
 func (d *Dir) headOf(name string) (h head, ok bool) {
 	if n, is := parseNumber(name, segmentSuffix); is {
 		s, err := d.begunAt(n)
@@ -97,7 +96,7 @@ func (d *Dir) headOf(name string) (h head, ok bool) {
 	return head{snapshot: info.Meta}, is && info.Err == nil
 }
 
-// begunAt reads how a segment begins.
+// begunAt reads a segment's header and first record.
 func (d *Dir) begunAt(number uint64) (s begun, err error) {
 	name := segmentName(number)
 	f, err := d.fs.Open(d.file(name))
@@ -128,8 +127,8 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 	return begun{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
 }
 
-// Starts are the indexes at which segments of the log begin, ascending: to find a
-// place in a long log by looking at a few.
+// Starts returns the index before each segment, in segment order. These are cheap starting
+// points for searching a long log.
 func (p *Past) Starts() []raft.Index {
 	starts := make([]raft.Index, len(p.segments))
 	for i, s := range p.segments {
@@ -138,11 +137,10 @@ func (p *Past) Starts() []raft.Index {
 	return starts
 }
 
-// Entries calls visit for the entries behind an index, in their order, up to the end of
-// the log. Where segments are missing, and where the log goes on behind a snapshot that
-// was installed, indexes are missing between two entries. committed says that the entry
-// is known to be: of the last ones a node stores that later. Of a segment that is being
-// written what is whole counts.
+// Entries calls visit, in order, for each entry after the given index. Indexes are skipped
+// where segments are missing or a snapshot was installed. committed reports whether the
+// entry is known to be committed; the stored commit index lags, so it may be false for the
+// last entries. In the active segment, only complete records are read.
 func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool) error) (err error) {
 	defer func() {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -155,7 +153,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 			at = i
 		}
 	}
-	r, i := &replay{d: p.dir}, 0 // the segment is the replay's ith
+	r, i := &replay{d: p.dir}, 0 // i indexes r.heads
 	for ; at < len(p.segments); at++ {
 		if i == 0 {
 			if err := r.readHead(p.segments[at].number); err != nil {
@@ -164,7 +162,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 		}
 		more := at+1 < len(p.segments)
 		follows := more && p.segments[at+1].number == p.segments[at].number+1
-		if follows { // its head says where this one ends
+		if follows { // the next header records where this segment ends
 			if err := r.readHead(p.segments[at+1].number); err != nil {
 				return err
 			}
@@ -173,17 +171,17 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 			return err
 		}
 		if i++; more && !follows {
-			r, i = &replay{d: p.dir}, 0 // what was not committed may have been replaced in a missing one
+			r, i = &replay{d: p.dir}, 0 // a missing segment may have replaced the uncommitted entries
 		}
 	}
 	return r.give(after, r.last.end, visit)
 }
 
-// walkBytes is how much of a segment walk reads at once.
+// walkBytes is the size of walk's read buffer.
 const walkBytes = 1 << 20
 
-// walk replays segment i as far as it is needed: each is called behind each record, and
-// its error ends the walk.
+// walk replays segment i incrementally. It calls each after every record and stops at the
+// first error.
 func (r *replay) walk(i int, each func() error) error {
 	name, size, last := segmentName(r.heads[i].number), r.heads[i].size, i == len(r.heads)-1
 	f, err := r.d.fs.Open(r.d.file(name))
@@ -191,7 +189,7 @@ func (r *replay) walk(i int, each func() error) error {
 		return err
 	}
 	defer f.Close()
-	var window []byte // of the segment, from offset from on
+	var window []byte // the buffered part of the segment, starting at offset from
 	from := int64(0)
 	at := func(offset, n int64) ([]byte, error) {
 		if offset+n > from+int64(len(window)) {
@@ -223,11 +221,11 @@ func (r *replay) walk(i int, each func() error) error {
 			ok = h.prev == r.prev && crc32.Checksum(rec[recordHeadBytes:], castagnoli) == h.sum
 		}
 		if ok {
-			// The entries keep their payload, and the buffer is used again.
+			// Copy the payload: the entries alias it, and the buffer is reused.
 			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
 		switch {
-		case last && (!ok || err != nil): // it is written there, or a segment was begun meanwhile
+		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil
 		case !ok:
 			return damage(name, r.offset, "corrupt record")
@@ -242,7 +240,7 @@ func (r *replay) walk(i int, each func() error) error {
 	return nil
 }
 
-// give passes the entries up to an index on and forgets them.
+// give removes the entries up to index to from r, and calls visit for those beyond after.
 func (r *replay) give(after, to raft.Index, visit func(e raft.Entry, committed bool) error) error {
 	n := 0
 	for ; n < len(r.entries) && r.entries[n].Index <= to; n++ {
@@ -259,14 +257,13 @@ func (r *replay) give(after, to raft.Index, visit func(e raft.Entry, committed b
 	return nil
 }
 
-// OpenSnapshot opens one of Snapshots. It may have been removed since.
+// OpenSnapshot opens one of p.Snapshots. It fails if the file has since been removed.
 func (p *Past) OpenSnapshot(meta raft.SnapshotMeta) (*SnapshotReader, error) {
 	return p.dir.openSnapshot(snapshotName(meta))
 }
 
-// WriteSnapshotFile makes the file of a snapshot outside of a data directory, with the
-// content that dump writes. path appears once it is whole, on disk and checked; what
-// was there is replaced.
+// WriteSnapshotFile creates a standalone snapshot file whose content is produced by dump.
+// The file atomically replaces path once it is complete, synced and verified.
 func WriteSnapshotFile(path string, meta raft.SnapshotMeta, dump func(io.Writer) error) (raft.SnapshotMeta, error) {
 	d := &Dir{path: filepath.Dir(path), fs: OSFS()}
 	w, err := d.createSnapshot(filepath.Base(path)+tmpSuffix, meta)
@@ -294,8 +291,8 @@ func WriteSnapshotFile(path string, meta raft.SnapshotMeta, dump func(io.Writer)
 	return w.meta, err
 }
 
-// pastFS shows the files of a data directory and of its history as those of one
-// directory. Files move from the first to the second, so it is asked first.
+// pastFS presents a data directory and its history as a single directory. It tries the data
+// directory first, because files move from there into the history.
 type pastFS struct{ FS }
 
 func inHistory(path string) string {

@@ -8,18 +8,18 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The payload of a record is a sequence of items, each a msgpack array that
-// begins with its kind.
+// A record's payload is a sequence of items. Each is a msgpack array of its kind and the
+// fields listed here.
 const (
 	itemHardState = 1 // term, vote, commit
-	itemTruncate  = 2 // index: entries above it are gone
+	itemTruncate  = 2 // index: later entries are removed
 	itemEntry     = 3 // index, term, span, kind, data
-	itemReset     = 4 // index: the log is empty and goes on after it
-	itemHead      = 5 // index, term: first item of a segment, where the log ended before it
+	itemReset     = 4 // index: the log is emptied and continues after it
+	itemHead      = 5 // index, term: the end of the log before this segment; always its first item
 	itemSeal      = 6 // number of the next segment, which is durable
 )
 
-// itemHeadMax bounds what an entry takes beside its data.
+// itemHeadMax is the maximum encoded size of an item, excluding entry data.
 const itemHeadMax = 48
 
 func appendHardState(b []byte, h raft.HardState) []byte {
@@ -31,7 +31,7 @@ func appendEntry(b []byte, e *raft.Entry) []byte {
 	return codec.AppendBytes(b, e.Data)
 }
 
-// appendItem appends an item that has one number.
+// appendItem appends an item with a single numeric field.
 func appendItem(b []byte, kind, n uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), kind, n)
 }
@@ -40,14 +40,14 @@ func appendHead(b []byte, index raft.Index, term raft.Term) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 3), itemHead, uint64(index), uint64(term))
 }
 
-// itemLens are the lengths of the items' arrays.
+// itemLens gives the array length of each kind of item.
 var itemLens = [...]int{itemHardState: 4, itemTruncate: 2, itemEntry: 6, itemReset: 2, itemHead: 3, itemSeal: 2}
 
-// item is one item that was read.
+// item is a decoded item.
 type item struct {
 	kind  uint64
-	n     uint64    // of an item that begins with an index, or has one number
-	term  raft.Term // of a head
+	n     uint64    // the first field of a truncate, reset, head or seal item
+	term  raft.Term // head items only
 	hard  raft.HardState
 	entry raft.Entry // Data aliases the payload
 }

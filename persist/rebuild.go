@@ -12,48 +12,47 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A restored or recovered directory is another member of another cluster: never
-// the old voter again, which may have promised what the copy does not know
-// (scenario 57). It is built in a directory of its own below the one that is
-// meant, and moved out of it when it is whole, its identity last. What was interrupted
-// is refused by Open.
+// A restored or recovered directory belongs to a new member of a new cluster. It never
+// reuses the old identity, because the old voter may have made promises that the copy lacks
+// (scenario 57). The new directory is built in a subdirectory of the target, and its files
+// are moved up once it is complete, the identity last. Open rejects an interrupted rebuild.
 const (
-	buildingDir = "building" // begun anew, unless the identity above it is gone: then it is whole
-	builtDir    = "built"    // whole, and nothing of the old directory is left: only moving in is to be done
-	// replacedPrefix and the new member's id name the directory that keeps what a
-	// recovery replaced.
+	buildingDir = "building" // complete only if the parent's identity is gone; otherwise rebuilt
+	builtDir    = "built"    // complete, and the old files are gone; only moveIn remains
+	// replacedPrefix, followed by the new member's ID, names the subdirectory that keeps
+	// the files replaced by a recovery.
 	replacedPrefix = "replaced-by-"
 )
 
-// ScratchPattern names temporary files, as for os.CreateTemp, that other processes may keep in
-// a data directory. Restore ignores them, and Load removes them.
+// ScratchPattern is the os.CreateTemp pattern for temporary files that other processes may
+// keep in a data directory. Restore ignores them, and Load removes them.
 const ScratchPattern = ".syncsh-*" + tmpSuffix
 
-// rebuildSaveBytes is about how much goes into one Save.
+// rebuildSaveBytes is the approximate size of each Save when rebuilding the log.
 const rebuildSaveBytes = 4 << 20
 
 var (
-	// ErrNotEmpty is returned by Restore for a directory that has anything in it.
+	// ErrNotEmpty is returned by Restore when the target directory is not empty.
 	ErrNotEmpty = errors.New("directory is not empty")
 	// ErrNothing is returned by Recover for a directory that holds no state.
 	ErrNothing = errors.New("there is nothing to recover")
-	// ErrUnfinished is returned by Open where a Recover or Restore was interrupted.
+	// ErrUnfinished is returned by Open when a Recover or Restore was interrupted.
 	ErrUnfinished = errors.New("unfinished")
 )
 
-// stage is how far an interrupted Recover or Restore got.
+// stage is the progress of an interrupted Recover or Restore.
 type stage uint8
 
 const (
-	untouched  stage = iota // the directory is as it was
-	restoring               // what is there may not be whole
-	movingAway              // buildingDir is whole, and the identity above it is gone
-	movingIn                // builtDir is whole
+	untouched  stage = iota // the directory is unchanged
+	restoring               // a Restore was interrupted; the files may be incomplete
+	movingAway              // buildingDir is complete, and the old identity is gone
+	movingIn                // builtDir is complete
 )
 
-// Restore makes a data directory, which must be empty or not there, from a
-// snapshot's file: of a new member that is the only voter of a new cluster. self
-// and cluster must be new. The state and its index are those of the file.
+// Restore creates a data directory from a snapshot file, keeping the snapshot's state and
+// index. dir must be empty or absent. self becomes the only voter of a new cluster; its ID
+// and the cluster ID must be new.
 func Restore(file, dir string, self raft.Member, cluster string, o Options) (raft.SnapshotMeta, error) {
 	o = o.withDefaults()
 	if err := o.FS.MkdirAll(dir); err != nil {
@@ -90,14 +89,13 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 	return meta, nil
 }
 
-// Recover makes the member of a data directory the only voter of a new cluster,
-// with a new id. It keeps every entry that the directory has, committed or not,
-// up to a torn write. self and cluster must be new. It returns where it put the
-// files it replaced. Damage is refused, but for that of a snapshot that Load would
-// do without (Contents.Stops). No node may use the directory.
+// Recover turns a data directory into that of the only voter of a new cluster. The ID of
+// self and the cluster ID must be new, and no node may be using the directory. All entries
+// up to any torn write are kept, committed or not. Recover fails on corruption that would
+// stop Load (see Contents.Stops). It returns the directory to which it moved the old files.
 //
-// Interrupted, it is called again and goes on; until then the directory is
-// refused by Open.
+// If Recover is interrupted, call it again to resume. Until then, Open rejects the
+// directory.
 func Recover(dir string, self raft.Member, cluster string, o Options) (replaced string, err error) {
 	o = o.withDefaults()
 	o.Sync = true
@@ -113,7 +111,7 @@ func Recover(dir string, self raft.Member, cluster string, o Options) (replaced 
 	return b.replaced, nil
 }
 
-// recover does what is left to do.
+// recover runs the remaining stages of a recovery.
 func (b *builder) recover() error {
 	at, err := b.stage()
 	if err != nil {
@@ -135,8 +133,8 @@ func (b *builder) recover() error {
 	return b.moveIn()
 }
 
-// stage finds out where an interrupted call ended. Only a recovery makes a place for
-// old files, before it moves the first one.
+// stage determines where an interrupted call stopped. A replacedPrefix directory indicates
+// a recovery, which creates it before moving the first file.
 func (b *builder) stage() (stage, error) {
 	names, err := b.opt.FS.List(b.dir)
 	if err != nil {
@@ -156,8 +154,7 @@ func (b *builder) stage() (stage, error) {
 	return movingAway, nil
 }
 
-// RecoveryBegun tells whether a Recover of the directory was interrupted: what
-// is left to do is to call it again.
+// RecoveryBegun reports whether a Recover of dir was interrupted and must be run again.
 func RecoveryBegun(dir string, f FS) (bool, error) {
 	if f == nil {
 		f = OSFS()
@@ -167,8 +164,8 @@ func RecoveryBegun(dir string, f FS) (bool, error) {
 	return at >= movingAway, err
 }
 
-// finished refuses a directory in which a Recover or Restore was interrupted: a node
-// would begin anew there, and what was built would take the place of its log later.
+// finished returns ErrUnfinished if a Recover or Restore was interrupted. Otherwise a node
+// would start with an empty log, which the rebuilt directory would later overwrite.
 func (d *Dir) finished() error {
 	b := builder{dir: d.path, opt: d.opt}
 	at, err := b.stage()
@@ -181,8 +178,8 @@ func (d *Dir) finished() error {
 	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; 'syncsh recover --data %s --force-new-cluster' completes it", ErrUnfinished, d.path)
 }
 
-// nameReplaced names the place of the old files after the new member, which an
-// interrupted recovery may have named.
+// nameReplaced sets b.replaced. It reads the new member's ID from disk, because an
+// interrupted recovery may have chosen it.
 func (b *builder) nameReplaced(built bool) error {
 	d := &Dir{path: b.file(buildingDir), fs: b.opt.FS}
 	if built {
@@ -195,7 +192,7 @@ func (b *builder) nameReplaced(built bool) error {
 	return nil
 }
 
-// builder makes a data directory inside another one.
+// builder builds a data directory inside another one.
 type builder struct {
 	dir      string
 	self     raft.Member
@@ -208,7 +205,7 @@ func (b *builder) file(name ...string) string {
 	return filepath.Join(append([]string{b.dir}, name...)...)
 }
 
-// exists tells whether there is a file.
+// exists reports whether a file exists.
 func (b *builder) exists(name ...string) (bool, error) {
 	f, err := b.opt.FS.Open(b.file(name...))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -248,8 +245,8 @@ func (b *builder) prepare() error {
 	return b.build(r, c.Snapshot, hard, entries)
 }
 
-// lastResort returns the entries that the new log begins with: those of the old
-// one and a configuration of one voter behind them, all committed.
+// lastResort returns the entries and hard state of the recovered log: the old entries
+// followed by a single-voter configuration, all committed.
 func (c *Contents) lastResort(self raft.Member) ([]raft.Entry, raft.HardState, error) {
 	hard := raft.HardState{Term: c.HardState.Term, Vote: self.ID}
 	if c.Snapshot != nil {
@@ -270,8 +267,8 @@ func (c *Contents) lastResort(self raft.Member) ([]raft.Entry, raft.HardState, e
 	return append(slices.Clip(c.Entries), only), hard, nil
 }
 
-// build makes a whole and durable data directory in buildingDir, with the content
-// of a snapshot, which may be nil, and entries behind it.
+// build creates a complete, durable data directory in buildingDir from a snapshot, which
+// may be nil, and the entries after it.
 func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.HardState, entries []raft.Entry) error {
 	o := b.opt
 	o.Sync, o.Go = true, nil
@@ -325,7 +322,7 @@ func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.Ha
 	return d.Close()
 }
 
-// firstSnapshot writes the snapshot that a new directory begins with.
+// firstSnapshot writes the initial snapshot of a new directory.
 func (d *Dir) firstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta, c raft.Configuration) (raft.SnapshotMeta, error) {
 	w, err := d.CreateSnapshot(meta.Index, meta.Term, c)
 	if err != nil {
@@ -338,8 +335,8 @@ func (d *Dir) firstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta,
 	return w.Finish()
 }
 
-// moveAway puts the old directory's files aside, the identity first: without it
-// Open refuses the rest, and buildingDir is known to be whole.
+// moveAway moves the old files aside. The identity goes first: its absence makes Open
+// reject the directory and marks buildingDir as complete.
 func (b *builder) moveAway() error {
 	o := b.opt.FS
 	if err := o.MkdirAll(b.replaced); err != nil {
@@ -366,7 +363,7 @@ func (b *builder) moveAway() error {
 	return b.finish()
 }
 
-// move gives files another directory, durably.
+// move durably moves the named files to another directory.
 func (b *builder) move(from, to string, names ...string) error {
 	for _, name := range names {
 		if err := b.opt.FS.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
@@ -376,7 +373,7 @@ func (b *builder) move(from, to string, names ...string) error {
 	return errors.Join(b.opt.FS.SyncDir(to), b.opt.FS.SyncDir(from))
 }
 
-// finish says that nothing but moving in is left.
+// finish renames buildingDir to builtDir, recording that only moveIn remains.
 func (b *builder) finish() error {
 	if err := b.opt.FS.Rename(b.file(buildingDir), b.file(builtDir)); err != nil {
 		return err
@@ -384,7 +381,7 @@ func (b *builder) finish() error {
 	return b.opt.FS.SyncDir(b.dir)
 }
 
-// moveIn moves the files of builtDir to where they belong, the identity last.
+// moveIn moves the files in builtDir into the data directory, the identity last.
 func (b *builder) moveIn() error {
 	built := b.file(builtDir)
 	names, err := b.opt.FS.List(built)
@@ -401,7 +398,7 @@ func (b *builder) moveIn() error {
 	return b.remove(builtDir)
 }
 
-// remove removes a directory that was made here, if it is there.
+// remove deletes one of the builder's subdirectories, if it exists.
 func (b *builder) remove(name string) error {
 	names, err := b.opt.FS.List(b.file(name))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,8 +10,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// formatVersion is the version of segments and snapshots. A file with a higher
-// one is refused.
+// formatVersion is the format version of segments and snapshots. Newer files are rejected.
 const formatVersion = 1
 
 const (
@@ -25,26 +24,26 @@ const (
 	tmpSuffix         = ".tmp"
 	segmentRoundBytes = 4096
 
-	// writtenMark is the last byte of every head and of every record. Both were
-	// zero before, so a zero in its place says that the write did not come so far.
-	// No flipped bit makes it zero.
+	// writtenMark is the last byte of every record and record header. Segments start out
+	// zeroed, so a zero in its place means that the write was incomplete. No single bit
+	// flip can turn it into zero.
 	writtenMark = 0xa5
 
-	// flagSynced: all before this segment was synced before it was begun.
+	// flagSynced means that all earlier segments were synced before this one was created.
 	flagSynced = 1 << 0
 	flagsAll   = flagSynced
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// segmentHead is the head of a segment's file. It is synced before the file gets
-// its name and never written again.
+// segmentHead is the header of a segment file. It is synced before the file is renamed into
+// place, and never changes.
 type segmentHead struct {
 	node    raft.ID
 	number  uint64
-	size    int64  // of the file, all of it allocated
-	prevEnd int64  // where the records of the segment before end; 0 for the first
-	prevSum uint32 // head sum of its last record
+	size    int64  // file size, fully allocated
+	prevEnd int64  // offset at which the previous segment's records end; 0 in the first segment
+	prevSum uint32 // header checksum of the previous segment's last record
 	flags   uint32
 }
 
@@ -62,8 +61,8 @@ func (h segmentHead) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// parseSegmentHead reads the head of the file of segment number of node. The
-// sum it returns begins the chain of the records.
+// parseSegmentHead decodes a segment header and checks its node and number. The returned
+// checksum starts the chain of record checksums.
 func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum uint32, err error) {
 	file := segmentName(number)
 	if len(b) < segmentHeadBytes || string(b[:8]) != segmentMagic {
@@ -95,20 +94,20 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 	return h, sum, nil
 }
 
-// recordHead is the head of a record.
+// recordHead is the header of a record.
 type recordHead struct {
-	length uint32 // of the payload, never 0
-	sum    uint32 // CRC32C of what is behind the head: the payload and the record's end
-	prev   uint32 // head sum of the record before, or of the segment's head
-	synced int64  // everything before this offset was synced before this record was written
-	zeros  uint32 // sectors of the record that are zeros although they were written
+	length uint32 // payload length, never 0
+	sum    uint32 // CRC32C of the payload and trailer
+	prev   uint32 // header checksum of the previous record, or of the segment
+	synced int64  // the segment was synced up to this offset before this record was written
+	zeros  uint32 // number of sectors in the record that legitimately hold only zeros
 }
 
-// zerosMax is what 24 bits hold; no record has as many sectors.
+// zerosMax is the limit of the 24-bit zeros field. No record has that many sectors.
 const zerosMax = 1<<24 - 1
 
-// place is where a record is. It goes into the head's sum, so that a record is
-// good in one place only: no misdirected write passes for a record.
+// place is the location of a record. The header checksum covers it, so that a misdirected
+// write is never accepted as a valid record.
 type place struct {
 	node    raft.ID
 	segment uint64
@@ -127,12 +126,12 @@ func (h recordHead) headSum(at place) uint32 {
 	return crc32.Checksum(b[:], castagnoli)
 }
 
-// tail is the last 8 bytes of the head.
+// tail returns the last 8 bytes of the header.
 func (h recordHead) tail() uint64 {
 	return uint64(uint32(h.synced)) | uint64(h.zeros)<<32 | writtenMark<<56
 }
 
-// put writes the head into b and returns its sum.
+// put encodes the header into b and returns its checksum.
 func (h recordHead) put(b []byte, at place) uint32 {
 	headSum := h.headSum(at)
 	binary.LittleEndian.PutUint32(b[0:], h.length)
@@ -143,8 +142,8 @@ func (h recordHead) put(b []byte, at place) uint32 {
 	return headSum
 }
 
-// putRecord fills in the head of a record whose payload of n bytes and end are
-// there, and returns the head's sum.
+// putRecord fills in the header of rec, which already holds an n-byte payload and its
+// trailer, and returns the header checksum.
 func putRecord(rec []byte, n int, prev uint32, synced int64, at place) (headSum uint32) {
 	h := recordHead{
 		length: uint32(n),
@@ -156,14 +155,14 @@ func putRecord(rec []byte, n int, prev uint32, synced int64, at place) (headSum 
 	return h.put(rec, at)
 }
 
-// newRecord returns a whole record and its head's sum.
+// newRecord returns a complete record and its header checksum.
 func newRecord(payload []byte, prev uint32, synced int64, at place) (rec []byte, headSum uint32) {
 	rec = endRecord(append(make([]byte, recordHeadBytes), payload...))
 	return rec, putRecord(rec, len(payload), prev, synced, at)
 }
 
-// endRecord appends the end of a record: zeros up to a multiple of recordAlign,
-// of which the last one is the mark. b begins at such a multiple.
+// endRecord appends a record's trailer: zero padding and writtenMark, ending at a multiple
+// of recordAlign. b must start at an aligned offset.
 func endRecord(b []byte) []byte {
 	for len(b)%recordAlign != recordAlign-1 {
 		b = append(b, 0)
@@ -171,8 +170,8 @@ func endRecord(b []byte) []byte {
 	return append(b, writtenMark)
 }
 
-// zeroSectors counts the sectors within a record at an offset of its segment,
-// behind its head, that are all zeros.
+// zeroSectors counts the all-zero sectors after the header of a record at the given segment
+// offset.
 func zeroSectors(rec []byte, offset int64) (n uint32) {
 	first := (offset + recordHeadBytes + sectorBytes - 1) / sectorBytes * sectorBytes
 	for at := first - offset; at+sectorBytes <= int64(len(rec)); at += sectorBytes {
@@ -183,8 +182,8 @@ func zeroSectors(rec []byte, offset int64) (n uint32) {
 	return min(n, zerosMax)
 }
 
-// parseRecordHead reads the head of a record at offset at.offset of the whole
-// segment seg. ok says that a head was written there, its payload may be torn.
+// parseRecordHead decodes the record header at at.offset in the segment seg. ok reports
+// whether the header is valid; the payload may still be torn.
 func parseRecordHead(seg []byte, at place) (h recordHead, headSum uint32, ok bool) {
 	if at.offset+recordHeadBytes > int64(len(seg)) {
 		return h, 0, false
@@ -192,8 +191,8 @@ func parseRecordHead(seg []byte, at place) (h recordHead, headSum uint32, ok boo
 	return parseHeadIn(seg[at.offset:], at, int64(len(seg))-at.offset)
 }
 
-// parseHeadIn is parseRecordHead for the bytes of the head alone, which lie room bytes in
-// front of the segment's end.
+// parseHeadIn is like parseRecordHead, but b starts at the header, which is room bytes
+// before the end of the segment.
 func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, ok bool) {
 	h = recordHead{
 		length: binary.LittleEndian.Uint32(b[0:]),
@@ -202,8 +201,8 @@ func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, 
 		synced: int64(binary.LittleEndian.Uint32(b[16:])),
 		zeros:  binary.LittleEndian.Uint32(b[20:]) & zerosMax,
 	}
-	// The bounds are checked first because they are cheap and nearly always fail
-	// on bytes that are no head.
+	// Check the bounds before the checksum: they are cheap and reject nearly all
+	// non-headers.
 	if b[recordHeadBytes-1] != writtenMark || h.length == 0 || recordBytes(int(h.length)) > room ||
 		h.synced < segmentHeadBytes || h.synced > at.offset {
 		return h, 0, false
@@ -212,15 +211,15 @@ func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, 
 	return h, headSum, h.headSum(at) == headSum
 }
 
-// recordBytes is the space that a record with a payload of n bytes takes, its end
-// included.
+// recordBytes returns the size of a record with an n-byte payload, including header and
+// trailer.
 func recordBytes(n int) int64 {
 	return (recordHeadBytes + int64(n) + recordAlign) &^ (recordAlign - 1)
 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%06d%s", number, segmentSuffix) }
 
-// parseNumber reads the number of a name that segmentName made.
+// parseNumber is the inverse of segmentName.
 func parseNumber(name, suffix string) (uint64, bool) {
 	digits, found := strings.CutSuffix(name, suffix)
 	if !found {

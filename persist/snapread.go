@@ -17,27 +17,27 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// rawReadBytes is how much of a snapshot's file is hashed at a time.
+// rawReadBytes is the buffer size for hashing a snapshot file.
 const rawReadBytes = 1 << 20
 
-// SnapshotReader reads a snapshot's content, each block checked before any of
-// it is returned. At the end of the content it has seen the whole file.
+// SnapshotReader reads a snapshot's content. It verifies each block before returning any of
+// it, and has checked the whole file by the time it returns io.EOF.
 type SnapshotReader struct {
 	f      File
 	name   string
 	meta   raft.SnapshotMeta
 	dec    *zstd.Decoder
-	offset int64  // in the file
-	block  []byte // content that was not returned yet
-	raw    []byte // room for block
+	offset int64  // file offset of the next block
+	block  []byte // unread content of the current block
+	raw    []byte // decompression buffer
 	data   []byte
 	blocks uint64
 	total  uint64
 	err    error
 }
 
-// OpenSnapshot opens a snapshot that Recovered, Finish or a receiver named. It
-// may be removed meanwhile when newer ones appear; an open reader goes on.
+// OpenSnapshot opens a snapshot that was loaded, written or received. The reader keeps
+// working even if the snapshot is later pruned.
 func (d *Dir) OpenSnapshot(meta raft.SnapshotMeta) (*SnapshotReader, error) {
 	if !d.hasSnapshot(meta) {
 		return nil, fmt.Errorf("%s: %w", snapshotName(meta), errNoSnapshot)
@@ -73,17 +73,17 @@ func (d *Dir) openSnapshot(name string) (*SnapshotReader, error) {
 	return &SnapshotReader{f: f, name: name, meta: meta, dec: decoders.Get().(*zstd.Decoder), offset: offset}, nil
 }
 
-// decoders are used again, as encoders are.
+// decoders pools zstd decoders, which are expensive to create.
 var decoders = sync.Pool{New: func() any {
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(snapshotBlockBytes), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
-		panic(fmt.Sprintf("persist: invalid decompressor options: %v", err)) // they are constants
+		panic(fmt.Sprintf("persist: invalid decompressor options: %v", err)) // the options are constant
 	}
 	return dec
 }}
 
-// Close ends the reading.
+// Close closes the file.
 func (r *SnapshotReader) Close() error {
 	if r.dec != nil {
 		decoders.Put(r.dec)
@@ -108,7 +108,7 @@ func (r *SnapshotReader) Read(p []byte) (int, error) {
 
 // next reads a block.
 func (r *SnapshotReader) next() ([]byte, error) {
-	runtime.Gosched() // as SnapshotWriter.Write does: a new snapshot is verified beside calls
+	runtime.Gosched() // yield to requests, as in SnapshotWriter.Write
 	var head [blockHeadBytes]byte
 	if err := readFull(r.f, head[:], r.offset); err != nil {
 		return nil, cutShort(r.name, r.offset, err)
@@ -119,7 +119,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	if stored > snapshotBlockBytes || content > snapshotBlockBytes {
 		return nil, damage(r.name, r.offset, "block is too large: %d bytes stored, %d uncompressed", stored, content)
 	}
-	// Room as this block needs it: most snapshots are far smaller than a block.
+	// Grow the buffer on demand: most snapshots are far smaller than a full block.
 	r.data = slices.Grow(r.data[:0], int(stored))
 	data := r.data[:stored]
 	if err := readFull(r.f, data, r.offset+blockHeadBytes); err != nil {
@@ -134,7 +134,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	out := data
 	if kind == blockZstd {
 		var err error
-		// The room is the bound: more than it is an error, not an allocation.
+		// The capacity limits decompression: exceeding it is an error, not an allocation.
 		if uint32(cap(r.raw)) < content {
 			r.raw = make([]byte, 0, content)
 		}
@@ -151,8 +151,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	return out, nil
 }
 
-// cutShort tells a file that ends too early, which is damage, from one that
-// can't be read.
+// cutShort wraps a read error. It reports a premature end of file as corruption.
 func cutShort(name string, offset int64, err error) error {
 	if err == io.ErrUnexpectedEOF {
 		return damage(name, offset, "unexpected end of file")
@@ -170,9 +169,8 @@ func (r *SnapshotReader) end(data []byte) error {
 	return io.EOF
 }
 
-// readMeta returns what a snapshot's file is: its head and its size. If it is to
-// read the whole, all content is decompressed and checked, and the hash of the
-// file's bytes is known.
+// readMeta returns the metadata from a snapshot's header, and its size. If whole is set, it
+// also decompresses and verifies all content and computes Sum.
 func (d *Dir) readMeta(name string, whole bool) (raft.SnapshotMeta, error) {
 	r, err := d.openSnapshot(name)
 	if err != nil {
@@ -203,9 +201,9 @@ func sumFile(f File, size int64) ([16]byte, error) {
 	return h.Sum128().Bytes(), err
 }
 
-// ReadRaw reads bytes of a snapshot's file, to send them to another member. It
-// returns fewer than len(p) only at the end, with io.EOF. The file stays when the next
-// snapshot appears.
+// ReadRaw reads the raw bytes of a snapshot file, for sending to another member. It returns
+// fewer than len(p) bytes only at the end of the file, with io.EOF. A snapshot that has
+// been read survives the pruning that follows the next snapshot.
 func (d *Dir) ReadRaw(meta raft.SnapshotMeta, offset uint64, p []byte) (int, error) {
 	if !d.hasSnapshot(meta) {
 		return 0, fmt.Errorf("%s: %w", snapshotName(meta), errNoSnapshot)
@@ -227,17 +225,16 @@ func (d *Dir) ReadRaw(meta raft.SnapshotMeta, offset uint64, p []byte) (int, err
 	return f.ReadAt(p, int64(offset))
 }
 
-// RawSnapshot is the open file of a snapshot. It can be read to its end however
-// many newer ones appear meanwhile: on systems where an open file can't be
-// removed, the removal fails and is noted.
+// RawSnapshot is an open snapshot file. It stays readable even if the snapshot is pruned.
+// On systems that cannot remove an open file, the removal fails and is retried later.
 type RawSnapshot struct {
 	File
 	Meta raft.SnapshotMeta
 }
 
-// OpenNewestRaw opens the file of the newest snapshot, to copy it as it is.
+// OpenNewestRaw opens the newest snapshot file for copying.
 func (d *Dir) OpenNewestRaw() (*RawSnapshot, error) {
-	d.publishing.Lock() // so that it is not removed between its choice and its opening
+	d.publishing.Lock() // keep it from being pruned before it is open
 	defer d.publishing.Unlock()
 	meta := d.newestSnapshot()
 	if meta.Index == 0 {
@@ -250,14 +247,14 @@ func (d *Dir) OpenNewestRaw() (*RawSnapshot, error) {
 	return &RawSnapshot{File: readOnlyFile{f}, Meta: meta}, nil
 }
 
-// SnapshotReceiver stores a snapshot that comes from another member in chunks.
+// SnapshotReceiver stores a snapshot that another member sends in chunks.
 type SnapshotReceiver struct {
 	unnamed
 	at uint64
 }
 
-// ReceiveSnapshot begins to store a snapshot of another member. It exists once
-// Finish has returned nil.
+// ReceiveSnapshot starts storing a snapshot from another member. The snapshot becomes
+// visible once Finish has returned nil.
 func (d *Dir) ReceiveSnapshot(meta raft.SnapshotMeta) (*SnapshotReceiver, error) {
 	u, err := d.newSnapshot(d.tmpName(), meta)
 	if err != nil {
@@ -266,10 +263,10 @@ func (d *Dir) ReceiveSnapshot(meta raft.SnapshotMeta) (*SnapshotReceiver, error)
 	return &SnapshotReceiver{unnamed: u}, nil
 }
 
-// Open reads what came, before Finish names it.
+// Open opens the received snapshot for reading before Finish is called.
 func (r *SnapshotReceiver) Open() (*SnapshotReader, error) { return r.d.openSnapshot(r.tmp) }
 
-// Verify makes what came durable and checks it as Finish does, without naming it.
+// Verify syncs and checks the received file as Finish does, but does not publish it.
 func (r *SnapshotReceiver) Verify() error {
 	if r.done {
 		return errClosed
@@ -277,9 +274,9 @@ func (r *SnapshotReceiver) Verify() error {
 	return cmp.Or(r.err, r.f.Sync(), r.d.verify(r.tmp, r.meta))
 }
 
-// WriteAt stores a chunk. errOffset, and nothing changed, when it does not begin
-// where the last one ended or goes past the announced size. After any other error
-// all further calls return it.
+// WriteAt stores a chunk. A chunk that does not start where the last one ended, or extends
+// past the announced size, is rejected without effect. Any other error is also returned by
+// all later calls.
 func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	switch {
 	case r.done:
@@ -296,9 +293,8 @@ func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	return nil
 }
 
-// Finish checks the file against the announced size, sum, index, term and
-// configuration, makes it durable and gives it its name. After an error there
-// is no snapshot, and what came is dropped.
+// Finish checks the file against the announced size, checksum, index, term and
+// configuration, syncs it and renames it into place. On error, the file is discarded.
 func (r *SnapshotReceiver) Finish() error {
 	if r.done {
 		return errClosed

@@ -24,11 +24,11 @@ const (
 	snapshotPrefix = "snapshot-"
 	snapshotSuffix = ".snap"
 
-	// snapshotHeadMax bounds the head of a snapshot, which has a Configuration.
+	// snapshotHeadMax is the maximum size of a snapshot header, which includes a
+	// Configuration.
 	snapshotHeadMax = 4 << 20
-	// snapshotBlockBytes is how much content goes into one block. It bounds the
-	// memory of writer and reader, and what a block may claim to hold: a block
-	// can't expand to more.
+	// snapshotBlockBytes is the maximum uncompressed size of a block. It bounds the memory
+	// used by writers and readers, even for a corrupt file.
 	snapshotBlockBytes = 256 << 10
 	blockHeadBytes     = 16
 	snapshotEndBytes   = 16
@@ -38,13 +38,13 @@ const (
 	blockEnd    = 3
 )
 
-// snapshotName is made of numbers only: nothing that a peer sends becomes a
-// path.
+// snapshotName returns a snapshot's file name. It is built only from numbers, so that a
+// peer cannot inject a path.
 func snapshotName(m raft.SnapshotMeta) string {
 	return fmt.Sprintf("%s%020d-%020d%s", snapshotPrefix, uint64(m.Index), uint64(m.Term), snapshotSuffix)
 }
 
-// parseSnapshotName reads what snapshotName made.
+// parseSnapshotName is the inverse of snapshotName.
 func parseSnapshotName(name string) (m raft.SnapshotMeta, ok bool) {
 	if !strings.HasPrefix(name, snapshotPrefix) {
 		return m, false
@@ -55,7 +55,7 @@ func parseSnapshotName(name string) (m raft.SnapshotMeta, ok bool) {
 	return m, snapshotName(m) == name
 }
 
-// appendSnapshotHead appends the head of a snapshot's file.
+// appendSnapshotHead appends the header of a snapshot file.
 func appendSnapshotHead(b []byte, m raft.SnapshotMeta) []byte {
 	p := codec.AppendUints(codec.AppendArrayLen(nil, 5), uint64(m.Index), uint64(m.Term))
 	p = raft.AppendMembers(p, m.Config)
@@ -68,8 +68,8 @@ func appendSnapshotHead(b []byte, m raft.SnapshotMeta) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
 
-// readSnapshotHead reads the head of a snapshot's file and returns where the
-// blocks begin. Errors have the name of the file.
+// readSnapshotHead reads the header of a snapshot file and returns the offset of the first
+// block. name is used in errors.
 func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err error) {
 	var fixed [16]byte
 	if err := readFull(f, fixed[:], 0); err != nil {
@@ -110,7 +110,7 @@ func decodeMeta(b []byte) (raft.SnapshotMeta, error) {
 	return m, r.End()
 }
 
-// blockSum is the checksum of a block: of its number, its head and its data.
+// blockSum returns the checksum of a block's number, header and data.
 func blockSum(number uint64, head, data []byte) uint32 {
 	var b [8]byte
 	binary.LittleEndian.PutUint64(b[:], number)
@@ -119,48 +119,46 @@ func blockSum(number uint64, head, data []byte) uint32 {
 	return crc32.Update(sum, castagnoli, data)
 }
 
-// unnamed is the file of a snapshot that is written: it gets its name when it is
-// whole.
+// unnamed is a temporary snapshot file, which is renamed into place once it is complete.
 type unnamed struct {
 	d    *Dir
 	f    File
 	tmp  string
 	meta raft.SnapshotMeta
-	err  error // the first one, which ends it
+	err  error // first error; later calls return it
 	done bool
 }
 
-// SnapshotWriter writes a snapshot's content. It has no part in the log and may
-// be used on another goroutine.
+// SnapshotWriter writes a snapshot's content. It may be used concurrently with the log.
 type SnapshotWriter struct {
 	unnamed
 	hash   xxh3.Hasher
 	enc    *zstd.Encoder
-	raw    []byte // content of the block that is being filled
-	out    []byte // a block as it is stored
+	raw    []byte // uncompressed content of the current block
+	out    []byte // encoded block
 	blocks uint64
 	total  uint64
 }
 
-// encoders are used again: one has a few hundred kilobytes of tables.
+// encoders pools zstd encoders, each of which has a few hundred kilobytes of tables.
 var encoders = sync.Pool{New: func() any {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(snapshotBlockBytes), zstd.WithEncoderCRC(false))
 	if err != nil {
-		panic(fmt.Sprintf("persist: invalid compressor options: %v", err)) // they are constants
+		panic(fmt.Sprintf("persist: invalid compressor options: %v", err)) // the options are constant
 	}
 	return enc
 }}
 
-// CreateSnapshot begins the snapshot of the state after the entry at index. It
-// exists once Finish has returned.
+// CreateSnapshot starts a snapshot of the state after the entry at index. The snapshot
+// becomes visible once Finish has returned nil.
 func (d *Dir) CreateSnapshot(index raft.Index, term raft.Term, config raft.Configuration) (*SnapshotWriter, error) {
 	return d.createSnapshot(d.tmpName(), raft.SnapshotMeta{Index: index, Term: term, Config: config})
 }
 
-// createSnapshot begins a snapshot in a file that gets its name later.
+// createSnapshot starts a snapshot in the temporary file tmp.
 func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWriter, error) {
-	meta.Bytes = 0 // counted as they are written
+	meta.Bytes = 0 // counted while writing
 	head := appendSnapshotHead(nil, meta)
 	if len(head) > snapshotHeadMax {
 		return nil, fmt.Errorf("snapshot header is %d bytes, limit is %d: %w", len(head), snapshotHeadMax, errTooLarge)
@@ -177,7 +175,7 @@ func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWrite
 	return w, nil
 }
 
-// tmpName is a name for a file that has none yet.
+// tmpName returns a new temporary file name.
 func (d *Dir) tmpName() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -185,14 +183,14 @@ func (d *Dir) tmpName() string {
 	return fmt.Sprintf("%s%d%s", snapshotPrefix, d.tmpNext, tmpSuffix)
 }
 
-// newSnapshot begins a file.
+// newSnapshot creates the temporary file for a snapshot.
 func (d *Dir) newSnapshot(tmp string, meta raft.SnapshotMeta) (u unnamed, err error) {
 	u = unnamed{d: d, meta: meta, tmp: tmp}
 	u.f, err = d.fs.Create(d.file(u.tmp))
 	return u, u.failed(err)
 }
 
-// failed keeps the first error and says which snapshot it concerns.
+// failed records the first error, adding the snapshot's index, and returns it.
 func (u *unnamed) failed(err error) error {
 	if u.err == nil && err != nil {
 		u.err = fmt.Errorf("snapshot at %d: %w", u.meta.Index, err)
@@ -200,7 +198,7 @@ func (u *unnamed) failed(err error) error {
 	return u.err
 }
 
-// write writes to the file, if need be in the place of the history.
+// write writes to the file, pruning the history if it needs the space.
 func (u *unnamed) write(b []byte, offset int64) error {
 	return u.d.withSpace(int64(len(b)), func() error {
 		_, err := u.f.WriteAt(b, offset)
@@ -208,7 +206,7 @@ func (u *unnamed) write(b []byte, offset int64) error {
 	})
 }
 
-// publish gives the file its name, if it was written without an error.
+// publish renames the file into place unless a write has failed.
 func (u *unnamed) publish() error {
 	if u.err != nil {
 		return u.err
@@ -219,7 +217,7 @@ func (u *unnamed) publish() error {
 	return u.failed(u.d.publish(u.tmp, u.meta))
 }
 
-// close makes the file durable and closes it: Windows can't rename an open file.
+// close syncs and closes the file. Windows cannot rename an open file.
 func (u *unnamed) close() error {
 	f := u.f
 	u.f = nil
@@ -230,7 +228,7 @@ func (u *unnamed) close() error {
 	return f.Close()
 }
 
-// put writes bytes at the end of the file.
+// put appends b to the file.
 func (w *SnapshotWriter) put(b []byte) {
 	if w.err == nil {
 		w.failed(w.write(b, int64(w.meta.Bytes)))
@@ -239,7 +237,7 @@ func (w *SnapshotWriter) put(b []byte) {
 	}
 }
 
-// Write takes content. After an error all further calls return it.
+// Write implements io.Writer. After an error, all later calls return it.
 func (w *SnapshotWriter) Write(p []byte) (int, error) {
 	if w.done {
 		return 0, errClosed
@@ -253,13 +251,13 @@ func (w *SnapshotWriter) Write(p []byte) (int, error) {
 			w.block()
 		}
 	}
-	// The writer of a snapshot runs beside calls. On few processors they would wait
-	// out its time slice, which is 10 ms long.
+	// Yield to requests, which with few CPUs would otherwise wait for this goroutine's 10
+	// ms time slice to end.
 	runtime.Gosched()
 	return n, w.err
 }
 
-// block stores what was filled.
+// block compresses and writes the buffered content.
 func (w *SnapshotWriter) block() {
 	w.out = append(w.out[:0], make([]byte, blockHeadBytes)...)
 	w.out = w.enc.EncodeAll(w.raw, w.out)
@@ -273,7 +271,7 @@ func (w *SnapshotWriter) block() {
 	w.raw = w.raw[:0]
 }
 
-// finishBlock fills in the head of the block in out and writes it.
+// finishBlock fills in the header of the block in w.out and writes it.
 func (w *SnapshotWriter) finishBlock(kind uint32, content int) {
 	data := w.out[blockHeadBytes:]
 	binary.LittleEndian.PutUint32(w.out[0:], kind)
@@ -284,8 +282,8 @@ func (w *SnapshotWriter) finishBlock(kind uint32, content int) {
 	w.blocks++
 }
 
-// Finish makes the snapshot durable and gives it its name, verifies it, and
-// removes the ones that are too many. After an error there is no snapshot.
+// Finish syncs and verifies the snapshot, renames it into place and prunes old snapshots.
+// On error, the snapshot is discarded.
 func (w *SnapshotWriter) Finish() (raft.SnapshotMeta, error) {
 	if w.done {
 		return raft.SnapshotMeta{}, errClosed
@@ -298,7 +296,7 @@ func (w *SnapshotWriter) Finish() (raft.SnapshotMeta, error) {
 	return w.meta, nil
 }
 
-// end writes what is left and the last block.
+// end writes the buffered content and the end block.
 func (w *SnapshotWriter) end() {
 	if len(w.raw) > 0 && w.err == nil {
 		w.block()
@@ -310,7 +308,7 @@ func (w *SnapshotWriter) end() {
 	w.meta.Sum = w.hash.Sum128().Bytes()
 }
 
-// Abort gives the snapshot up. After Finish it does nothing.
+// Abort discards the snapshot. It does nothing after Finish.
 func (w *SnapshotWriter) Abort() {
 	if !w.done {
 		encoders.Put(w.enc)
@@ -319,8 +317,8 @@ func (w *SnapshotWriter) Abort() {
 	w.unnamed.Abort()
 }
 
-// Abort gives the snapshot up. After Finish it does nothing. A file that can't be
-// removed is removed by the next Load.
+// Abort discards the snapshot. It does nothing after Finish. If the file cannot be removed
+// now, the next Load removes it.
 func (u *unnamed) Abort() {
 	if u.done {
 		return
@@ -332,7 +330,7 @@ func (u *unnamed) Abort() {
 	_ = u.d.fs.Remove(u.d.file(u.tmp))
 }
 
-// publish checks a whole, durable snapshot file and gives it its name.
+// publish verifies a complete, synced snapshot file and renames it into place.
 func (d *Dir) publish(tmp string, meta raft.SnapshotMeta) error {
 	if err := d.verify(tmp, meta); err != nil {
 		return err
@@ -360,7 +358,7 @@ func (d *Dir) publish(tmp string, meta raft.SnapshotMeta) error {
 	return nil
 }
 
-// verify reads a snapshot's file again and compares it with what it must be.
+// verify rereads a snapshot file and compares it with want.
 func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
 	got, err := d.readMeta(name, true)
 	if err != nil {
@@ -376,9 +374,9 @@ func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
 	return nil
 }
 
-// prune gives up all but the newest snapshots and those that are being sent, and removes
-// the broken ones. It is called with publishing held, when there is a newest one that was verified. What can't be
-// removed is tried again behind the next one.
+// prune retires all snapshots but the newest ones and those being sent, and deletes corrupt
+// ones. The caller must hold d.publishing and have verified the newest snapshot. Failed
+// removals are retried after the next snapshot.
 func (d *Dir) prune() {
 	names, err := d.fs.List(d.path)
 	if err != nil {
@@ -391,7 +389,7 @@ func (d *Dir) prune() {
 	kept := 0
 	older := raft.Index(0)
 	var old []string
-	for _, name := range slices.Backward(names) { // names sort like their indexes
+	for _, name := range slices.Backward(names) { // names sort by index
 		m, ok := parseSnapshotName(name)
 		if !ok {
 			continue
@@ -417,7 +415,7 @@ func (d *Dir) prune() {
 	d.trimHistory(old)
 }
 
-// SnapshotBytes is the size of the complete snapshots that are known to be good.
+// SnapshotBytes returns the total size of the verified snapshots.
 func (d *Dir) SnapshotBytes() (n uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -427,7 +425,8 @@ func (d *Dir) SnapshotBytes() (n uint64) {
 	return n
 }
 
-// DropSnapshots removes those snapshots. It is for a directory that nothing restarts from.
+// DropSnapshots removes all verified snapshots. Use it only for a directory that will never
+// be loaded again.
 func (d *Dir) DropSnapshots() (err error) {
 	d.publishing.Lock()
 	defer d.publishing.Unlock()
@@ -440,21 +439,21 @@ func (d *Dir) DropSnapshots() (err error) {
 	return err
 }
 
-// olderSnapshot is the index of the one that a start takes if the newest is damaged; 0
-// when there is none, and the log from its beginning does it.
+// olderSnapshot returns the index of the snapshot that Load falls back to if the newest is
+// corrupt. It returns 0 if there is none, in which case the whole log is needed.
 func (d *Dir) olderSnapshot() raft.Index {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.older
 }
 
-// forget drops what is known of a snapshot; d.publishing and d.mu are held.
+// forget drops a snapshot from d's records. The caller must hold d.publishing and d.mu.
 func (d *Dir) forget(m raft.SnapshotMeta) {
 	delete(d.broken, snapshotName(m))
 	d.snapshots = slices.DeleteFunc(d.snapshots, func(s raft.SnapshotMeta) bool { return s.Index == m.Index && s.Term == m.Term })
 }
 
-// newestSnapshot is the newest good one; all is zero when there is none.
+// newestSnapshot returns the newest verified snapshot, or the zero value if there is none.
 func (d *Dir) newestSnapshot() (m raft.SnapshotMeta) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -464,8 +463,7 @@ func (d *Dir) newestSnapshot() (m raft.SnapshotMeta) {
 	return m
 }
 
-// findSnapshots returns the newest good snapshot, and why newer ones are not
-// good.
+// findSnapshots returns the newest valid snapshot and any corrupt ones that are newer.
 func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []SnapshotInfo, err error) {
 	d.broken = map[string]bool{}
 	for _, name := range slices.Backward(names) {
@@ -486,7 +484,8 @@ func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []Sn
 	return nil, bad, nil
 }
 
-// lookAt reads a file, or its head, if its name is that of a snapshot.
+// lookAt reads a snapshot's header or, if whole is set, verifies the entire file. ok is
+// false if name is not a snapshot's.
 func (d *Dir) lookAt(name string, whole bool) (info SnapshotInfo, ok bool) {
 	want, ok := parseSnapshotName(name)
 	if !ok {

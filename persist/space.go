@@ -22,21 +22,20 @@ func spaceError(err error) error {
 	return err
 }
 
-// Reserve sees to it that the log can go on behind its present segment: from its
-// middle on another one is ready. It returns ErrNoSpace while there is none for
-// want of space; what was appended so far still finds space, and what else is
-// appended while the caller waits for space may not. With Options.Go it returns
-// what is known and tries again on another goroutine.
+// Reserve ensures that a spare segment is ready once the active one is half full, and
+// retries writes that failed for lack of space. It returns ErrNoSpace while the spare
+// cannot be created. The active segment may then still hold the Saves appended so far, but
+// not necessarily later ones. With Options.Go, Reserve returns the last known state and
+// retries in the background.
 //
-// The caller repeats it now and then; it is what notices that space is back.
-// What Flush or Sync found no space for is tried again.
+// Call Reserve periodically: it is the only way to detect that space is available again.
 func (d *Dir) Reserve() error {
 	l, err := d.ready()
 	if err != nil {
 		return err
 	}
-	if d.lacksSpace() { // the log goes on in the place of what only the older snapshot needs
-		// Some file systems need space to remove a file: the disk stays full then.
+	if d.lacksSpace() { // free the segments that only the older snapshot needs
+		// Some file systems need space to remove a file. The disk then simply stays full.
 		if err := spaceError(d.shorten(l, l.covered)); err != nil && !errors.Is(err, ErrNoSpace) {
 			return l.die(err)
 		}
@@ -50,12 +49,13 @@ func (d *Dir) Reserve() error {
 	if l.offset > l.size/2 {
 		d.prepareAhead(l.size, true)
 	} else {
-		d.setFull(nil) // a segment was begun since
+		d.setFull(nil) // a new segment has been started since
 	}
 	return d.Space()
 }
 
-// lacksSpace tells whether a segment, or since the last time a snapshot, found no space.
+// lacksSpace reports whether a segment cannot be created, or a write has run out of space
+// since the last call.
 func (d *Dir) lacksSpace() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,14 +64,14 @@ func (d *Dir) lacksSpace() bool {
 	return tight || d.full != nil
 }
 
-// setFull notes why a segment could not be made, or that there is space.
+// setFull records why a segment could not be created. A nil err clears the condition.
 func (d *Dir) setFull(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = err
 }
 
-// Space is what Reserve knew last, or what was noticed since: ErrNoSpace, or nil.
+// Space returns ErrNoSpace if the log is known to lack space. It performs no I/O.
 func (d *Dir) Space() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,11 +81,10 @@ func (d *Dir) Space() error {
 	return d.full
 }
 
-// hold keeps the records from the first one that found no space for a later
-// flush.
+// hold keeps the pending records from index first onwards for a later flush.
 func (l *log) hold(first int) {
 	from := l.pending[first].start - recordHeadBytes
-	end := l.pending[len(l.pending)-1].end // without the padding: the record may take more
+	end := l.pending[len(l.pending)-1].end // drop the trailer, since the record may still grow
 	l.buf = append(l.buf[:0], l.buf[from:end]...)
 	l.pending = append(l.pending[:0], l.pending[first:]...)
 	for i := range l.pending {

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// NewVolatileFS returns an empty file system in memory for a node without a disk. Unlike a
-// MemFS it simulates no crash, so it keeps each byte once.
+// NewVolatileFS returns an empty in-memory file system for a node without a disk. Unlike a
+// MemFS it does not simulate crashes, so it stores each byte only once.
 func NewVolatileFS() FS {
 	m := NewMemFS()
 	m.volatile = true
@@ -16,7 +16,7 @@ func NewVolatileFS() FS {
 
 const volatileBlockBytes = 32 << 10
 
-// blocks is a file in memory that grows without copying. Bytes beyond size are zero.
+// blocks is an in-memory file that grows without copying. Bytes beyond size are zero.
 type blocks struct {
 	mu   sync.RWMutex
 	list []*[volatileBlockBytes]byte

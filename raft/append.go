@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Propose appends an entry of the caller's data that covers span indexes. It
-// returns the first and last of them and the term: the entry is committed when
-// Committed has an entry with that last index and term, and lost when it has
-// another one there (scenario 26: until then the outcome is unknown).
+// Propose appends an entry that holds data and covers span indexes. It returns the first
+// and last of those indexes and the term. The proposal is committed when Output.Committed
+// contains an entry with that last index and term, and lost when it contains a different
+// entry there. Until then the outcome is unknown (scenario 26).
 func (r *Raft) Propose(data []byte, span uint32) (first, last Index, term Term, err error) {
 	if r.state != Leader || r.transferee != 0 {
 		return 0, 0, 0, ErrNotLeader
@@ -26,7 +26,7 @@ func (r *Raft) Propose(data []byte, span uint32) (first, last Index, term Term, 
 	return last - Index(span) + 1, last, r.term, nil
 }
 
-// appendOwn appends an entry of the leader.
+// appendOwn appends a new entry to the leader's log.
 func (r *Raft) appendOwn(kind EntryKind, data []byte, span uint32) {
 	e := Entry{Index: r.log.last() + Index(span), Term: r.term, Span: span, Kind: kind, Data: data}
 	r.log.append(e)
@@ -37,8 +37,8 @@ func (r *Raft) appendOwn(kind EntryKind, data []byte, span uint32) {
 	}
 }
 
-// replicate sends what every member is to have now. It runs once per Output, so
-// that a drained batch of proposals and answers costs one message a member.
+// replicate sends each member the messages that are due. It runs once per Output, so a
+// whole batch of proposals and responses costs one message per member.
 func (r *Raft) replicate() {
 	r.beginRound()
 	for _, p := range r.progress {
@@ -53,8 +53,8 @@ func (r *Raft) sendTo(p *progress) {
 	switch {
 	case p.state == snapshotting:
 	case p.next-1 < r.log.base:
-		// Only to a member that answers: a dead member would cost a window of chunks each
-		// time.
+		// Only live members get a snapshot: each attempt would waste a window of chunks on
+		// a dead one.
 		if r.alive(p) {
 			p.becomeSnapshot(r.snapshot)
 		}
@@ -75,10 +75,10 @@ func (r *Raft) sendTo(p *progress) {
 	r.sendHeartbeat(p)
 }
 
-// sendHeartbeat sends one when it is time, when a round of reads needs it, or when
-// the member does not know the commit index yet. For committed calls that can wait for
-// the next append or tick: a message each would cost a lone caller more than it gives.
-// Other entries, and what a member waits for with a read, are announced at once.
+// sendHeartbeat sends a heartbeat if one is due, a read round needs it, or the member's
+// commit index is stale. The commit of a batch entry waits for the next append or tick,
+// because a message per commit would slow down a lone client. Commits of other entries, and
+// those that a member's read is waiting for, are announced immediately.
 func (r *Raft) sendHeartbeat(p *progress) {
 	commit := min(p.match, r.commit) // scenario 19
 	m := Message{Kind: MsgHeartbeat, To: p.id, Term: r.term, LogIndex: p.match, Commit: commit, Stream: p.stream}
@@ -96,8 +96,9 @@ func (r *Raft) sendHeartbeat(p *progress) {
 	r.send(m)
 }
 
-// probeEntries are those that a probe carries. A probe may be refused and is repeated
-// with every heartbeat, so it carries no data; the no-op saves a new leader a round trip.
+// probeEntries returns the entries to send with a probe. A probe may be rejected and is
+// repeated with every heartbeat, so it carries no data. Including the no-op entry saves a
+// new leader a round trip.
 func (r *Raft) probeEntries(p *progress) []Entry {
 	if next := r.log.after(p.next - 1); len(next) > 0 && next[0].Kind == EntryNoop && r.alive(p) {
 		return next[:1:1]
@@ -105,8 +106,8 @@ func (r *Raft) probeEntries(p *progress) []Entry {
 	return nil
 }
 
-// sendAppend sends entries that begin at Next, or none, and returns the position at
-// which the append ends.
+// sendAppend sends entries, which start at p.next and may be empty, and returns the
+// position at which the append ends.
 func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
@@ -123,8 +124,8 @@ func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	return end
 }
 
-// upToBytes cuts a slice of entries to a size, but not below one entry (scenario
-// 23), and to AppendEntriesMax.
+// upToBytes returns the longest prefix of entries within limit and AppendEntriesMax, and
+// its size. The first entry is always included (scenario 23).
 func upToBytes(entries []Entry, limit uint64) ([]Entry, uint64) {
 	var sum uint64
 	for i := range entries {
@@ -137,9 +138,9 @@ func upToBytes(entries []Entry, limit uint64) ([]Entry, uint64) {
 	return entries, sum
 }
 
-// tickProgress finds what was lost on the way to a member. No timeout can tell a loss
-// from a slow link, so nothing is resent on suspicion. An empty message follows the
-// data instead: the member refuses it only if something before it is missing.
+// tickProgress detects messages that were lost on the way to a member. A timeout cannot
+// distinguish loss from a slow link, so data is never resent speculatively. Instead an
+// empty message follows the data, and the member rejects it only if something is missing.
 func (r *Raft) tickProgress(p *progress) {
 	if p.transferring() {
 		if p.transfer.silentTicks++; p.transfer.silentTicks%r.cfg.ElectionTicks == 0 {
@@ -175,15 +176,15 @@ func (r *Raft) handleAppend(m *Message) {
 		end = m.Entries[n-1].Index
 	}
 	if end <= r.commit {
-		// Old. What is committed here is in every leader's log.
+		// The append is stale: every leader's log contains the committed entries.
 		r.ack(m, end)
 		return
 	}
 	prev, prevTerm, entries := m.LogIndex, m.LogTerm, m.Entries
 	if prev <= r.commit {
-		// What is committed here is in every leader's log: there must be the end of
-		// the same entry. All before it is equal then.
-		for entries[0].Index <= r.commit { // the last one is behind it
+		// Every leader's log contains the committed entries, so the append must have an
+		// entry that ends at r.commit with the same term. All earlier entries then match.
+		for entries[0].Index <= r.commit { // terminates because end > r.commit
 			prev, prevTerm = entries[0].Index, entries[0].Term
 			entries = entries[1:]
 		}
@@ -195,8 +196,8 @@ func (r *Raft) handleAppend(m *Message) {
 		r.refuse(m)
 		return
 	}
-	// No leader has, and sends at once, more that is not committed or not saved here, with
-	// one entry above each limit.
+	// A correct leader never has more than this many bytes that are uncommitted or unsaved
+	// here, allowing for one oversized entry per limit.
 	settled := min(max(r.commit, min(m.Commit, prev)), r.savedTo)
 	if most := r.cfg.UncommittedBytesMax + 3*r.cfg.EntryBytesMax; r.log.bytes > most && r.log.bytesAfter(settled, most) > most {
 		r.alarm(AlarmMessage, m.From, "sent too many entries: more than %d bytes are uncommitted or unsaved", most)
@@ -211,7 +212,8 @@ func (r *Raft) handleAppend(m *Message) {
 	r.ack(m, end)
 }
 
-// appendForeign takes entries that follow a position of this log.
+// appendForeign appends a leader's entries, which must follow a position in this log, and
+// replaces any conflicting suffix.
 func (r *Raft) appendForeign(entries []Entry) {
 	for i := range entries {
 		e := &entries[i]
@@ -230,8 +232,8 @@ func (r *Raft) appendForeign(entries []Entry) {
 	}
 }
 
-// truncate removes a conflicting suffix. Never anything committed: that would
-// undo what somebody was told (scenario 14).
+// truncate removes a conflicting suffix. It never removes committed entries, since a client
+// may already have seen their results (scenario 14).
 func (r *Raft) truncate(to Index) {
 	if to < r.commit {
 		r.invariant("truncation to %d below commit %d, log %d..%d", to, r.commit, r.log.base, r.log.last())
@@ -244,8 +246,8 @@ func (r *Raft) truncate(to Index) {
 	}
 }
 
-// ack tells the leader up to where the log agrees and is durable. Of several in
-// one Output only the last is sent.
+// ack acknowledges that the log matches the leader's and is durable up to i. Acks within
+// one Output are merged into the highest.
 func (r *Raft) ack(m *Message, i Index) {
 	reply := Message{Kind: MsgAppendReply, To: m.From, Term: r.term, Stream: m.Stream, LogIndex: i, After: r.savedBy(i)}
 	if r.ackAt < len(r.messages) {
@@ -261,8 +263,8 @@ func (r *Raft) ack(m *Message, i Index) {
 	r.send(reply)
 }
 
-// refuse tells the leader where the logs may agree: our highest position whose
-// term is not above that of the refused one (scenario 13).
+// refuse rejects an append. Its hint is the highest local position whose term does not
+// exceed m.LogTerm, which is where the logs may match (scenario 13).
 func (r *Raft) refuse(m *Message) {
 	hint, ok := r.log.upTo(min(m.LogIndex, r.log.last()), m.LogTerm)
 	if !ok {
@@ -273,8 +275,8 @@ func (r *Raft) refuse(m *Message) {
 		LogIndex: m.LogIndex, Hint: hint, HintTerm: t})
 }
 
-// answering returns what the leader knows of the sender, if the answer belongs
-// to this term and to the sender's present stream.
+// answering returns the sender's progress and records that the sender is alive. It returns
+// nil unless this member is the leader and m belongs to the sender's current stream.
 func (r *Raft) answering(m *Message) *progress {
 	if r.state != Leader {
 		return nil
@@ -317,22 +319,22 @@ func (r *Raft) handleAppendReply(m *Message) {
 	}
 }
 
-// refused moves Next back to where the logs may agree.
+// refused handles a rejected append by moving p.next back to where the logs may match.
 func (r *Raft) refused(p *progress, m *Message) {
 	switch {
 	case p.state == snapshotting,
 		p.state == probing && m.LogIndex != p.next-1,
 		p.state == replicating && m.LogIndex <= p.match:
-		return // answers an older question
+		return // stale rejection
 	}
 	pos, ok := r.log.upTo(min(m.Hint, m.LogIndex), m.HintTerm)
-	if ok && pos >= m.LogIndex { // only a confused member refuses what it hints at
+	if ok && pos >= m.LogIndex { // only a faulty member hints at the position it rejected
 		if ok = m.LogIndex > r.log.base; ok {
 			pos = r.log.floor(m.LogIndex - 1)
 		}
 	}
 	if !ok {
-		pos = 0 // what it needs was compacted away
+		pos = 0 // the entries it needs have been compacted
 	}
 	next := max(pos, p.match) + 1
 	again := p.state == probing && next == p.next
@@ -340,10 +342,9 @@ func (r *Raft) refused(p *progress, m *Message) {
 		p.window = 1
 	}
 	p.becomeProbe(next)
-	p.probeSent = again // no news: not before the next heartbeat
+	p.probeSent = again // no progress: wait for the next heartbeat
 }
 
-// handleHeartbeat is the follower's side.
 func (r *Raft) handleHeartbeat(m *Message) {
 	if !r.acceptLeader(m) || r.refuseWhileUntrusted(m) {
 		return
@@ -366,8 +367,8 @@ func (r *Raft) handleHeartbeatReply(m *Message) {
 	}
 	r.dirty = true
 	if m.Reject {
-		// Scenario 69: what it acknowledged is not there any more. It counts for
-		// nothing until it has it again.
+		// The member has lost entries that it acknowledged. It does not count towards a
+		// quorum until it has them again (scenario 69).
 		r.note("member %v lost entries: it acknowledged index %d, but its log ends at %d", p.id, p.match, m.LogIndex)
 		r.newStream(p)
 		return
@@ -384,17 +385,18 @@ func (r *Raft) handleHeartbeatReply(m *Message) {
 	}
 }
 
-// newStream forgets all that was known of a member.
+// newStream resets a member's progress and starts a new replication stream.
 func (r *Raft) newStream(p *progress) {
 	r.streams++
 	*p = progress{id: p.id, voter: p.voter, heardAt: p.heardAt, stream: r.streams}
 	p.becomeProbe(r.log.last() + 1)
 }
 
-// maybeCommit counts replicas. Only entries of the present term are committed by
-// counting (§3.6.2, scenario 15); all before them go with them.
+// maybeCommit advances the commit index to the highest entry stored on a quorum. Only
+// entries of the current term are committed by counting replicas; earlier entries are
+// committed along with them (§3.6.2, scenario 15).
 func (r *Raft) maybeCommit() {
-	// The leader's own log counts when it is durable (scenarios 20, 70).
+	// The leader's own entries count only once they are durable (scenarios 20, 70).
 	i := Index(r.quorumValue(uint64(r.durable), func(p *progress) uint64 { return uint64(p.match) }))
 	if i <= r.commit {
 		return
@@ -408,22 +410,23 @@ func (r *Raft) maybeCommit() {
 	r.configCommitted()
 }
 
-// AnnounceCommits sets whether this leader sends a member each new commit index at once,
-// rather than with the next append or tick. It holds until the term ends.
+// AnnounceCommits sets whether this leader sends a member each new commit index
+// immediately, rather than with the next append or tick. The setting lasts until the term
+// ends.
 func (r *Raft) AnnounceCommits(to ID, atOnce bool) {
 	if p := r.progressOf(to); p != nil {
 		p.eager = atOnce
 	}
 }
 
-// announce sends a commit index to all members at once.
+// announce makes the leader send commit index i to all members without delay.
 func (r *Raft) announce(i Index) {
 	for _, p := range r.progress {
 		p.awaited = max(p.awaited, i)
 	}
 }
 
-// commitTo raises the commit index to a position.
+// commitTo advances the commit index to position i.
 func (r *Raft) commitTo(i Index) {
 	if i <= r.commit {
 		return
@@ -432,8 +435,9 @@ func (r *Raft) commitTo(i Index) {
 		r.invariant("commit %d is above the last index %d", i, r.log.last())
 	}
 	if in := &r.incoming; in.complete && i >= in.meta.Index {
-		// The caller replaces its state by it: its sender, or the sender of the log, is
-		// wrong, and the state and the log must stay one.
+		// The caller is replacing its state with this snapshot. If the log disagrees, one
+		// of the two senders is faulty, and committing would make the state and the log
+		// diverge.
 		if t, ok := r.log.term(in.meta.Index); !ok || t != in.meta.Term {
 			r.alarm(AlarmSnapshot, in.from, "the log conflicts with snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
 			return
@@ -451,7 +455,7 @@ func (r *Raft) commitTo(i Index) {
 	}
 	r.commit = i
 	if in := &r.incoming; !in.complete && in.meta.Index <= i && !r.refetches(&in.meta) {
-		r.dropIncoming() // the log was faster
+		r.dropIncoming() // the log has overtaken the snapshot
 	}
 	r.regainTrust()
 }

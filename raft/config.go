@@ -5,100 +5,97 @@ import (
 	"fmt"
 )
 
-// Config has the settings of a member. Zero values take the defaults.
+// Config holds the settings of a member. Zero values select the defaults.
 type Config struct {
 	ID ID
 
-	// ElectionTicks without a word from a leader start an election, after up to
-	// as many more, drawn at random. It is also how long a leader that hears of
-	// no majority goes on, how long a transfer of leadership may take and how
-	// long a read waits for a leader's answer, or for the first commit of its term.
+	// ElectionTicks is the election timeout. A follower campaigns after a random interval
+	// of one to two times this without hearing from a leader, and a leader steps down after
+	// this long without hearing from a majority. It also bounds a leadership transfer, and
+	// a read's wait for the leader's response or for the first commit of the term.
 	// SetRoundTrip lengthens all of these. Default 10.
 	ElectionTicks int
-	// FixedElectionTimeout keeps SetRoundTrip from lengthening the first two.
+	// FixedElectionTimeout keeps SetRoundTrip from delaying campaigns and step-downs.
 	FixedElectionTimeout bool
-	// HeartbeatTicks between heartbeats; less than half of ElectionTicks.
-	// Default 1.
+	// HeartbeatTicks is the heartbeat interval, less than half of ElectionTicks. Default 1.
 	HeartbeatTicks int
-	// Seed of the random election timeouts and of the first ReadID, mixed with
-	// ID. It must be another one at each start of a member: an answer to a read
-	// that it asked for in an earlier life would otherwise pass for one to a
-	// new read (scenario 71; found by seed 10 of TestRandomWorlds).
+	// Seed, mixed with ID, seeds the election timeouts and the first ReadID. It must differ
+	// on every start, or a response to a read from before the restart could be mistaken for
+	// the response to a new one (scenario 71).
 	Seed uint64
 
-	// AppendBytesMax bounds the entries of one append. A larger entry travels
-	// alone. Default 1 MiB.
+	// AppendBytesMax limits the size of one append. A larger entry is sent alone. Default 1
+	// MiB.
 	AppendBytesMax uint64
-	// InflightMessagesMax and InflightBytesMax bound what is on its way to one
-	// follower, so that a slow one costs no memory. Defaults 256 and 16 MiB.
+	// InflightMessagesMax and InflightBytesMax limit the unacknowledged appends to one
+	// follower, so that a slow follower cannot exhaust memory. Defaults 256 and 16 MiB.
 	InflightMessagesMax int
 	InflightBytesMax    uint64
-	// UncommittedBytesMax bounds what a leader has accepted and not committed.
-	// One entry is always let in. Default 128 MiB.
+	// UncommittedBytesMax limits the size of a leader's uncommitted entries. A single entry
+	// is always accepted. Default 128 MiB.
 	UncommittedBytesMax uint64
-	// EntryBytesMax bounds the data of one entry. Default 72 MiB: an entry must
-	// fit a frame of the peer protocol.
+	// EntryBytesMax limits the data of one entry, which must fit in a frame of the peer
+	// protocol. Default 72 MiB.
 	EntryBytesMax uint64
 
-	// SnapshotChunkBytes is the length of one part of a snapshot, and
-	// SnapshotChunksInflightMax how many of them are on their way. Defaults
-	// 256 KiB and 16.
+	// SnapshotChunkBytes is the size of a snapshot chunk, and SnapshotChunksInflightMax the
+	// number of chunks that may be in flight. Defaults 256 KiB and 16.
 	SnapshotChunkBytes        uint32
 	SnapshotChunksInflightMax int
 
-	// CompactKeepEntries and CompactKeepBytes bound the tail that Compact leaves
-	// before the snapshot, so that a follower a little behind needs no
-	// snapshot. Whichever is reached first counts. Defaults 4096 and 16 MiB.
+	// CompactKeepEntries and CompactKeepBytes limit the entries that Compact keeps before
+	// the snapshot, so that a slightly lagging follower does not need a snapshot. The lower
+	// limit applies. Defaults 4096 and 16 MiB.
 	CompactKeepEntries int
 	CompactKeepBytes   uint64
-	// CompactHoldBytes bounds the tail that is kept for followers that are alive
-	// and need it: a snapshot on its way is worth nothing when the entries after
-	// it are gone before it arrived (scenario 77). A dead follower holds
-	// nothing. Default 64 MiB.
+	// CompactHoldBytes limits the entries that Compact keeps for live followers that still
+	// need them. A snapshot transfer is wasted if the entries after it are compacted before
+	// it completes (scenario 77). Dead followers hold nothing back. Default 64 MiB.
 	CompactHoldBytes uint64
 
-	// PromiseMs and LeaseMs switch leases on, for ReadByLease: for how long a
-	// member promises to help nobody else to lead, and for how long a leader
-	// relies on such a promise. They are only safe while no member's clock (the
-	// one of SetTime) runs faster than another's by a factor of PromiseMs/LeaseMs
-	// or more, and none stands still while the others run. All members must have
-	// the same; their election timeouts may differ. The price is that a member that lost its leader, or has just started,
-	// votes and campaigns only PromiseMs later. 0, the default: no leases.
+	// PromiseMs and LeaseMs enable leases for ReadByLease; the default of 0 disables them.
+	// PromiseMs is how long a member promises not to help elect another leader, and LeaseMs
+	// is how long the leader relies on that promise. All members must use the same values,
+	// though their election timeouts may differ.
+	//
+	// Leases are safe only while no member's clock (see SetTime) stops, or runs faster than
+	// another's by a factor of PromiseMs/LeaseMs or more. They also delay elections: a
+	// member that has lost its leader or just started waits PromiseMs before voting or
+	// campaigning.
 	PromiseMs, LeaseMs uint64
 }
 
-// Limits that no setting changes.
+// Fixed limits.
 const (
-	// AppendEntriesMax bounds the entries of one append.
+	// AppendEntriesMax is the maximum number of entries in one append.
 	AppendEntriesMax = 1 << 14
-	// spanMax bounds the indexes that one entry covers.
+	// spanMax is the maximum number of indexes that one entry covers.
 	spanMax = 1 << 16
-	// membersMax bounds a configuration.
+	// membersMax is the maximum number of members in a configuration.
 	membersMax = 128
-	// removedMax bounds the ids that are remembered as removed.
+	// removedMax is the maximum length of Configuration.Removed.
 	removedMax = 4096
-	// nameBytesMax bounds the name and the address of a member.
+	// nameBytesMax is the maximum length of a member's name or address.
 	nameBytesMax = 255
-	// chunkBytesMax bounds one part of a snapshot.
+	// chunkBytesMax is the maximum size of a snapshot chunk.
 	chunkBytesMax = 64 << 20
-	// transferTimeouts is for how many election timeouts a snapshot is sent of which no
-	// more arrives, when there is a newer one.
+	// transferTimeouts is the number of election timeouts after which a stalled snapshot
+	// transfer switches to a newer snapshot, if there is one.
 	transferTimeouts = 10
-	// termJumpMax bounds how far a message may raise the term. Terms grow by one
-	// an election, so a member would have to miss four thousand million of them
-	// (at one a second 136 years) before a correct message was refused; a
-	// damaged one could otherwise use up the terms (scenario 11).
+	// termJumpMax limits how far one message may raise the term, so that a corrupt message
+	// cannot exhaust the terms (scenario 11). A member would have to miss four billion
+	// elections (136 years at one per second) before it rejected a valid message.
 	termJumpMax = 1 << 32
-	// termMax and indexMax leave room above what a message may bring: what this member
-	// adds to them can't wrap round, and the caller may count indexes in a float64.
+	// termMax and indexMax limit the values in a message. They leave enough headroom that
+	// increments cannot overflow and the caller can hold indexes in a float64.
 	termMax  = 1 << 63
 	indexMax = 1 << 52
-	// readsMax bounds the reads under way at one member. More are lost at once.
+	// readsMax limits the pending reads of one member. Further reads are reported as lost.
 	readsMax = 1 << 16
-	// maxNotes bounds the notes of one Output.
+	// maxNotes limits the notes, and the alarms, in one Output.
 	maxNotes = 16
-	// entryOverhead is what an entry counts beside its data, so that empty
-	// entries are bounded too.
+	// entryOverhead is added to the size of each entry, so that byte limits also bound
+	// empty entries.
 	entryOverhead = 64
 )
 
@@ -134,7 +131,7 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// random is a splitmix64 generator: timeouts need to differ, not to be secret.
+// random is a splitmix64 generator. Timeouts do not need cryptographic randomness.
 type random uint64
 
 func (s *random) next() uint64 {
@@ -145,5 +142,5 @@ func (s *random) next() uint64 {
 	return z ^ z>>31
 }
 
-// below returns a number from 0 to n-1.
+// below returns a number in [0, n).
 func (s *random) below(n int) int { return int(s.next() % uint64(n)) }

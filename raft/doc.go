@@ -1,98 +1,94 @@
-// Package raft is consensus that decides and never acts. The caller feeds ticks,
-// messages, proposals and disk completions, and carries out each Output: save,
-// send, apply. There is no goroutine, clock, random source, file or socket in here:
-// time arrives as ticks, randomness as a seed, effects leave as data. That lets
-// one core serve the real node and the simulator.
+// Package raft implements the Raft consensus algorithm as a state machine that performs no
+// I/O. The caller supplies ticks, messages, proposals and disk completions, and executes
+// each Output: save, send, apply. The package uses no goroutine, clock, random source, file
+// or socket, so the same code runs in a real node and in the simulator.
 //
-// The protocol is that of Diego Ongaro's dissertation "Consensus: Bridging
-// Theory and Practice" (2014); § in comments names its sections, and scenarios are
-// those of docs/EVIDENCE.md.
+// The protocol follows Diego Ongaro's dissertation "Consensus: Bridging Theory and
+// Practice" (2014). In comments, § refers to its sections, and "scenario" to the numbered
+// scenarios in docs/EVIDENCE.md.
 //
-// # What it promises
+// # Guarantees
 //
-// As long as the caller keeps its part:
+// Provided that the caller meets the requirements below:
 //
-//   - There is at most one leader a term, and an entry that was in Committed
-//     somewhere is in Committed everywhere, at the same index (§3.2).
-//   - A Read is answered with an index that covers all that was committed before
-//     it was asked (§6.4).
-//   - A proposal that was accepted is committed at its index and term, or another
-//     entry is committed there. Until one of both is seen its outcome is unknown,
-//     also when its leader has stepped down.
-//   - Whatever a message says, memory is bounded by Config, nothing panics, and what
-//     is committed here stays. A message that contradicts what this member knows is
-//     dropped, with an error of Step or an Alarm. A member that lies in other ways is
-//     believed.
+//   - There is at most one leader per term. An entry that appears in Committed on one
+//     member appears at the same index on all of them (§3.2).
+//   - A Read yields an index that covers everything committed before the call (§6.4).
+//   - An accepted proposal is either committed at its index and term, or another entry is
+//     committed there. Until one of these is observed, its outcome is unknown, even if the
+//     leader has stepped down.
+//   - No message can cause a panic, undo a committed entry or use more memory than Config
+//     allows. A message that contradicts this member's state is dropped and reported by an
+//     error from Step or by an Alarm. Other Byzantine faults are not detected.
 //
-// # What it asks of the caller
+// # Requirements
 //
-//   - One goroutine at a time calls a Raft.
-//   - After any input, Output is called while HasOutput, and carried out as below.
-//   - HardState and configuration entries are fsynced, also where other entries are not.
-//     A member that may have lost other entries starts with Initial.Untrusted. One
-//     that may have lost its HardState comes back under a new ID.
-//   - A failed write is never reported as Stored; the process stops instead.
-//   - Seed is another one at each start.
-//   - A snapshot that is being sent stays readable while newer ones appear. Otherwise
-//     a follower may have to begin anew again and again. An empty chunk is sent even if
-//     its file is gone: it asks how far the follower is.
+//   - A Raft must not be used by multiple goroutines concurrently.
+//   - After any input, call Output while HasOutput is true, and execute it as described
+//     below.
+//   - Always fsync HardState and configuration entries, even if other entries are not
+//     synced. A member that may have lost other entries must start with Initial.Untrusted.
+//     One that may have lost its HardState must rejoin under a new ID.
+//   - Never report a failed write with Stored; stop the process instead.
+//   - Use a different Config.Seed on every start.
+//   - Keep a snapshot readable while it is being sent, even if newer ones appear; otherwise
+//     a follower may have to start over repeatedly. Send an empty chunk even if its file is
+//     gone: it queries the follower's offset.
 //
-// # How an Output is carried out
+// # Executing an Output
 //
-//  1. Save is appended to stable storage, in the order of the Outputs and of its
-//     own fields. It may be written while other inputs are handled; Stored then
-//     reports the LSN of the last Save that is durable.
-//  2. A message leaves when the Save that its After names is durable, at once if
-//     that is 0. This is the rule on which safety rests: a vote is on disk before it
-//     is given. Messages may be lost, doubled and reordered. While a member's
-//     MsgAppend and MsgSnapshot arrive in order, each entry and chunk is sent to it
-//     once, however slow the link. Other messages should not wait behind those two.
-//  3. If DropSnapshot is set, what was received of a snapshot is deleted. Then
-//     Chunks are stored. Behind the last one the caller checks the file, restores
-//     its state from it and calls SnapshotInstalled.
-//  4. Committed is applied in order, durable here or not; Applied reports how far.
-//  5. Reads are answered once their Index has been applied. LostReads were
-//     answered by no leader and are asked anew, with a new Read. Not before the next
-//     Tick: a Read that finds too many others is lost at once.
-//  6. Records up to Compacted may be deleted.
+//  1. Append Save to stable storage, in the order of the Outputs and as documented on Save.
+//     The write may overlap with further inputs. Call Stored with the LSN of the last
+//     durable Save.
+//  2. Send each message once the Save named by its After field is durable, or immediately
+//     if After is 0. Safety depends on this rule: a vote must be on disk before it is sent.
+//     Messages may be lost, duplicated or reordered. As long as a member's MsgAppend and
+//     MsgSnapshot arrive in order, each entry and chunk is sent to it only once, however
+//     slow the link. Other messages should not queue behind those two kinds.
+//  3. If DropSnapshot is set, delete the partially received snapshot. Then store Chunks.
+//     After the last chunk, verify the file, restore the state from it and call
+//     SnapshotInstalled.
+//  4. Apply Committed in order, whether or not it is durable locally, and call Applied.
+//  5. Serve each of Reads once its Index has been applied. Retry each of LostReads with a
+//     new Read, but not before the next Tick: while too many reads are pending, a new one
+//     is lost immediately.
+//  6. Log records up to Compacted may be deleted.
 //
-// When the caller has a durable snapshot of what it applied, Compact lets the log in
-// front of it go. ConfigAt has the configuration and term that its meta needs.
+// Once the caller has a durable snapshot of its applied state, it calls Compact to discard
+// the log before it. ConfigAt returns the configuration and term for the SnapshotMeta.
 //
-// # Beginning and changing a cluster
+// # Bootstrapping and membership changes
 //
-// All founders start with the same Bootstrap entry. Others start empty, and are
-// let in by ProposeConfig as learners or observers: one change at a time. A learner
-// that has caught up can be promoted. A new member never gets an ID that was used.
+// All initial members start with the same Bootstrap entry. Later members start empty and
+// are added as learners or observers with ProposeConfig, one change at a time. A learner
+// that has caught up can be promoted. IDs must never be reused.
 //
 // # Caveats
 //
-//   - Entries of the log are in memory from the last compaction on.
-//   - Entry and Message have no format for the network: that is the caller's. A
-//     Configuration has one, as it is in the log (AppendConfiguration).
-//   - ReadByLease asks more of the clocks than ticks do: see Config.PromiseMs.
-//   - A cluster whose voters are all Untrusted elects no leader.
+//   - All log entries since the last compaction are held in memory.
+//   - The caller defines the wire format of Entry and Message. Only Configuration has an
+//     encoding here, because it is stored in the log (see AppendConfiguration).
+//   - ReadByLease depends on bounded clock drift; see Config.PromiseMs.
+//   - A cluster whose voters are all Untrusted cannot elect a leader.
 //
 // # Entries that span several indexes
 //
-// A batch of calls is one Entry but each call keeps an index of its own: an
-// entry has the index of its last call and a Span, and covers the indexes
-// Index-Span+1 to Index. Positions in messages (LogIndex, Commit, Match) are
-// always last indexes of entries, so log matching holds as in the paper with
-// positions that may jump; an entry is never split.
+// A batch of calls is one Entry, but each call has its own index: an entry covers the
+// indexes Index-Span+1 to Index. The last index of an entry is called a position. Messages
+// (LogIndex, Commit) and Match refer only to positions, and an entry is never split, so log
+// matching holds as in the paper although positions are not consecutive.
 //
 // # Log sequence numbers
 //
-// Every Save has an LSN, one higher than the one before. An entry is durable
-// when the last Save that wrote it is: an entry that was overwritten A, B, A
-// while writes were under way can't be taken for durable too early, because
-// only the LSN of the last write of that position counts.
+// Saves are numbered consecutively by LSN. An entry is durable once the last Save that
+// wrote its position is. So if a position is written with A, B and A again while the writes
+// are in flight, completing the first write does not make A count as durable.
 //
 // # Where to start reading
 //
-// The example shows a cluster of three. types.go has the data, raft.go the inputs;
-// election.go, append.go, read.go, lease.go, snapshot.go, refetch.go, membership.go
-// and trust.go have one protocol each, log.go the log in memory, progress.go what a
-// leader knows of each follower, message.go which fields of a message count,
-// timing.go how timeouts follow the network.
+// The example runs a cluster of three. types.go defines the data types and raft.go the
+// inputs. election.go, append.go, read.go, lease.go, snapshot.go, refetch.go, membership.go
+// and trust.go each implement one protocol. log.go is the in-memory log, progress.go tracks
+// followers, message.go lists the fields of each message kind, and timing.go adapts
+// timeouts to network latency.
 package raft

@@ -2,7 +2,7 @@ package raft
 
 import "slices"
 
-// becomeFollower ends whatever this member was. A higher term forgets the vote.
+// becomeFollower makes this member a follower. Moving to a higher term clears the vote.
 func (r *Raft) becomeFollower(term Term, leader ID) {
 	if term > r.term {
 		r.setTerm(term, 0)
@@ -23,8 +23,8 @@ func (r *Raft) becomeFollower(term Term, leader ID) {
 	r.votes = r.votes[:0]
 }
 
-// setTerm changes what must be durable before anything that follows from it is
-// sent to others (scenario 2).
+// setTerm sets the term and vote. Subsequent messages wait until both are durable (scenario
+// 2).
 func (r *Raft) setTerm(term Term, vote ID) {
 	if term < r.term || term == r.term && r.vote != 0 && r.vote != vote {
 		r.invariant("term %d vote %v after term %d vote %v", term, vote, r.term, r.vote)
@@ -34,7 +34,7 @@ func (r *Raft) setTerm(term Term, vote ID) {
 	r.termLSN = r.lsn + 1
 }
 
-// dropLeadership forgets what only a leader has.
+// dropLeadership clears the leader-only state.
 func (r *Raft) dropLeadership() {
 	r.loseReads()
 	r.progress = nil
@@ -47,8 +47,8 @@ func (r *Raft) resetTimer() {
 	r.timeout = r.ElectionTicks() + r.rand.below(r.ElectionTicks())
 }
 
-// acceptLeader notes a message of the leader of the present term. It tells whether that
-// counts: there is one leader a term, and that is the one heard first.
+// acceptLeader records the sender of m as leader of the current term and resets the
+// election timer. It returns false if the term already has a different leader.
 func (r *Raft) acceptLeader(m *Message) bool {
 	if r.state == Leader || r.leader != 0 && r.leader != m.From {
 		r.alarm(AlarmSecondLeader, m.From, "sent %v as leader of term %d, which already has a leader", m.Kind, r.term) // scenario 12
@@ -61,24 +61,23 @@ func (r *Raft) acceptLeader(m *Message) bool {
 	return true
 }
 
-// ignoresCandidates tells whether a leader is believed to be alive, or was promised
-// that no other one is helped (§4.2.3, scenario 7).
+// ignoresCandidates reports whether this member believes that a leader is alive, or has
+// promised not to help elect another (§4.2.3, scenario 7).
 func (r *Raft) ignoresCandidates() bool {
 	return r.state == Leader || r.promising() || r.leader != 0 && r.elapsed < r.ElectionTicks()
 }
 
-// mayCampaign: a member whose configuration does not say that it votes never
-// asks. Neither does one that may have lost what it acknowledged (scenario 56).
+// mayCampaign reports whether this member may start an election. It must be a voter, must
+// not be installing a snapshot, and must not have lost acknowledged entries (scenario 56).
 //
-// A voter that the log removes may still ask, and not count itself, until that
-// is committed: it may be the only one whose log is long enough to win (§4.2.2;
-// seed 918 of TestRandomWorlds stood still without that).
+// A voter whose removal is not yet committed may still campaign, without counting its own
+// vote: it may be the only member whose log is long enough to win (§4.2.2).
 func (r *Raft) mayCampaign() bool {
 	voter := r.config().isVoter(r.id) || r.configBefore(r.commit).isVoter(r.id)
 	return voter && !r.Untrusted() && !r.incoming.complete
 }
 
-// tickElection runs the timer of everyone but a leader.
+// tickElection advances the election timer of a non-leader.
 func (r *Raft) tickElection() {
 	r.elapsed++
 	if r.elapsed < r.timeout || r.promising() {
@@ -94,10 +93,10 @@ func (r *Raft) tickElection() {
 	r.resetTimer()
 }
 
-// LostPeer says that the connection to a member broke. If it was the leader,
-// it is forgotten and after a short random wait a pre-vote finds out whether
-// the others lost it too (scenario 83). A leader probes that member anew, as
-// what was on its way may be lost.
+// LostPeer reports a broken connection to a member. If that member was the leader, a
+// pre-vote after a short random delay checks whether the others have lost it too (scenario
+// 83). If this member is the leader, it probes the peer again, since messages in flight may
+// have been lost.
 func (r *Raft) LostPeer(id ID) {
 	if r.state == Leader {
 		if p := r.progressOf(id); p != nil && p.state == replicating {
@@ -116,8 +115,8 @@ func (r *Raft) LostPeer(id ID) {
 	r.timeout = 1 + r.rand.below(max(r.cfg.ElectionTicks/4, 2))
 }
 
-// campaign asks with a pre-vote whether a vote could be won, without a new term
-// that would disturb others (§9.6).
+// campaign starts a pre-vote, which checks whether this member could win an election
+// without disrupting the others with a new term (§9.6).
 func (r *Raft) campaign() {
 	if r.config().config.OnlyVoter(r.id) {
 		r.becomeCandidate(false)
@@ -128,10 +127,10 @@ func (r *Raft) campaign() {
 	r.resetTimer()
 	r.recordVote(r.id, true)
 	r.askVoters(Message{Kind: MsgPreVote, Term: r.term + 1})
-	r.countVotes() // two halves of one voter each may both be this one
+	r.countVotes() // this member may be the only voter in both halves of a joint configuration
 }
 
-// becomeCandidate opens a new term. The member's own vote counts when it is durable.
+// becomeCandidate starts a new term. The member's own vote counts once it is durable.
 func (r *Raft) becomeCandidate(transfer bool) {
 	r.becomeFollower(r.term, 0)
 	r.setTerm(r.term+1, r.id)
@@ -140,10 +139,9 @@ func (r *Raft) becomeCandidate(transfer bool) {
 	r.askVoters(Message{Kind: MsgVote, Term: r.term, Transfer: transfer})
 }
 
-// askVoters sends a request for votes. It leaves only after the term and the
-// log that it boasts of are durable: a candidate that forgot them in a crash
-// could campaign again in the same term, with a shorter log, and count old
-// grants.
+// askVoters sends a vote request to every other voter. The request waits until the term and
+// the log position it advertises are durable. Otherwise the candidate could crash, campaign
+// again in the same term with a shorter log, and count the old votes.
 func (r *Raft) askVoters(m Message) {
 	m.LogIndex, m.LogTerm = r.log.last(), r.log.lastTerm()
 	m.After = r.savedBy(m.LogIndex)
@@ -155,21 +153,21 @@ func (r *Raft) askVoters(m Message) {
 	}
 }
 
-// vote is one answer in an election.
+// vote is one voter's response in an election.
 type vote struct {
 	id      ID
 	granted bool
 }
 
-// recordVote keeps the first answer of each voter.
+// recordVote records a voter's first response and ignores later ones.
 func (r *Raft) recordVote(id ID, granted bool) {
 	if !slices.ContainsFunc(r.votes, func(v vote) bool { return v.id == id }) {
 		r.votes = append(r.votes, vote{id, granted})
 	}
 }
 
-// countVotes acts when the election is decided. Both halves of a joint
-// configuration must be won; one that can't be loses it (§4.3).
+// countVotes changes state once the election is won or lost. In a joint configuration,
+// winning requires a majority of both halves (§4.3).
 func (r *Raft) countVotes() {
 	won, lost := true, false
 	for _, half := range r.config().halves {
@@ -196,12 +194,11 @@ func (r *Raft) countVotes() {
 	}
 }
 
-// handleVote answers a candidate or pre-candidate, whoever it is: what its
-// configuration says may be newer than ours, and a learner that was promoted
-// without knowing it must vote or an election could fail for ever (scenario
-// 74). So must a member with an empty log: it can't know yet that it is counted.
-// It is safe to answer: a vote is durable, one a term, and counted only by a
-// candidate whose configuration has the voter.
+// handleVote responds to a vote or pre-vote request regardless of the local configuration,
+// because the candidate's may be newer. A learner that is unaware of its promotion, or a
+// member with an empty log, must vote, or elections could fail forever (scenario 74). This
+// is safe: votes are durable, there is one per term, and a candidate counts only the voters
+// in its own configuration.
 func (r *Raft) handleVote(m *Message) {
 	last, lastTerm := r.log.last(), r.log.lastTerm()
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.LogIndex >= last // §3.6.1
@@ -217,7 +214,7 @@ func (r *Raft) handleVote(m *Message) {
 		return
 	}
 	grant := upToDate && m.Term == r.term && (r.vote == m.From || r.vote == 0 && r.leader == 0) && !r.Untrusted() &&
-		(m.Transfer || !r.promising()) // the term may have come from others meanwhile
+		(m.Transfer || !r.promising()) // another message may already have raised the term
 	if grant {
 		if r.vote == 0 {
 			r.setTerm(r.term, m.From)
@@ -227,8 +224,8 @@ func (r *Raft) handleVote(m *Message) {
 	r.send(Message{Kind: MsgVoteReply, To: m.From, Term: r.term, Reject: !grant})
 }
 
-// handlePreVoteReply: a grant is for the term that was asked for, a refusal
-// carries the voter's own.
+// handlePreVoteReply counts a pre-vote. A grant carries the requested term, and a rejection
+// the voter's own.
 func (r *Raft) handlePreVoteReply(m *Message) {
 	if r.state != PreCandidate || !m.Reject && m.Term != r.term+1 || !r.config().isVoter(m.From) {
 		return
@@ -239,13 +236,13 @@ func (r *Raft) handlePreVoteReply(m *Message) {
 
 func (r *Raft) handleVoteReply(m *Message) {
 	if r.state != Candidate || !r.config().isVoter(m.From) {
-		return // a member that does not vote is not counted (scenario 9)
+		return // only voters are counted (scenario 9)
 	}
 	r.recordVote(m.From, !m.Reject)
 	r.countVotes()
 }
 
-// voteStored counts the member's own vote, which is durable now.
+// voteStored counts a candidate's own vote once it is durable.
 func (r *Raft) voteStored() {
 	if r.state == Candidate && r.stored >= r.termLSN && r.config().isVoter(r.id) {
 		r.recordVote(r.id, true)
@@ -253,8 +250,8 @@ func (r *Raft) voteStored() {
 	}
 }
 
-// becomeLeader begins a term with an entry of its own, without which
-// nothing of older terms could be committed and no read answered (§6.4).
+// becomeLeader starts the term with a no-op entry. Until that is committed, the leader
+// cannot commit entries of earlier terms or serve reads (§6.4).
 func (r *Raft) becomeLeader() {
 	r.state, r.leader, r.changed = Leader, r.id, true
 	r.votes = r.votes[:0]
@@ -268,8 +265,8 @@ func (r *Raft) becomeLeader() {
 	r.appendOwn(EntryNoop, nil, 1)
 }
 
-// tickLeader: heartbeats, check-quorum, the time limits of a transfer and of
-// followers that don't answer.
+// tickLeader checks for a quorum, times out a leadership transfer, schedules heartbeats and
+// probes unresponsive followers.
 func (r *Raft) tickLeader() {
 	heard := func(p *progress) uint64 {
 		if r.alive(p) {
@@ -278,7 +275,8 @@ func (r *Raft) tickLeader() {
 		return 0
 	}
 	if r.quorumValue(1, heard) == 0 {
-		// Scenario 6: nobody may wait for a leader that can't commit.
+		// Step down so that clients do not wait for a leader that cannot commit (scenario
+		// 6).
 		r.note("leader %v of term %d lost contact with the majority; stepping down", r.id, r.term)
 		r.becomeFollower(r.term, 0)
 		return
@@ -295,7 +293,7 @@ func (r *Raft) tickLeader() {
 	if r.sinceHeartbeat >= r.cfg.HeartbeatTicks {
 		r.sinceHeartbeat, r.heartbeatDue = 0, true
 		if p := r.progressOf(r.transferee); p != nil {
-			r.transferIfReady(p) // the first word may be lost
+			r.transferIfReady(p) // the previous MsgTimeoutNow may have been lost
 		}
 	}
 	for _, p := range r.progress {
@@ -306,13 +304,13 @@ func (r *Raft) tickLeader() {
 	r.dirty = true
 }
 
-// alive tells whether a member answered within an election timeout.
+// alive reports whether a member has responded within an election timeout.
 func (r *Raft) alive(p *progress) bool {
 	return p.id == r.id || r.now-p.heardAt < uint64(r.ElectionTicks())
 }
 
-// quorumValue returns the highest value that a majority of each half has
-// reached, with own for this member.
+// quorumValue returns the highest value that a majority of each half of the configuration
+// has reached. This member's value is own; the function of supplies the others'.
 func (r *Raft) quorumValue(own uint64, of func(*progress) uint64) uint64 {
 	lowest := ^uint64(0)
 	for _, half := range r.config().halves {
@@ -331,9 +329,10 @@ func (r *Raft) quorumValue(own uint64, of func(*progress) uint64) uint64 {
 	return lowest
 }
 
-// Transfer hands leadership to a voter, 0 for the one that is best prepared: it
-// is brought up to date, then told to campaign at once. New proposals are refused
-// meanwhile. It is given up after an election timeout (§3.10).
+// Transfer transfers leadership to the given voter or, if to is 0, to the most up-to-date
+// live voter. The leader brings the target's log up to date and then instructs it to
+// campaign. Proposals are rejected during the transfer, which is abandoned after an
+// election timeout (§3.10).
 func (r *Raft) Transfer(to ID) error {
 	if r.state != Leader {
 		return ErrNotLeader
@@ -356,8 +355,7 @@ func (r *Raft) Transfer(to ID) error {
 	return nil
 }
 
-// bestPrepared returns the voter that answers and has most of the log, nil when
-// there is none.
+// bestPrepared returns the most up-to-date live voter other than the leader, or nil.
 func (r *Raft) bestPrepared() (best *progress) {
 	for _, id := range r.config().voters {
 		if p := r.progressOf(id); id != r.id && r.alive(p) && (best == nil || p.match > best.match) {
@@ -367,7 +365,7 @@ func (r *Raft) bestPrepared() (best *progress) {
 	return best
 }
 
-// transferIfReady tells the transferee to campaign when it has all.
+// transferIfReady sends MsgTimeoutNow if p is the transfer target and has the whole log.
 func (r *Raft) transferIfReady(p *progress) {
 	if r.transferee == p.id && p.match == r.log.last() {
 		r.timeoutNowSent = true

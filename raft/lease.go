@@ -1,30 +1,28 @@
 package raft
 
-// Leases (§6.4.1) answer a read at the leader without a round. The leader writes
-// into each heartbeat what its clock showed, a follower that answers promises to
-// help nobody else to lead for Config.PromiseMs of its own clock, and the leader
-// relies on the promises of a majority for Config.LeaseMs from when it *sent* the
-// heartbeat (scenario 72). What that asks of the clocks stands at Config.
+// A lease (§6.4.1) lets the leader serve a read without a heartbeat round. Each heartbeat
+// carries the leader's clock. By responding, a follower promises not to help elect another
+// leader for Config.PromiseMs on its own clock. The leader relies on a majority's promises
+// for Config.LeaseMs from the time it sent the heartbeat (scenario 72). Config documents
+// the assumptions about clocks.
 //
-// A promise is kept where a follower would otherwise be free: when the
-// connection to the leader broke (scenario 83), when it learns of a higher term,
-// and after a restart, which forgot whether there was one. It is not kept when
-// the leader itself asks somebody to campaign. So a lease is void from the start
-// of a transfer, and for the rest of the term once that request has left: it may
-// arrive at any time. A new leader begins with no lease (scenario 33), and with
-// none before an entry of its term is committed.
+// A follower keeps its promise even if its connection to the leader breaks (scenario 83) or
+// it sees a higher term, and after a restart it assumes that it made one. Only a leadership
+// transfer overrides a promise. The lease is therefore void during a transfer, and for the
+// rest of the term once MsgTimeoutNow has been sent, since that may arrive at any time. A
+// new leader has no lease (scenario 33) until it has committed an entry of its term.
 
-// SetTime tells what the caller's monotonic clock shows: ms since the member was
-// started, before New. It is called before other inputs, with a time that was
-// read after they arrived, also of a process that stood still in between
-// (scenario 32). Only leases look at it; ticks are counted apart.
+// SetTime sets the monotonic clock, in milliseconds since the member started (before New).
+// Call it before other inputs, with a time read after those inputs arrived, so that a pause
+// of the process is accounted for (scenario 32). Only leases use this clock; ticks are
+// independent of it.
 func (r *Raft) SetTime(ms uint64) { r.time = max(r.time, ms) }
 
-// promising tells whether this member must not help anybody to lead.
+// promising reports whether this member is bound by a promise not to help elect a leader.
 func (r *Raft) promising() bool { return r.time < r.promisedUntil }
 
-// promise takes a heartbeat's time and returns what goes into the answer: the
-// same, which promises, or 0.
+// promise makes a promise for a heartbeat with timestamp sent. It returns the timestamp to
+// echo in the reply, or 0 if no promise was made.
 func (r *Raft) promise(sent uint64) uint64 {
 	if sent == 0 || r.cfg.PromiseMs == 0 {
 		return 0
@@ -33,7 +31,7 @@ func (r *Raft) promise(sent uint64) uint64 {
 	return sent
 }
 
-// promised takes a follower's promise.
+// promised records a follower's promise.
 func (r *Raft) promised(p *progress, sent uint64) {
 	if sent > r.time {
 		r.alarm(AlarmMessage, p.id, "echoed a lease timestamp from the future: %d ms, now %d ms", sent, r.time)
@@ -45,7 +43,7 @@ func (r *Raft) promised(p *progress, sent uint64) {
 	}
 }
 
-// leased tells whether nobody else can be leader at the present time.
+// leased reports whether this leader holds a lease, so that no other member can be leader.
 func (r *Raft) leased() bool {
 	transferring := r.transferee != 0 || r.timeoutNowSent
 	if r.state != Leader || r.cfg.LeaseMs == 0 || r.commit < r.termStart || transferring {

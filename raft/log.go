@@ -4,31 +4,28 @@ import "sort"
 
 // log holds the entries since the last compaction, in memory.
 //
-// A position is the last index of an entry, or base. All arithmetic of the
-// protocol is on positions, never on indexes inside an entry.
+// A position is the last index of an entry, or base. The protocol operates only on
+// positions, never on indexes inside an entry.
 //
 // # Log matching with spans
 //
-// Two logs that have a position with the same index and term are equal up to
-// it. For an entry is made by the leader of its term only, a leader never
-// overwrites its own log, and there is one leader a term (election safety), so
-// (index, term) names one entry, with one span and one content. A follower takes
-// an entry only directly behind a position that it shares with the sender, with
-// First()-1 equal to that position (Message check, append.go). So by induction
-// over positions, as in §3.5: equal (index, term) means the same entry, hence the
-// same First()-1, and the term of that position was checked when the entry was
-// taken. An index that is a position in one log and inside an entry of another
-// simply does not match, as if the terms differed. What is cut away always starts
-// at First() of an entry, so no entry is ever split.
+// If two logs have a position with the same index and term, they are identical up to it.
+// There is one leader per term, only that leader creates the term's entries, and it never
+// overwrites its own log, so (index, term) identifies one entry with one span. A follower
+// accepts an entry only if First()-1 is a position that it shares with the sender (see
+// checkEntries and handleAppend). The property follows by induction over positions, as in
+// §3.5: the same (index, term) means the same entry and so the same First()-1, whose term
+// was checked when the entry was accepted. An index that is a position in one log and
+// inside an entry in another does not match, as if the terms differed. Truncation always
+// starts at an entry's First(), so no entry is ever split.
 //
 // # Sharing
 //
-// Slices of entries are handed out without copying. That is safe because an
-// element is never changed once written: append goes behind everything that was
-// handed out, and truncate clips the capacity, so that the next append moves to
-// new memory.
+// Slices of entries are returned without copying. This is safe because elements are never
+// modified: append writes past every returned slice, and truncate clips the capacity so
+// that the next append reallocates.
 type log struct {
-	// base is the position before the first entry: what was compacted away.
+	// base is the position before the first entry; everything up to it has been compacted.
 	base     Index
 	baseTerm Term
 	entries  []Entry
@@ -51,10 +48,9 @@ func (l *log) lastTerm() Term {
 	return l.baseTerm
 }
 
-// search returns where the first entry with an index of at least i is, or
-// len(entries).
+// search returns the offset of the first entry with Index >= i, or len(l.entries).
 func (l *log) search(i Index) int {
-	const near = 4 // most questions are about the tail
+	const near = 4 // most lookups are near the tail
 	hi := len(l.entries)
 	for n := 0; n < near && hi > 0; n++ {
 		if l.entries[hi-1].Index < i {
@@ -65,7 +61,7 @@ func (l *log) search(i Index) int {
 	return sort.Search(hi, func(k int) bool { return l.entries[k].Index >= i })
 }
 
-// term returns the term at a position; false when i is none.
+// term returns the term at position i, or false if i is not a position.
 func (l *log) term(i Index) (Term, bool) {
 	if i == l.base {
 		return l.baseTerm, true
@@ -76,7 +72,7 @@ func (l *log) term(i Index) (Term, bool) {
 	return 0, false
 }
 
-// floor returns the highest position that is not above i; i is at least base.
+// floor returns the highest position <= i, which must be at least base.
 func (l *log) floor(i Index) Index {
 	if k := l.search(i + 1); k > 0 {
 		return l.entries[k-1].Index
@@ -84,13 +80,13 @@ func (l *log) floor(i Index) Index {
 	return l.base
 }
 
-// after returns the entries behind position i.
+// after returns the entries after position i.
 func (l *log) after(i Index) []Entry {
 	n := len(l.entries)
 	return l.entries[l.search(i+1):n:n]
 }
 
-// between returns the entries behind position i up to position j.
+// between returns the entries in (i, j].
 func (l *log) between(i, j Index) []Entry {
 	if i >= j {
 		return nil
@@ -99,14 +95,14 @@ func (l *log) between(i, j Index) []Entry {
 	return l.entries[l.search(i+1):to:to]
 }
 
-// upTo returns the highest position not above i whose term is not above t: where
-// logs may agree when they don't at i (§3.5, skipping a term at once). False when
-// that is below base.
+// upTo returns the highest position <= i whose term is <= t. After a mismatch at i, this is
+// the next position at which two logs may match (§3.5, skipping whole terms). It returns
+// false if that position is below base.
 func (l *log) upTo(i Index, t Term) (Index, bool) {
 	if i < l.base {
 		return 0, false
 	}
-	// Terms never fall.
+	// Terms never decrease, so binary search applies.
 	if k := sort.Search(l.search(i+1), func(k int) bool { return l.entries[k].Term > t }); k > 0 {
 		return l.entries[k-1].Index, true
 	}
@@ -118,7 +114,7 @@ func (l *log) append(e Entry) {
 	l.bytes += size(&e)
 }
 
-// truncate removes all entries behind position to.
+// truncate removes all entries after position to.
 func (l *log) truncate(to Index) {
 	k := l.search(to + 1)
 	for i := range l.entries[k:] {
@@ -127,8 +123,8 @@ func (l *log) truncate(to Index) {
 	l.entries = l.entries[:k:k]
 }
 
-// compact removes the entries up to position to. The rest moves to memory of
-// its own, so that the old array and its data can go.
+// compact removes the entries up to position to. It copies the rest so that the old array
+// and its data can be garbage collected.
 func (l *log) compact(to Index) {
 	t, ok := l.term(to)
 	if !ok || to == l.base {
@@ -142,8 +138,8 @@ func (l *log) compact(to Index) {
 	l.base, l.baseTerm = to, t
 }
 
-// bytesAfter sums the sizes of the entries behind position i, giving up above
-// limit.
+// bytesAfter returns the total size of the entries after position i. It stops counting once
+// the total exceeds limit.
 func (l *log) bytesAfter(i Index, limit uint64) uint64 {
 	var n uint64
 	for k := l.search(i + 1); k < len(l.entries) && n <= limit; k++ {

@@ -11,42 +11,40 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Errors of membership changes and transfers.
+// Errors returned by membership changes and leadership transfers.
 var (
-	// ErrNotReady is returned for a change that would leave the new
-	// configuration without a majority that is alive and close to the leader: a
-	// learner that is far behind is to be promoted, or too many of the voters
-	// that stay don't answer (scenarios 38, 39).
+	// ErrNotReady is returned for a change that would promote a lagging learner, or leave
+	// the new configuration without a live majority (scenarios 38, 39).
 	ErrNotReady = errors.New("raft: members are not ready for the change")
-	// ErrBadTarget is returned when leadership can't be handed to that member.
+	// ErrBadTarget is returned when leadership cannot be transferred to the given member.
 	ErrBadTarget = errors.New("raft: transfer target must be another reachable voter")
 )
 
-// ConfigChange is what ProposeConfig does to the configuration. Removals come
-// first, so a member can be replaced at once.
+// ConfigChange describes a membership change for ProposeConfig. Removals are applied first,
+// so one change can replace a member.
 type ConfigChange struct {
-	// Add lets learners and observers in. A voter is added as a learner first
-	// and promoted when it has caught up (§4.2.1, scenario 38).
+	// Add lists new learners and observers. A voter must be added as a learner and promoted
+	// once it has caught up (§4.2.1, scenario 38).
 	Add []Member
-	// Remove takes members of any role out, for good: see Configuration.Removed.
+	// Remove lists members of any role to remove permanently; see Configuration.Removed.
 	Remove []ID
-	// Expire takes observers out without barring their ids. They have never voted, so one that
-	// returns with its log can be added again.
+	// Expire lists observers to remove without banning their IDs. Observers never vote, so
+	// one that returns with its log can safely be added again.
 	Expire []ID
-	// Promote makes learners voters.
+	// Promote lists learners that become voters.
 	Promote []ID
-	// Demote makes voters learners.
+	// Demote lists voters that become learners.
 	Demote []ID
 }
 
-// configAt is a configuration of the log: in force from its append on, not from
-// its commit (scenarios 36, 75).
+// configAt is a configuration and its log index. A configuration takes effect when it is
+// appended, not when it is committed (scenarios 36, 75).
 type configAt struct {
 	index    Index
 	config   Configuration
-	voters   []ID   // of config.Members, sorted
-	halves   [][]ID // of each a majority is needed: voters, and config.Outgoing if it is joint
-	electors []ID   // all of both
+	voters   []ID   // the voters in config.Members, sorted
+	halves   [][]ID // sets that each need a majority: voters and, if joint, config.Outgoing
+	electors []ID   // union of halves
 }
 
 func newConfigAt(i Index, c Configuration) configAt {
@@ -63,12 +61,12 @@ func newConfigAt(i Index, c Configuration) configAt {
 	return at
 }
 
-// isVoter tells whether a vote of id counts in either half.
+// isVoter reports whether id is a voter in either half.
 func (c *configAt) isVoter(id ID) bool { return slices.Contains(c.electors, id) }
 
 func (c *configAt) joint() bool { return len(c.config.Outgoing) > 0 }
 
-// Member returns the member with that id.
+// Member returns the member with the given ID.
 func (c Configuration) Member(id ID) (Member, bool) {
 	i, ok := c.find(id)
 	if !ok {
@@ -81,7 +79,7 @@ func (c *Configuration) find(id ID) (int, bool) {
 	return slices.BinarySearchFunc(c.Members, id, func(m Member, id ID) int { return cmp.Compare(m.ID, id) })
 }
 
-// Voters are the members that vote. Those on their way out are in Outgoing.
+// Voters returns the IDs of the voters in Members. It does not include Outgoing.
 func (c Configuration) Voters() (ids []ID) {
 	for _, m := range c.Members {
 		if m.Role == Voter {
@@ -94,16 +92,16 @@ func (c Configuration) Voters() (ids []ID) {
 // Full reports whether there is no room for another member.
 func (c Configuration) Full() bool { return len(c.Members) >= membersMax }
 
-// Joint tells whether two majorities are needed (§4.3).
+// Joint reports whether c is a joint configuration, which requires two majorities (§4.3).
 func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// OnlyVoter tells whether a member needs nobody else.
+// OnlyVoter reports whether id is the sole voter.
 func (c Configuration) OnlyVoter(id ID) bool {
 	return !c.Joint() && slices.Equal(c.Voters(), []ID{id})
 }
 
-// Majority tells whether something is so of a majority of the voters, in a joint
-// configuration of each half.
+// Majority reports whether the predicate holds for a majority of the voters or, in a joint
+// configuration, for a majority of each half.
 func (c Configuration) Majority(is func(ID) bool) bool {
 	most := func(half []ID) bool {
 		n := 0
@@ -117,8 +115,8 @@ func (c Configuration) Majority(is func(ID) bool) bool {
 	return most(c.Voters()) && (!c.Joint() || most(c.Outgoing))
 }
 
-// WasRemoved tells whether a member was taken out for good. While the configuration is
-// joint its vote still counts for the old half: it must get through (§4.3).
+// WasRemoved reports whether a member has been permanently removed. It is false while the
+// member is in Outgoing, because its vote still counts for the old half (§4.3).
 func (c Configuration) WasRemoved(id ID) bool {
 	if len(c.Removed) == 0 || slices.Contains(c.Outgoing, id) {
 		return false
@@ -127,7 +125,7 @@ func (c Configuration) WasRemoved(id ID) bool {
 	return ok
 }
 
-// String is short, for transcripts and the simulator: ids are decimal.
+// String returns a compact form with decimal IDs, for transcripts and the simulator.
 func (c Configuration) String() string {
 	var b strings.Builder
 	for _, l := range []struct {
@@ -146,7 +144,7 @@ func (c Configuration) String() string {
 	return b.String()
 }
 
-// ids are those of the members of a role.
+// ids returns the IDs of the members with the given role.
 func (c *Configuration) ids(role Role) (ids []ID) {
 	for _, m := range c.Members {
 		if m.Role == role {
@@ -156,7 +154,7 @@ func (c *Configuration) ids(role Role) (ids []ID) {
 	return ids
 }
 
-// validate holds for every configuration that is ever in a log (scenario 42).
+// validate checks the invariants of every configuration in a log (scenario 42).
 func (c Configuration) validate() error {
 	voters := 0
 	for i, m := range c.Members {
@@ -191,9 +189,8 @@ func (c Configuration) validate() error {
 	return nil
 }
 
-// AppendConfiguration appends the canonical encoding of c, the data of an
-// EntryConfig: [version, members, outgoing, removed], the last three as by
-// AppendMembers.
+// AppendConfiguration appends the canonical encoding of c, which is the data of an
+// EntryConfig: [version, members, outgoing, removed]. See AppendMembers for the last three.
 func AppendConfiguration(b []byte, c Configuration) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, configurationVersion)
@@ -202,7 +199,7 @@ func AppendConfiguration(b []byte, c Configuration) []byte {
 
 const configurationVersion = 1
 
-// DecodeConfiguration reads what AppendConfiguration wrote, and nothing else.
+// DecodeConfiguration decodes and validates the output of AppendConfiguration.
 func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	r := codec.NewReader(b)
 	r.Array(4)
@@ -216,9 +213,9 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	return c, c.validate()
 }
 
-// AppendMembers appends a configuration as it is in every format: the three elements
-// [[id, role, name, addr]...], [outgoing id...] and [removed id...] of an array that
-// the caller has begun.
+// AppendMembers appends the encoding of c that all formats share: the three elements [[id,
+// role, name, addr]...], [outgoing id...] and [removed id...]. The caller writes the header
+// of the enclosing array.
 func AppendMembers(b []byte, c Configuration) []byte {
 	b = codec.AppendArrayLen(b, len(c.Members))
 	for _, m := range c.Members {
@@ -233,7 +230,7 @@ func AppendMembers(b []byte, c Configuration) []byte {
 	return b
 }
 
-// ReadMembers reads what AppendMembers wrote.
+// ReadMembers decodes the output of AppendMembers.
 func ReadMembers(r *codec.Reader) (c Configuration) {
 	last := ID(0)
 	for range lenUpTo(r, membersMax) {
@@ -252,7 +249,8 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 	return c
 }
 
-// lenUpTo reads the head of a list that has at most so many elements, before they take memory.
+// lenUpTo reads an array header and rejects a length above most, before anything is
+// allocated.
 func lenUpTo(r *codec.Reader, most int) int {
 	n := r.Len()
 	if n > most {
@@ -277,14 +275,14 @@ func AppendMember(b []byte, m Member) []byte {
 	return codec.AppendString(codec.AppendString(b, m.Name), m.Addr)
 }
 
-// ReadMember reads what AppendMember wrote.
+// ReadMember decodes the output of AppendMember.
 func ReadMember(r *codec.Reader) Member {
 	m := Member{ID: ID(r.Uint()), Role: Role(min(r.Uint(), 255)), Name: r.String(), Addr: r.String()}
 	r.Refuse(m.validate())
 	return m
 }
 
-// validate holds for every member that is stored or sent.
+// validate checks the invariants of every member that is stored or sent.
 func (m *Member) validate() error {
 	switch {
 	case m.ID == 0 || m.Role < Voter || m.Role > Observer:
@@ -295,19 +293,18 @@ func (m *Member) validate() error {
 	return nil
 }
 
-// Bootstrap returns the first entry of a new cluster. Every founding member
-// starts with Initial{HardState: HardState{Term: 1, Commit: 1}, Entries:
-// []Entry{Bootstrap(c)}}, written to its disk first: it is as if a leader of
-// term 1 had committed it on all of them.
+// Bootstrap returns the first entry of a new cluster. Every initial member must persist and
+// then start from Initial{HardState: HardState{Term: 1, Commit: 1}, Entries:
+// []Entry{Bootstrap(c)}}, as if a leader of term 1 had committed the entry on all of them.
 func Bootstrap(c Configuration) Entry {
 	return Entry{Index: 1, Term: 1, Span: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, c)}
 }
 
-// ProposeConfig proposes a change. One at a time, and only after an entry of the
-// present term is committed: otherwise two leaders could each commit a change
-// that the other's majority doesn't know (scenario 35). When more than one voter
-// changes, the configuration is joint first and left automatically (§4.3); a
-// single voter changes directly (§4.1).
+// ProposeConfig proposes a membership change. Only one change may be pending, and the
+// leader must first commit an entry of its term; otherwise two leaders could each commit a
+// change unknown to the other's majority (scenario 35). A change of one voter takes effect
+// directly (§4.1). A change of several goes through a joint configuration, which the leader
+// leaves automatically (§4.3).
 func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 	if r.state != Leader || r.transferee != 0 {
 		return 0, 0, ErrNotLeader
@@ -346,8 +343,8 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 		at, _ := slices.BinarySearch(next.Removed, id)
 		next.Removed = slices.Insert(next.Removed, at, id)
 		if n := len(next.Removed); n > removedMax {
-			// Ids are random, so the next one is any of those that were removed before. If that
-			// node comes back it is let in as a learner; see Configuration.Removed.
+			// Evict the next ID, which is an arbitrary one because IDs are random. If that
+			// node returns, it is added as a learner; see Configuration.Removed.
 			at = (at + 1) % n
 			next.Removed = slices.Delete(next.Removed, at, at+1)
 		}
@@ -386,7 +383,7 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	return next, next.validate()
 }
 
-// differ counts the ids that are in one of two sorted lists only.
+// differ returns the number of IDs that are in exactly one of a and b.
 func differ(a, b []ID) (n int) {
 	for _, id := range slices.Concat(a, b) {
 		if !slices.Contains(a, id) || !slices.Contains(b, id) {
@@ -396,7 +393,7 @@ func differ(a, b []ID) (n int) {
 	return n
 }
 
-// ready makes sure that the change does not stop the cluster.
+// ready returns ErrNotReady if the change could make the cluster unavailable.
 func (r *Raft) ready(next *configAt, promote []ID) error {
 	for _, id := range promote {
 		p := r.progressOf(id)
@@ -416,12 +413,12 @@ func (r *Raft) ready(next *configAt, promote []ID) error {
 	return nil
 }
 
-// config is the configuration in force: the last of the log, committed or not.
+// config returns the active configuration: the last one in the log, committed or not.
 func (r *Raft) config() *configAt {
 	return &r.configs[len(r.configs)-1]
 }
 
-// configBefore is the last configuration up to an index.
+// configBefore returns the last configuration at or before index i.
 func (r *Raft) configBefore(i Index) *configAt {
 	k := len(r.configs) - 1
 	for k > 0 && r.configs[k].index > i {
@@ -430,14 +427,14 @@ func (r *Raft) configBefore(i Index) *configAt {
 	return &r.configs[k]
 }
 
-// removed tells whether id was taken out for good. Only a committed removal
-// counts: until then the member may be needed, and may even be the leader.
+// removed reports whether the removal of id is committed. Until then the member may still
+// be needed, and may even be the leader.
 func (r *Raft) removed(id ID) bool { return r.configBefore(r.commit).config.WasRemoved(id) }
 
-// pushConfig puts the configuration of an entry just appended in force.
+// pushConfig activates the configuration in a newly appended entry.
 func (r *Raft) pushConfig(e *Entry) {
 	c, err := DecodeConfiguration(e.Data)
-	if err != nil { // checked when it arrived
+	if err != nil { // validated on arrival
 		r.invariant("entry %d/%d: %v", e.Index, e.Term, err)
 	}
 	r.configs = append(r.configs, newConfigAt(e.Index, c))
@@ -447,7 +444,7 @@ func (r *Raft) pushConfig(e *Entry) {
 	}
 }
 
-// undoConfigs forgets the configurations behind position to (scenario 36).
+// undoConfigs discards the configurations after position to (scenario 36).
 func (r *Raft) undoConfigs(to Index) {
 	for len(r.configs) > 1 && r.config().index > to {
 		r.configs = r.configs[:len(r.configs)-1]
@@ -455,8 +452,8 @@ func (r *Raft) undoConfigs(to Index) {
 	}
 }
 
-// syncProgress makes the leader know exactly the members. A member that is new, or was
-// away, gets a stream of its own.
+// syncProgress updates r.progress to match the configuration. New and re-added members get
+// a new stream.
 func (r *Raft) syncProgress() {
 	c := r.config()
 	ids := slices.Clone(c.electors)
@@ -488,14 +485,14 @@ func (r *Raft) progressOf(id ID) *progress {
 	return nil
 }
 
-// configCommitted goes on with a change whose entry is committed.
+// configCommitted takes the next step of a membership change once its entry is committed.
 func (r *Raft) configCommitted() {
 	c := r.config()
 	if r.state != Leader || c.index > r.commit {
 		return
 	}
 	if c.joint() {
-		if r.commit >= r.termStart { // a new leader finishes what the old one began
+		if r.commit >= r.termStart { // a new leader completes its predecessor's change
 			next := c.config
 			next.Outgoing = nil
 			r.appendOwn(EntryConfig, AppendConfiguration(nil, next), 1)
@@ -507,11 +504,11 @@ func (r *Raft) configCommitted() {
 	}
 }
 
-// stepDown makes a follower of a leader that is no voter any more (§4.2.2). The
-// most advanced voter is told to campaign, so that nobody waits for a timeout.
+// stepDown demotes a leader that is no longer a voter (§4.2.2). It asks the most up-to-date
+// voter to campaign, so that the cluster need not wait for an election timeout.
 func (r *Raft) stepDown() {
-	// The others must hear of the commit, or they would not know that the removal
-	// is over.
+	// Send the new commit index first, so that the others learn that the change is
+	// complete.
 	r.replicate()
 	if p := r.bestPrepared(); p != nil && p.match == r.log.last() {
 		r.send(Message{Kind: MsgTimeoutNow, To: p.id, Term: r.term})

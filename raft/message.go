@@ -5,30 +5,30 @@ import (
 	"strings"
 )
 
-// Which fields count, beside Kind, From, To, Term and After:
+// Each message kind uses these fields in addition to Kind, From, To, Term and After:
 //
-//	PreVote         Term: the term it would campaign for; LogIndex, LogTerm: its last position
-//	PreVoteReply    Reject; Term: granted: the asked term, refused: the voter's own
+//	PreVote         Term: the proposed term; LogIndex, LogTerm: the sender's last position
+//	PreVoteReply    Reject; Term: the proposed term if granted, otherwise the voter's own
 //	Vote            LogIndex, LogTerm: the candidate's last position; Transfer
 //	VoteReply       Reject
 //	Append          LogIndex, LogTerm: position before Entries; Entries; Commit; Stream
-//	AppendReply     Stream; LogIndex: durable up to here. Reject: LogIndex is that of the refused
-//	                append, Hint and HintTerm a position where the logs may agree
-//	Heartbeat       LogIndex: what the follower is known to have; Commit: not above that; Stream;
-//	                Round: 0 wants no reply; Sent
+//	AppendReply     Stream; LogIndex: last durable position. With Reject, LogIndex is that of the
+//	                rejected append, and Hint and HintTerm are where the logs may match
+//	Heartbeat       LogIndex: the follower's match index; Commit: at most LogIndex; Stream;
+//	                Round: 0 if no reply is needed; Sent
 //	HeartbeatReply  Stream; Round, echoed; Sent; LogIndex: the follower's last index; Hint: if not 0,
-//	                a snapshot from there on is wanted although the log lacks nothing.
-//	                Reject: the log that it acknowledged in this stream is lost, start a new one
+//	                requests a snapshot at or after this index (see Refetch).
+//	                Reject: entries acknowledged in this stream were lost; start a new stream
 //	Snapshot        Snapshot; Stream
-//	SnapshotReply   Stream; LogIndex, LogTerm: those of the snapshot; Hint: the offset wanted next.
-//	                Reject: it could not be installed, start over. An installed snapshot is
-//	                answered with an AppendReply for its index
-//	Read            Round: the asker's ReadID; answers all its reads up to that; Lease
-//	ReadReply       Round, echoed; LogIndex: read index; Lease. Reject: not from here
-//	TimeoutNow      no more: campaign at once (§3.10)
+//	SnapshotReply   Stream; LogIndex, LogTerm: the snapshot's; Hint: the next offset needed.
+//	                Reject: installation failed; start over. A successful installation is
+//	                acknowledged by an AppendReply for the snapshot's index
+//	Read            Round: the sender's latest ReadID, which covers its earlier reads; Lease
+//	ReadReply       Round, echoed; LogIndex: read index; Lease. Reject: not leader, or overloaded
+//	TimeoutNow      none; the receiver campaigns immediately (§3.10)
 //
-// A message of a lower term than the receiver's is answered, if at all, by a
-// HeartbeatReply that only carries the higher term.
+// An Append, Heartbeat or Snapshot with a stale term gets a HeartbeatReply that carries
+// only the current term.
 
 var kindNames = [...]string{"?", "PreVote", "PreVoteReply", "Vote", "VoteReply", "Append", "AppendReply",
 	"Heartbeat", "HeartbeatReply", "Snapshot", "SnapshotReply", "Read", "ReadReply", "TimeoutNow"}
@@ -52,7 +52,7 @@ func (k EntryKind) String() string {
 	return [...]string{"?", "noop", "batch", "config"}[k&3]
 }
 
-// String is one line for transcripts and the simulator: ids are decimal.
+// String returns a one-line form with decimal IDs, for transcripts and the simulator.
 func (m Message) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d => %d %v term=%d", m.From, m.To, m.Kind, m.Term)
@@ -102,7 +102,7 @@ func (m Message) String() string {
 	return b.String()
 }
 
-// String is short, for transcripts and the simulator: ids are decimal.
+// String returns a compact form with decimal IDs, for transcripts and the simulator.
 func (e Entry) String() string {
 	s := fmt.Sprintf("%d/%d", e.Index, e.Term)
 	if e.Span != 1 {
@@ -124,8 +124,7 @@ func (e Entry) String() string {
 	return s + " " + e.Kind.String()
 }
 
-// check finds messages that no correct member sends, before anything is changed
-// by them.
+// check rejects messages that no correct member would send, before they change any state.
 func (r *Raft) check(m *Message) error {
 	switch {
 	case m.Kind < MsgPreVote || m.Kind > MsgTimeoutNow:
@@ -146,8 +145,8 @@ func (r *Raft) check(m *Message) error {
 	return nil
 }
 
-// checkEntries makes sure that the entries continue each other: no gap, no
-// falling term, nothing above the sender's term, none so large that it could not be passed on.
+// checkEntries verifies that the entries are contiguous, that their terms neither decrease
+// nor exceed the sender's, and that none is too large to be replicated further.
 func checkEntries(m *Message, bytesMax uint64) error {
 	prev, prevTerm := m.LogIndex, m.LogTerm
 	if prevTerm > m.Term || (prev == 0) != (prevTerm == 0) {

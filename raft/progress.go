@@ -1,60 +1,60 @@
 package raft
 
-// progressState says how a leader sends to a follower.
+// progressState is the mode in which a leader replicates to a follower.
 type progressState uint8
 
 const (
-	probing      progressState = iota + 1 // where do the logs agree? one append at a time
-	replicating                           // known to agree: appends follow each other without waiting
-	snapshotting                          // what it needs was compacted away
+	probing      progressState = iota + 1 // searching for the match index, one append at a time
+	replicating                           // the logs match; appends are pipelined
+	snapshotting                          // the entries it needs have been compacted
 )
 
 func (s progressState) String() string {
 	return [...]string{"?", "probe", "replicate", "snapshot"}[s&3]
 }
 
-// progress is what a leader knows of a member.
+// progress is the leader's replication state for one member.
 type progress struct {
 	id    ID
 	voter bool // in either half of the configuration
 	state progressState
 
-	// Stream numbers this member's replication. It is drawn anew whenever what
-	// was known of the member is void: it was removed and added again, or lost
-	// its log. Answers of another stream are of another life (scenario 66).
+	// stream identifies the current replication stream. A new one starts whenever this
+	// state becomes invalid, because the member was re-added or lost its log. Responses
+	// from other streams are ignored (scenario 66).
 	stream uint64
 
-	// Match is the highest position known to be durable there. Within a stream it
-	// never falls. Invariant: Match < Next, Next-1 is a position.
+	// match is the highest position known to be durable on the member. It never decreases
+	// within a stream. Invariants: match < next, and next-1 is a position.
 	match Index
-	// Next is the first index still to be sent. It may run ahead of what arrived;
-	// a refusal pulls it back.
+	// next is the first index still to be sent. It may run ahead of what the member has
+	// received; a rejection moves it back.
 	next Index
-	// SentMax is the highest position ever sent in this stream; a follower that claims more
-	// is wrong (scenario 18).
+	// sentMax is the highest position sent in this stream. A follower that acknowledges
+	// more is faulty (scenario 18).
 	sentMax Index
 
-	probeSent bool // while probing: an append is under way
+	probeSent bool // while probing: an append is in flight
 
-	inflight      []inflight // while replicating: appends not yet answered, oldest first
+	inflight      []inflight // while replicating: unacknowledged appends, oldest first
 	inflightBytes uint64
-	stalledTicks  int // since an answer moved Match, with something under way
-	// Window, if not 0, is a lower limit for inflightBytes than the configured one. After a
-	// loss it admits one append, and it grows by what is acknowledged: a member that
-	// discards entries, because its disk is full, would be sent a full window each time.
+	stalledTicks  int // ticks with appends in flight since match last advanced
+	// window, if not 0, further limits inflightBytes. After a loss it admits one append,
+	// and then grows by the bytes acknowledged. Without it, a member that discards entries
+	// because its disk is full would be sent a full window on every retry.
 	window uint64
 
-	commitSent Index // the highest commit that it was told
-	awaited    Index // the highest commit that it is to be told at once
-	eager      bool  // it is told every commit at once
+	commitSent Index // highest commit index sent
+	awaited    Index // highest commit index that must be sent immediately
+	eager      bool  // send every commit index immediately
 	roundSent  uint64
 	roundAcked uint64
-	heardAt    uint64 // tick of its last answer
+	heardAt    uint64 // tick of the last response
 
-	leasedUntil uint64 // ms: it promised to help nobody else to lead (lease.go)
+	leasedUntil uint64 // when the lease granted by this member expires, in ms (lease.go)
 
-	// Wants, if not 0, is from where on a snapshot would end a Refetch there. The
-	// transfer then goes on beside the appends.
+	// wants, if not 0, is the lowest snapshot index that would satisfy the member's
+	// Refetch. That transfer runs concurrently with appends.
 	wants    Index
 	transfer transfer
 }
@@ -64,28 +64,28 @@ type inflight struct {
 	bytes uint64
 }
 
-// transfer is a snapshot on its way to a follower.
+// transfer is the state of an outgoing snapshot.
 type transfer struct {
 	meta  SnapshotMeta
-	acked uint64 // the follower has everything before
-	sent  uint64 // everything before is under way or there
-	// rewound: the follower may have begun anew, so that it may want less than it
-	// had.
+	acked uint64 // bytes acknowledged
+	sent  uint64 // bytes sent
+	// rewound means that the follower may have started over, so it may request an offset
+	// below acked.
 	rewound bool
-	// asked: the file is empty or complete there and one more chunk asks whether
-	// it was installed.
+	// asked means that the final chunk has been sent. That chunk is empty if the file is,
+	// or if the follower already has it all and the leader only awaits the installation.
 	asked bool
-	// silentTicks: since an answer moved it.
+	// silentTicks counts the ticks since the transfer last advanced.
 	silentTicks int
-	// checked is the offset of an empty chunk that was sent after the last progress to
-	// detect a loss; 0: none was.
+	// checked is the offset of the empty chunk sent to detect a loss since the transfer
+	// last advanced, or 0 if none was sent.
 	checked uint64
 }
 
-// streaming reports whether appends can follow each other, given the log's base.
+// streaming reports whether appends can be pipelined, given the log's base.
 func (p *progress) streaming(base Index) bool { return p.state == replicating && p.next-1 >= base }
 
-// transferring tells whether a snapshot is on its way.
+// transferring reports whether a snapshot transfer is in progress.
 func (p *progress) transferring() bool {
 	return p.state == snapshotting || p.wants != 0 && p.transfer.meta.Index >= p.wants
 }
@@ -119,7 +119,7 @@ func (p *progress) addInflight(last Index, bytes uint64) {
 	p.inflightBytes += bytes
 }
 
-// freeInflight forgets the appends that are covered by an answer for i.
+// freeInflight releases the appends covered by an acknowledgement of position i.
 func (p *progress) freeInflight(i Index) {
 	n := 0
 	for n < len(p.inflight) && p.inflight[n].last <= i {

@@ -4,13 +4,13 @@ import (
 	"fmt"
 )
 
-// Raft is one member.
+// Raft is the consensus state machine of one cluster member.
 type Raft struct {
 	cfg  Config
 	id   ID
 	rand random
 	now  uint64 // ticks
-	time uint64 // ms of the caller's clock, see SetTime
+	time uint64 // the caller's clock in ms; see SetTime
 
 	term   Term
 	vote   ID
@@ -21,44 +21,44 @@ type Raft struct {
 	// delivered; snapshot.Index >= log.base.
 	log       log
 	commit    Index
-	delivered Index // given to the caller in Committed
-	applied   Index // the caller says it has applied
+	delivered Index // last index returned in Output.Committed
+	applied   Index // last index reported by Applied
 	snapshot  SnapshotMeta
-	configs   []configAt // by index; the first is at or before base, or the snapshot's
+	configs   []configAt // ordered by index; the first is the snapshot's, or at or before log.base
 
-	// What must be saved, and what is. Saves are written in order.
-	lsn       LSN        // of the last Save given out
-	stored    LSN        // durable
-	termLSN   LSN        // of the Save with the present term and vote
+	// Persistence. Saves are written in order.
+	lsn       LSN        // last Save issued
+	stored    LSN        // last durable Save
+	termLSN   LSN        // the Save that holds the current term and vote
 	saved     HardState  // as of lsn
-	savedTo   Index      // entries up to here were given out in a Save
-	durable   Index      // the log up to here is on disk, as it is
-	marks     []saveMark // Saves with entries that are not durable yet
+	savedTo   Index      // last index included in a Save
+	durable   Index      // the current log is on disk up to this index
+	marks     []saveMark // Saves whose entries are not yet durable
 	cut       bool       // the next Save truncates to cutTo
 	cutTo     Index
-	reset     *SnapshotMeta // the next Save begins the log anew
-	resetLSN  LSN           // of the last Save that did
+	reset     *SnapshotMeta // the next Save resets the log to this snapshot
+	resetLSN  LSN           // last Save with a Reset
 	distrust  distrust
-	startTerm Term // at the start of this member
+	startTerm Term // the term when this member started
 
 	// Elections.
 	elapsed int // ticks since the timer was reset
 	timeout int
 	votes   []vote
-	// Ticks to the farthest voter and back; see SetRoundTrip.
+	// roundTrip is the round-trip time to the farthest voter, in ticks; see SetRoundTrip.
 	roundTrip int
-	// Until then this member helps nobody to lead, unless the leader asks for it.
+	// Until promisedUntil, this member helps elect a leader only in a leadership transfer.
 	promisedUntil uint64
 
 	// Leader.
-	progress       []*progress // sorted by id, this member included
-	termStart      Index       // of the no-op that began the term
+	progress       []*progress // sorted by ID; includes this member
+	termStart      Index       // index of this term's no-op entry
 	uncommitted    uint64
 	streams        uint64
-	round          uint64 // heartbeat rounds, for reads
+	round          uint64 // current heartbeat round, for reads
 	sinceHeartbeat int
 	heartbeatDue   bool
-	newsDue        bool // leader: commits are told without an append
+	newsDue        bool // send new commit indexes even without an append
 	transferee     ID
 	transferTicks  int
 	timeoutNowSent bool // in this term
@@ -68,14 +68,14 @@ type Raft struct {
 	// Reads.
 	reads    []pendingRead
 	lastRead ReadID
-	asked    ReadID // follower: the leader was asked up to here
+	asked    ReadID // follower: last read forwarded to the leader
 
 	incoming incoming
-	refetch  Index // if not 0: a snapshot from there on is wanted (Refetch)
+	refetch  Index // if not 0, the lowest snapshot index that satisfies Refetch
 
 	// Collected for the next Output.
 	messages     []Message
-	ackAt        int // where the last ack is in messages
+	ackAt        int // offset of the last ack in messages
 	answers      []ReadState
 	lostReads    []ReadID
 	chunks       []SnapshotChunk
@@ -86,47 +86,45 @@ type Raft struct {
 	alarms       []Alarm
 }
 
-// saveMark says that the log up to last is durable when the Save is. A
-// truncation lowers last, so what was overwritten counts only when its last
-// write is durable (scenario 67).
+// saveMark records that the log is durable up to last once Save lsn is. A truncation lowers
+// last, so an overwritten position counts as durable only after its final write (scenario
+// 67).
 type saveMark struct {
 	lsn  LSN
 	last Index
 }
 
-// Initial is what a member remembers when it starts.
+// Initial is the persisted state from which a member starts.
 type Initial struct {
 	HardState HardState
-	// Snapshot is the newest snapshot; Index 0: none.
+	// Snapshot is the newest snapshot. Its Index is 0 if there is none.
 	Snapshot SnapshotMeta
-	// Entries as read back from the log. They may begin before the snapshot, and
-	// may not fit it at all when a crash came between the installation of the
-	// snapshot and the Reset of the log: then they are dropped and the first
-	// Output asks for the Reset.
+	// Entries are the entries read from the log. They may start before the snapshot. After
+	// a crash between installing a snapshot and resetting the log, they may not match it at
+	// all; they are then dropped, and the first Output repeats the Reset.
 	Entries []Entry
-	// Applied is how far the caller's state is; at least Snapshot.Index. Entries
-	// after it are handed out again.
+	// Applied is the last index reflected in the caller's state, at least Snapshot.Index.
+	// Later entries are delivered again.
 	Applied Index
-	// Untrusted: the log may have less than was acknowledged (a durability mode
-	// without fsync, and a crash). HardState must nevertheless be exact: it is
-	// fsynced in every mode; a member that may have lost its vote must come back
-	// under a new ID.
+	// Untrusted means that the log may lack acknowledged entries, as after a crash in a
+	// durability mode without fsync. HardState must still be exact, so it is fsynced in
+	// every mode. A member that may have lost its vote must rejoin under a new ID.
 	//
-	// An untrusted member neither campaigns nor votes. It asks the leader for a
-	// new replication stream, after which no old acknowledgement of it can count
-	// any more, and is trusted again when its durable log reaches the commit
-	// index that the leader had then and an entry of the leader's term: everything
-	// that was committed with its help is at or below that. When it stops before, it
-	// starts untrusted again. A cluster whose voters are all untrusted has no leader
-	// until its operator decides. So a cluster of one must not set it; its caller has to make sure that it is one, by an fsync of every Save
-	// with an EntryConfig in all modes: otherwise the lost entries may be those
-	// that let others in (seed 1760 of TestRandomWorlds).
+	// An untrusted member neither campaigns nor votes. It asks the leader for a new
+	// replication stream, which invalidates its old acknowledgements. It is trusted again
+	// once its durable log includes an entry of the leader's term and reaches the commit
+	// index that the leader had at that point, which covers everything it helped to commit.
+	// If it stops before then, it must restart as untrusted.
+	//
+	// A cluster whose voters are all untrusted has no leader until an operator intervenes,
+	// so a single-member cluster must not set this field. To be sure that it is the only
+	// member, the caller must fsync every Save that contains an EntryConfig, in every mode;
+	// otherwise the lost entries may be those that added other members.
 	Untrusted bool
 }
 
-// New starts a member, as a follower. One that is alone in its configuration
-// begins its election at once, with leases as soon as no promise of an earlier
-// life can bind it.
+// New returns a member that starts as a follower. A sole voter campaigns immediately or,
+// with leases enabled, once any promise made before the restart has expired.
 func New(cfg Config, initial Initial) (*Raft, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -155,27 +153,25 @@ func New(cfg Config, initial Initial) (*Raft, error) {
 		return nil, fmt.Errorf("raft: applied index %d is not the last index of an entry", r.delivered)
 	}
 	if hs.Term < r.snapshot.Term {
-		// A crash came after the snapshot of a new leader was installed and before
-		// the Save with its term. A vote in that term was never sent either (seed
-		// 2201 of TestRandomWorlds).
+		// The member crashed after installing a new leader's snapshot but before saving the
+		// new term. It cannot have sent a vote in that term.
 		r.setTerm(r.snapshot.Term, 0)
 	}
 	if last := r.log.lastTerm(); r.term < last {
 		return nil, fmt.Errorf("raft: stored term %d is lower than the last entry's term %d", hs.Term, last)
 	}
 	r.distrust, r.startTerm = distrust{active: initial.Untrusted, term: r.term}, r.term
-	r.lastRead = ReadID(r.rand.next() >> 2) // room to grow
+	r.lastRead = ReadID(r.rand.next() >> 2) // leave room to increment
 	r.asked = r.lastRead
 	r.resetTimer()
-	r.promisedUntil = cfg.PromiseMs // there may be a promise from before a restart
+	r.promisedUntil = cfg.PromiseMs // assume that a promise was made before the restart
 	if r.config().config.OnlyVoter(r.id) && !r.Untrusted() && !r.promising() {
 		r.campaign()
 	}
 	return r, nil
 }
 
-// loadLog checks the entries that were read back and joins them to the
-// snapshot.
+// loadLog validates the recovered entries and reconciles them with the snapshot.
 func (r *Raft) loadLog(initial Initial) error {
 	snap, entries := &r.snapshot, initial.Entries
 	r.log = log{base: snap.Index, baseTerm: snap.Term}
@@ -202,11 +198,11 @@ func (r *Raft) loadLog(initial Initial) error {
 	}
 	whole := log{base: entries[0].First() - 1, entries: entries}
 	if t, ok := whole.term(snap.Index); snap.Index != whole.base && (!ok || t != snap.Term) {
-		r.reset, r.resetLSN = snap, 1 // the log is older than the snapshot, or not its
+		r.reset, r.resetLSN = snap, 1 // the log ends before the snapshot or conflicts with it
 		return nil
 	}
 	if whole.base != snap.Index {
-		// The term before the first entry is not known: it serves as base.
+		// The term before the first entry is unknown, so that entry becomes the base.
 		whole.base, whole.baseTerm, entries = entries[0].Index, entries[0].Term, entries[1:]
 	} else {
 		whole.baseTerm = snap.Term
@@ -229,7 +225,7 @@ func (r *Raft) loadLog(initial Initial) error {
 	return nil
 }
 
-// Tick lets time pass.
+// Tick advances the logical clock by one tick.
 func (r *Raft) Tick() {
 	r.now++
 	r.tickReads()
@@ -240,15 +236,15 @@ func (r *Raft) Tick() {
 	r.tickElection()
 }
 
-// Step takes a message. An error says that no correct member sends this; it has
-// changed nothing.
+// Step processes a message. It returns an error, and changes nothing, if no correct member
+// would send that message.
 func (r *Raft) Step(m Message) error {
 	if err := r.check(&m); err != nil {
 		return err
 	}
 	if r.removed(m.From) && (m.From != r.leader || m.Term != r.term) || !r.admit(&m) {
-		// Scenario 8: a removed member disturbs nobody. But one that still leads
-		// hands over.
+		// Ignore removed members so that they cannot disrupt the cluster (scenario 8). The
+		// exception is the current leader, which still has to transfer leadership.
 		return nil
 	}
 	switch m.Kind {
@@ -280,8 +276,9 @@ func (r *Raft) Step(m Message) error {
 	return nil
 }
 
-// admit compares terms: a higher one makes this member a follower of it, a lower
-// one is answered with the higher. It tells whether the message counts.
+// admit compares the message's term with the local one and reports whether the message
+// should be processed. A higher term generally makes this member a follower; a leader with
+// a lower term is sent the current one.
 func (r *Raft) admit(m *Message) bool {
 	fromLeader := m.Kind == MsgAppend || m.Kind == MsgHeartbeat || m.Kind == MsgSnapshot
 	switch {
@@ -289,13 +286,13 @@ func (r *Raft) admit(m *Message) bool {
 		return true
 	case m.Term < r.term:
 		if fromLeader {
-			// It is not the leader any more. Without an answer a member with a
-			// higher term, which a working leader can't reach, would stay outside.
+			// Make the stale leader step down. Otherwise this member, with its higher term,
+			// could never rejoin a cluster that has a working leader.
 			r.send(Message{Kind: MsgHeartbeatReply, To: m.From, Term: r.term})
 		}
 		return m.Kind == MsgPreVote || m.Kind == MsgVote || m.Kind == MsgPreVoteReply && m.Reject
 	case m.Kind == MsgPreVote, m.Kind == MsgPreVoteReply && !m.Reject:
-		return true // about a term that nobody has yet
+		return true // the term is only proposed
 	case m.Kind == MsgVote && r.ignoresCandidates() && !m.Transfer:
 		return false
 	case fromLeader:
@@ -306,7 +303,7 @@ func (r *Raft) admit(m *Message) bool {
 	return true
 }
 
-// Applied says that the caller has applied everything up to an index.
+// Applied records that the caller has applied all entries up to index i.
 func (r *Raft) Applied(i Index) {
 	if i > r.delivered {
 		r.invariant("applied %d, delivered %d", i, r.delivered)
@@ -314,7 +311,7 @@ func (r *Raft) Applied(i Index) {
 	r.applied = max(r.applied, i)
 }
 
-// Stored says that all Saves up to an LSN are durable.
+// Stored records that all Saves up to lsn are durable.
 func (r *Raft) Stored(lsn LSN) {
 	if lsn > r.lsn {
 		r.invariant("stored %d, saved %d", lsn, r.lsn)
@@ -336,8 +333,8 @@ func (r *Raft) Stored(lsn LSN) {
 	}
 }
 
-// savedBy returns the LSN that must be durable for the log up to position i to
-// be: that of the last Save that wrote it. 0 when it is durable.
+// savedBy returns the LSN of the Save that makes the log durable up to position i, or 0 if
+// it already is.
 func (r *Raft) savedBy(i Index) LSN {
 	if i <= r.durable {
 		return 0
@@ -353,7 +350,7 @@ func (r *Raft) savedBy(i Index) LSN {
 	return r.lsn
 }
 
-// unsave forgets what was known of writes behind position to.
+// unsave marks everything after position to as not durable.
 func (r *Raft) unsave(to Index) {
 	for i := range r.marks {
 		r.marks[i].last = min(r.marks[i].last, to)
@@ -361,10 +358,9 @@ func (r *Raft) unsave(to Index) {
 	r.durable = min(r.durable, to)
 }
 
-// send queues a message.
 func (r *Raft) send(m Message) { r.messages = append(r.messages, r.stamp(m)) }
 
-// stamp makes a message wait for the term and vote that it follows from.
+// stamp sets the sender and makes m wait until the current term and vote are durable.
 func (r *Raft) stamp(m Message) Message {
 	m.From = r.id
 	if r.termLSN > r.stored {
@@ -385,13 +381,13 @@ func (r *Raft) alarm(kind AlarmKind, from ID, format string, args ...any) {
 	}
 }
 
-// invariant stops the process: going on could lose what was promised. Only a defect of
-// this program or of its caller comes here; what a message can bring about is an alarm.
+// invariant panics, because continuing could lose committed data. It is only for bugs in
+// this package or its caller; anything that a message can cause is an alarm.
 func (r *Raft) invariant(format string, args ...any) {
 	panic(fmt.Sprintf("raft: member %v term %d: ", r.id, r.term) + fmt.Sprintf(format, args...))
 }
 
-// HasOutput tells whether Output has something to carry out.
+// HasOutput reports whether Output has work for the caller.
 func (r *Raft) HasOutput() bool {
 	return r.dirty || len(r.messages) > 0 || r.changed || r.toSave() || r.delivered < r.commit && !r.incoming.complete ||
 		len(r.answers) > 0 || len(r.lostReads) > 0 || len(r.chunks) > 0 || r.dropSnapshot || r.compactable() || len(r.notes) > 0 || len(r.alarms) > 0
@@ -401,7 +397,7 @@ func (r *Raft) toSave() bool {
 	return r.term != r.saved.Term || r.vote != r.saved.Vote || r.cut || r.reset != nil || r.savedTo < r.log.last()
 }
 
-// Output takes what is to be carried out since the last call.
+// Output returns the work that has accumulated since the last call.
 func (r *Raft) Output() Output {
 	if r.state == Leader {
 		if r.dirty {
@@ -415,7 +411,7 @@ func (r *Raft) Output() Output {
 		Save: r.save(), Messages: r.messages, Reads: r.answers, LostReads: r.lostReads, Chunks: r.chunks,
 		DropSnapshot: r.dropSnapshot, Compacted: r.takeCompacted(), Changed: r.changed, Notes: r.notes, Alarms: r.alarms,
 	}
-	for i := range out.Messages { // what a message waited for may have become void
+	for i := range out.Messages { // a message may depend on a Save that is no longer needed
 		if m := &out.Messages[i]; m.After > r.lsn {
 			m.After = r.lsn
 		}
@@ -434,15 +430,15 @@ func (r *Raft) Output() Output {
 	return out
 }
 
-// save takes what is to be written.
+// save returns the next Save, which is empty if there is nothing to write.
 func (r *Raft) save() Save {
 	if !r.toSave() {
 		return Save{}
 	}
 	r.lsn++
 	s := Save{LSN: r.lsn, Reset: r.reset, Truncate: r.cut, TruncateTo: r.cutTo, Entries: r.log.after(r.savedTo)}
-	// Commit is written along when something is. Not above what is durable, so
-	// that a log that ends below it after a restart has lost something.
+	// Commit is saved only along with other changes. It is capped at the durable index, so
+	// a log that ends below it after a restart must have lost entries.
 	hs := HardState{Term: r.term, Vote: r.vote, Commit: min(r.commit, r.durable)}
 	if hs != r.saved {
 		r.saved = hs

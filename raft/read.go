@@ -1,26 +1,26 @@
 package raft
 
-// pendingRead is a read that waits for an index.
+// pendingRead is a read that is waiting for its read index.
 type pendingRead struct {
 	id    ReadID
-	from  ID     // the member that asked for it; 0: this one
-	round uint64 // leader: the round that answers it, 0 before one has begun
+	from  ID     // the requesting member, or 0 for a local read
+	round uint64 // leader: the heartbeat round that confirms it, or 0 if not yet begun
 	index Index  // leader: the commit index when the round began
-	since uint64 // the tick when it came
-	lease bool   // the leader's lease may answer it
+	since uint64 // tick at which it arrived
+	lease bool   // may be served under the leader's lease
 }
 
-// Read asks for the index that a linearizable read must wait for (§6.4). The
-// answer is in Reads or LostReads of an Output. A leader confirms by a round of
-// heartbeats that it still leads; one round serves all reads that came before it
-// began (scenario 30). A follower asks the leader.
+// Read requests the index that a linearizable read must wait for (§6.4). The result appears
+// in Output.Reads or Output.LostReads. A leader confirms its leadership with a round of
+// heartbeats, which serves all reads that arrived before the round began (scenario 30). A
+// follower forwards the request to the leader.
 //
-// Every Read gets a new id and a new index: an answer to an old question never
-// serves a newer one (scenario 71).
+// Every Read gets a new ID and a fresh index: the response to an earlier request never
+// serves a later one (scenario 71).
 func (r *Raft) Read() ReadID { return r.read(false) }
 
-// ReadByLease is a Read that a leader with a lease answers at once, on what
-// Config says of clocks. Without a lease it is a Read.
+// ReadByLease is like Read, but a leader that holds a lease responds immediately. It relies
+// on the clock assumptions described at Config.PromiseMs.
 func (r *Raft) ReadByLease() ReadID { return r.read(true) }
 
 func (r *Raft) read(lease bool) ReadID {
@@ -39,9 +39,9 @@ func (r *Raft) read(lease bool) ReadID {
 	return id
 }
 
-// beginRound gives all reads that wait a round of heartbeats that begins now, and
-// the commit index of now. Before the leader has committed an entry of its term
-// it does not know what is committed: the reads wait (scenario 16).
+// beginRound starts a heartbeat round for the waiting reads and assigns them the current
+// commit index. Reads wait until the leader has committed an entry of its term, because
+// until then it does not know the true commit index (scenario 16).
 func (r *Raft) beginRound() {
 	if r.commit < r.termStart {
 		return
@@ -60,7 +60,7 @@ func (r *Raft) beginRound() {
 	r.confirmReads()
 }
 
-// confirmReads answers the reads whose round a majority has answered.
+// confirmReads completes the reads whose round a majority has acknowledged.
 func (r *Raft) confirmReads() {
 	if len(r.reads) == 0 {
 		return
@@ -79,22 +79,22 @@ func (r *Raft) confirmReads() {
 	r.reads = r.reads[:copy(r.reads, r.reads[n:])]
 }
 
-// answerRead tells a member the index that its read must wait for.
+// answerRead sends a member the index that its read must wait for.
 func (r *Raft) answerRead(m Message) {
 	m.Kind, m.Term = MsgReadReply, r.term
 	r.send(m)
 	if p := r.progressOf(m.To); p != nil {
 		p.awaited, r.dirty = max(p.awaited, m.LogIndex), true
-		// A heartbeat commits only what the member has acknowledged, which takes a distant
-		// one another round trip. An append commits all that precedes it.
+		// A heartbeat commits only entries that the member has acknowledged, which costs a
+		// distant member another round trip. An append commits everything before it.
 		if p.streaming(r.log.base) && max(p.match, p.commitSent) < min(m.LogIndex, p.next-1) {
 			r.sendAppend(p, nil)
 		}
 	}
 }
 
-// askLeader sends one question for all reads that came since the last. A lease
-// must do for all of them to do for the question.
+// askLeader sends the leader one request for all reads since the previous request. The
+// request allows a lease only if all of those reads do.
 func (r *Raft) askLeader() {
 	n := len(r.reads)
 	if r.leader == 0 || n == 0 || r.reads[n-1].id <= r.asked {
@@ -108,7 +108,7 @@ func (r *Raft) askLeader() {
 	r.send(Message{Kind: MsgRead, To: r.leader, Term: r.term, Round: uint64(r.asked), Lease: lease})
 }
 
-// handleRead is a follower's question.
+// handleRead handles a follower's read index request.
 func (r *Raft) handleRead(m *Message) {
 	if r.state != Leader || len(r.reads) >= readsMax {
 		r.send(Message{Kind: MsgReadReply, To: m.From, Term: r.term, Round: m.Round, Reject: true})
@@ -126,16 +126,16 @@ func (r *Raft) handleRead(m *Message) {
 	r.dirty = true
 }
 
-// confirmedBy reports whether a member's read request makes a round unnecessary. The
-// request was sent in this term after the read began, so it proves what a heartbeat
-// reply would: the member had not voted in a later term by then. Of three voters, it
-// and the leader are a majority.
+// confirmedBy reports whether a member's read request makes a heartbeat round unnecessary.
+// The request was sent in this term after the read began, so it proves the same as a
+// heartbeat reply: the member had not voted in a later term by then. With three voters, the
+// member and the leader form a majority.
 func (r *Raft) confirmedBy(asker ID) bool {
 	return r.commit >= r.termStart && r.config().config.Majority(func(id ID) bool { return id == r.id || id == asker })
 }
 
-// handleReadReply answers all reads up to the one that was asked for: they came
-// before the question was sent. An answer by lease leaves those that wanted more.
+// handleReadReply completes all reads up to the requested ID, since they arrived before the
+// request was sent. A reply based on a lease completes only the reads that allow one.
 func (r *Raft) handleReadReply(m *Message) {
 	if r.state != Follower || m.From != r.leader || ReadID(m.Round) > r.asked {
 		return
@@ -154,9 +154,9 @@ func (r *Raft) handleReadReply(m *Message) {
 	r.reads = open
 }
 
-// tickReads gives up reads that a follower's leader did not answer, and those for which
-// a leader could begin no round: the first entry of its term may take long to commit,
-// and the caller may not wait any more.
+// tickReads times out reads that the leader has not responded to, and reads for which this
+// leader could not begin a round. The first entry of a term may take longer to commit than
+// the caller is willing to wait.
 func (r *Raft) tickReads() {
 	n := 0
 	for n < len(r.reads) && r.reads[n].round == 0 && r.now-r.reads[n].since >= uint64(r.responseTicks()) {
@@ -165,14 +165,14 @@ func (r *Raft) tickReads() {
 	r.giveUpReads(n)
 }
 
-// loseReads gives up all reads: the leader that would have answered is not it any
-// more.
+// loseReads fails all pending reads after a change of leader.
 func (r *Raft) loseReads() {
 	r.giveUpReads(len(r.reads))
 	r.asked = r.lastRead
 }
 
-// giveUpReads gives up the oldest n reads. Followers that asked find out by themselves.
+// giveUpReads fails the oldest n reads. Followers are not notified; they time out by
+// themselves.
 func (r *Raft) giveUpReads(n int) {
 	for _, p := range r.reads[:n] {
 		if p.from == 0 {

@@ -1,36 +1,33 @@
 package raft
 
-// A caller may find that its state is wrong although the log is right: memory
-// that failed, a defect in what applies the entries. It then needs the state of
-// another member, and nothing else: what it voted, stored and acknowledged stays
-// as it is and goes on. So this is no part of replication. The follower says in
-// its heartbeat replies from which index on a snapshot would do; the leader sends
-// one beside the appends; the follower takes it although it covers what is
-// committed here, and hands out again what follows it.
+// A caller may find that its state is corrupt although its log is intact, because of faulty
+// memory or a bug in applying entries. It then needs only another member's state. Its vote,
+// log and acknowledgements remain valid, so refetching is separate from replication. The
+// follower puts the lowest acceptable snapshot index in its heartbeat replies, and the
+// leader sends a snapshot alongside the appends. The follower installs it even though its
+// entries are already committed, and delivers the later entries again.
 
-// Refetch asks the leader, whoever that is and will be, for a snapshot that is not
-// older than what was handed out so far. It ends with the installation of one;
-// until then Compact is ignored and, at a leader, no snapshot is sent: they would
-// spread the wrong state. The caller has no dump under way, and begins none:
-// a newer snapshot of the wrong state on its disk would win over the right one.
+// Refetch requests, from the current or any later leader, a snapshot that covers all
+// entries delivered so far. Until one is installed, Compact is ignored and this member
+// sends no snapshots, which would spread the corrupt state. The caller must not write a
+// snapshot in the meantime, or have one in progress: on disk, a newer snapshot of the
+// corrupt state would take precedence over the correct one.
 //
-// After SnapshotInstalled the entries behind the snapshot come in Committed once
-// more.
+// After SnapshotInstalled, the entries after the snapshot appear in Committed again.
 func (r *Raft) Refetch() {
 	if r.refetch == 0 {
 		r.refetch = max(r.delivered, 1)
 	}
 }
 
-// Refetching tells whether a Refetch has not ended yet.
+// Refetching reports whether a Refetch is in progress.
 func (r *Raft) Refetching() bool { return r.refetch != 0 }
 
-// Handed is the last index that was handed out in Committed or covered by a
-// snapshot that was installed.
+// Handed returns the last index delivered in Committed or covered by an installed snapshot.
 func (r *Raft) Handed() Index { return r.delivered }
 
-// SnapshotWanted returns the index that the next snapshot of this leader must
-// reach for a follower that is in need of it (see Refetch); 0 for none.
+// SnapshotWanted returns the index that this leader's next snapshot must reach to satisfy
+// its followers' Refetch requests, or 0 if no new snapshot is needed.
 func (r *Raft) SnapshotWanted() Index {
 	var i Index
 	if r.state != Leader || r.refetch != 0 {
@@ -44,8 +41,8 @@ func (r *Raft) SnapshotWanted() Index {
 	return i
 }
 
-// refetches tells whether a snapshot of what is committed here is to be taken
-// nevertheless.
+// refetches reports whether a snapshot of already committed entries satisfies the pending
+// Refetch.
 func (r *Raft) refetches(meta *SnapshotMeta) bool {
 	if r.refetch == 0 || meta.Index < r.refetch {
 		return false
@@ -54,7 +51,7 @@ func (r *Raft) refetches(meta *SnapshotMeta) bool {
 	return ok && t == meta.Term
 }
 
-// refetched ends a Refetch when a snapshot that is new enough was installed.
+// refetched ends a Refetch if the installed snapshot is recent enough.
 func (r *Raft) refetched(meta *SnapshotMeta) {
 	if r.refetch == 0 || meta.Index < r.refetch {
 		return
@@ -64,8 +61,8 @@ func (r *Raft) refetched(meta *SnapshotMeta) {
 	r.note("replaced the state with snapshot %d/%d", meta.Index, meta.Term)
 }
 
-// refetchAlone ends the Refetch of a leader that has become the only voter: there
-// is no other state that could be the right one.
+// refetchAlone ends the Refetch of a leader that has become the only voter, since no other
+// voter can supply a state.
 func (r *Raft) refetchAlone() {
 	if r.refetch != 0 && r.config().config.OnlyVoter(r.id) && r.commit == r.log.last() {
 		r.refetch = 0
@@ -73,20 +70,20 @@ func (r *Raft) refetchAlone() {
 	}
 }
 
-// wanted notes what a heartbeat reply says of the follower's need.
+// wanted records the Refetch request in a follower's heartbeat reply.
 func (r *Raft) wanted(p *progress, i Index) {
 	if i > r.log.last() {
 		r.alarm(AlarmMessage, p.id, "requested a snapshot at index %d, but the log ends at %d", i, r.log.last())
 		return
 	}
 	if (i == 0) != (p.wants == 0) && p.state != snapshotting {
-		p.transfer = transfer{} // of an earlier need
+		p.transfer = transfer{} // left over from an earlier request
 	}
 	p.wants = i
 }
 
-// beginRefetch begins the transfer that a follower waits for, once there is a
-// snapshot that is new enough.
+// beginRefetch starts the transfer that a follower requested, once a recent enough snapshot
+// exists.
 func (r *Raft) beginRefetch(p *progress) {
 	if p.wants != 0 && p.state != snapshotting && p.transfer.meta.Index < p.wants && r.snapshot.Index >= p.wants && r.alive(p) {
 		p.transfer = transfer{meta: r.snapshot}

@@ -2,27 +2,27 @@ package raft
 
 import "bytes"
 
-// incoming is a snapshot that this member receives.
+// incoming is the state of a snapshot being received.
 type incoming struct {
-	meta   SnapshotMeta // Index 0: none
+	meta   SnapshotMeta // Index is 0 if there is none
 	from   ID
 	stream uint64
-	next   uint64 // the offset wanted next
-	// complete: all is there and the caller checks and restores it. Until
-	// SnapshotInstalled nothing is handed out to be applied and no other snapshot
-	// begins.
+	next   uint64 // next offset expected
+	// complete means that all chunks have arrived and the caller is installing the
+	// snapshot. Until SnapshotInstalled, no entries are delivered and no other snapshot is
+	// accepted.
 	complete bool
 }
 
-// SameFile tells whether two snapshots are the same bytes.
+// SameFile reports whether m and other describe identical snapshot files.
 func (m *SnapshotMeta) SameFile(other *SnapshotMeta) bool {
 	return m.Index == other.Index && m.Term == other.Term && m.Bytes == other.Bytes && m.Sum == other.Sum
 }
 
-// Compact says that the caller has a durable snapshot of what it applied. The
-// log up to it is dropped, but for a tail for followers that are a little
-// behind, and more for those that are alive and need it; Output.Compacted says
-// how much. Older snapshots than the present one are ignored.
+// Compact records that the caller has a durable snapshot of its applied state, and discards
+// the log up to it. Some entries are kept for lagging followers; see
+// Config.CompactKeepEntries and Config.CompactHoldBytes. Output.Compacted reports how much
+// was discarded. A snapshot that is not newer than the current one is ignored.
 func (r *Raft) Compact(meta SnapshotMeta) {
 	if meta.Index <= r.snapshot.Index || r.refetch != 0 {
 		return
@@ -32,10 +32,10 @@ func (r *Raft) Compact(meta SnapshotMeta) {
 	}
 	r.snapshot = meta
 	r.compactTo(r.keepFrom(meta.Index))
-	r.dirty = true // somebody may wait for it
+	r.dirty = true // a follower may be waiting for this snapshot
 }
 
-// keepFrom returns the position up to which the log can go.
+// keepFrom returns the position up to which the log can be discarded.
 func (r *Raft) keepFrom(snapshot Index) Index {
 	k := r.log.search(snapshot + 1) // entries[:k] are in the snapshot
 	keep := snapshot
@@ -55,8 +55,8 @@ func (r *Raft) keepFrom(snapshot Index) Index {
 	return keep
 }
 
-// neededFrom is the lowest position from which a live follower goes on: its Match
-// or the end of the snapshot it is receiving.
+// neededFrom returns the lowest position, at most i, from which a live follower will
+// resume: its match index, or the index of the snapshot it is receiving.
 func (r *Raft) neededFrom(i Index) Index {
 	for _, p := range r.progress {
 		if p.id == r.id || !r.alive(p) {
@@ -71,14 +71,14 @@ func (r *Raft) neededFrom(i Index) Index {
 	return i
 }
 
-// compactTo drops the log up to a position.
+// compactTo discards the log up to position to.
 func (r *Raft) compactTo(to Index) {
 	if to <= r.log.base {
 		return
 	}
 	r.log.compact(to)
 	r.compacted = to
-	// The configuration at base stays, those before it can't come back.
+	// Keep the configuration at the new base. Earlier ones can never become active again.
 	k := 0
 	for k+1 < len(r.configs) && r.configs[k+1].index <= to {
 		k++
@@ -86,7 +86,7 @@ func (r *Raft) compactTo(to Index) {
 	r.configs = append([]configAt(nil), r.configs[k:]...)
 }
 
-// sendChunks keeps a window of parts of the snapshot under way.
+// sendChunks sends snapshot chunks until the window is full.
 func (r *Raft) sendChunks(p *progress) {
 	t := &p.transfer
 	window := uint64(r.cfg.SnapshotChunksInflightMax) * uint64(r.cfg.SnapshotChunkBytes)
@@ -108,18 +108,18 @@ func (r *Raft) checkTransfer(p *progress) {
 		return
 	}
 	if t.silentTicks >= transferTimeouts*r.cfg.ElectionTicks && !t.meta.SameFile(&r.snapshot) {
-		r.rewindTransfer(p) // the caller may not have the file any more, and drop the check too
+		r.rewindTransfer(p) // the caller may have deleted the file, and would drop the empty chunk too
 		return
 	}
 	t.checked = t.sent
 	r.send(Message{Kind: MsgSnapshot, To: p.id, Term: r.term, Snapshot: &SnapshotChunk{Meta: t.meta, Offset: t.sent}, Stream: p.stream})
 }
 
-// rewindTransfer sends anew from where the follower is known to be. The newest
-// snapshot takes the place of one of which nothing is there, and of one that is there
-// in part when the log behind it is gone or no more of it arrives: the caller may not
-// have it any more. One that is there as a whole is being installed, which may take
-// longer than until the next one.
+// rewindTransfer resends from the last acknowledged offset. It switches to the newest
+// snapshot if nothing was acknowledged, or if a partial transfer is stuck: the entries
+// after it were compacted, or it has stalled, perhaps because the caller deleted the file.
+// A fully received snapshot is never replaced, because installing it may take longer than
+// the interval between snapshots.
 func (r *Raft) rewindTransfer(p *progress) {
 	t := &p.transfer
 	stuck := t.meta.Index < r.log.base || t.silentTicks >= transferTimeouts*r.cfg.ElectionTicks
@@ -140,14 +140,14 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 	case want > t.meta.Bytes:
 		r.alarm(AlarmMessage, p.id, "requested snapshot %d from offset %d, but its size is %d", m.LogIndex, want, t.meta.Bytes)
 	case m.Reject:
-		// It could not be installed. Not again before the next timeout: a damaged
-		// snapshot would otherwise be sent in a circle.
+		// Installation failed. Wait for the next timeout before retrying, or a corrupt
+		// snapshot would be resent in a tight loop.
 		r.note("member %v could not install snapshot %d", p.id, m.LogIndex)
 		t.acked, t.sent, t.asked, t.silentTicks, t.checked = 0, t.meta.Bytes, true, 0, 0
 	case want > t.acked: // perhaps from an earlier transfer of the same file
 		t.acked, t.sent, t.silentTicks, t.checked = want, max(t.sent, want), 0, 0
 		r.dirty = true
-	case want < t.checked, want < t.acked && t.rewound: // a chunk was lost, or it began anew
+	case want < t.checked, want < t.acked && t.rewound: // a chunk was lost, or the follower started over
 		t.acked = want
 		r.rewindTransfer(p)
 		t.rewound = false
@@ -155,8 +155,8 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 	}
 }
 
-// handleSnapshot takes parts in order; everything else is answered with the
-// offset that is wanted (scenario 48).
+// handleSnapshot accepts chunks in order and replies with the next offset it needs
+// (scenario 48).
 func (r *Raft) handleSnapshot(m *Message) {
 	if !r.acceptLeader(m) || r.refuseWhileUntrusted(m) {
 		return
@@ -192,14 +192,14 @@ func (r *Raft) handleSnapshot(m *Message) {
 	r.wantChunk(m)
 }
 
-// splits tells whether a snapshot ends within an entry of its own term: one of the two is
-// made up.
+// splits reports whether the snapshot ends inside an entry of the same term, which means
+// that one of the two is invalid.
 func (m *SnapshotMeta) splits(e *Entry) bool {
 	return e.Term == m.Term && e.First() <= m.Index && m.Index < e.Index
 }
 
-// contradicts tells whether a snapshot is of another log than the one that is committed
-// here. What was compacted away can't tell.
+// contradicts reports whether a snapshot conflicts with the local log. A snapshot older
+// than the log's base cannot be checked.
 func (r *Raft) contradicts(meta *SnapshotMeta) bool {
 	switch {
 	case meta.Index < r.log.base:
@@ -221,7 +221,7 @@ func (r *Raft) wantChunk(m *Message) {
 		LogIndex: meta.Index, LogTerm: meta.Term, Hint: Index(r.incoming.next)})
 }
 
-// dropIncoming gives up the snapshot under way.
+// dropIncoming abandons the snapshot being received.
 func (r *Raft) dropIncoming() {
 	if r.incoming.meta.Index != 0 {
 		r.dropSnapshot = true
@@ -230,9 +230,9 @@ func (r *Raft) dropIncoming() {
 	r.incoming = incoming{}
 }
 
-// SnapshotInstalled says how the installation of a complete snapshot ended. When
-// it succeeded the file is durable under its name and the state is restored from
-// it. Not before that may the log in front of it go (scenario 76).
+// SnapshotInstalled reports the result of installing a fully received snapshot. A nil err
+// means that the file is durable under its final name and the state has been restored from
+// it. Only then may the log before it be discarded (scenario 76).
 func (r *Raft) SnapshotInstalled(meta SnapshotMeta, err error) {
 	in := r.incoming
 	if !in.complete || !in.meta.SameFile(&meta) {
@@ -254,7 +254,7 @@ func (r *Raft) SnapshotInstalled(meta SnapshotMeta, err error) {
 	r.applied = max(r.applied, meta.Index)
 	r.refetched(&meta)
 	if t, ok := r.log.term(meta.Index); ok && t == meta.Term {
-		// What came meanwhile fits: it stays (scenario 46).
+		// The log matches the snapshot, so keep the later entries (scenario 46).
 		r.commitTo(meta.Index)
 		r.compactTo(meta.Index)
 	} else {
@@ -270,7 +270,7 @@ func (r *Raft) SnapshotInstalled(meta SnapshotMeta, err error) {
 	}
 }
 
-// resetLog begins the log anew behind a snapshot.
+// resetLog replaces the log with an empty one that follows the snapshot.
 func (r *Raft) resetLog(meta *SnapshotMeta) {
 	r.log = log{base: meta.Index, baseTerm: meta.Term}
 	r.configs = []configAt{newConfigAt(meta.Index, meta.Config)}
@@ -278,13 +278,13 @@ func (r *Raft) resetLog(meta *SnapshotMeta) {
 	r.unsave(meta.Index)
 	r.durable, r.savedTo, r.cut = meta.Index, meta.Index, false
 	r.reset, r.resetLSN = meta, r.lsn+1
-	r.compacted = 0 // all that was written is void with the Reset
+	r.compacted = 0 // the Reset invalidates all stored entries anyway
 }
 
-// takeCompacted returns up to where stable storage may forget the log. Not before
-// what is written there is what it should be: with a Reset or a truncation still
-// under way, a crash after the deletion would leave entries behind the snapshot
-// that do not follow it, and nothing to tell by.
+// takeCompacted returns the index up to which the stored log may be deleted, or 0. It waits
+// for any pending Reset or truncation to become durable. Otherwise a crash after the
+// deletion could leave entries that do not follow from the snapshot, with no way to detect
+// it.
 func (r *Raft) takeCompacted() Index {
 	if !r.compactable() {
 		return 0

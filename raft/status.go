@@ -1,34 +1,33 @@
 package raft
 
-// Status is a picture of a member for people and metrics.
+// Status describes a member's current state, for display and metrics.
 type Status struct {
 	State      State
 	Term       Term
 	Vote       ID
-	Leader     ID // 0: unknown
+	Leader     ID // 0 if unknown
 	Commit     Index
 	Applied    Index
-	FirstIndex Index // of the entries in memory
+	FirstIndex Index // first index held in memory
 	LastIndex  Index
 	LogBytes   uint64
 	Config     Configuration
-	Untrusted  bool // takes no part in elections (Initial.Untrusted)
-	Elapsed    int  // ticks of the election timer, which ends at Timeout; a leader has none
+	Untrusted  bool // see Initial.Untrusted
+	Elapsed    int  // ticks on the election timer, which fires at Timeout; unused by a leader
 	Timeout    int
 	Followers  []FollowerStatus
 }
 
-// FollowerStatus is what a leader knows of another member.
+// FollowerStatus is the leader's view of another member.
 type FollowerStatus struct {
 	ID          ID
-	State       string // probe, replicate, snapshot
+	State       string // "probe", "replicate" or "snapshot"
 	Match, Next Index
 	Inflight    int
-	Alive       bool // answered within an election timeout
+	Alive       bool // responded within an election timeout
 }
 
-// Status returns the present picture. It allocates; State, Term, Leader and
-// Commit don't.
+// Status returns the current status. Unlike State, Term, Leader and Commit, it allocates.
 func (r *Raft) Status() Status {
 	s := Status{State: r.state, Term: r.term, Vote: r.vote, Leader: r.leader, Commit: r.commit, Applied: r.applied,
 		FirstIndex: r.log.base + 1, LastIndex: r.log.last(), LogBytes: r.log.bytes, Config: r.config().config, Untrusted: r.Untrusted(),
@@ -41,39 +40,38 @@ func (r *Raft) Status() Status {
 	return s
 }
 
-// State is what this member is.
+// State returns this member's current state.
 func (r *Raft) State() State { return r.state }
 
-// Term is the present term.
+// Term returns the current term.
 func (r *Raft) Term() Term { return r.term }
 
-// Leader is the leader of the present term, 0 when unknown.
+// Leader returns the leader of the current term, or 0 if it is unknown.
 func (r *Raft) Leader() ID { return r.leader }
 
-// Commit is the highest index known to be committed.
+// Commit returns the highest index known to be committed.
 func (r *Raft) Commit() Index { return r.commit }
 
-// Behind returns the entries of the log behind an index, committed or not. They are
-// shared and must not be written to.
+// Behind returns the log entries after index i, committed or not. The caller must not
+// modify them.
 func (r *Raft) Behind(i Index) []Entry { return r.log.after(i) }
 
-// Untrusted tells whether this member takes no part in elections
-// (Initial.Untrusted).
+// Untrusted reports whether this member abstains from elections; see Initial.Untrusted.
 func (r *Raft) Untrusted() bool { return r.distrust.active }
 
-// UncommittedBytes is what a leader has accepted and not committed, about; 0 at others.
+// UncommittedBytes returns the approximate size of a leader's uncommitted entries. It is 0
+// on other members.
 func (r *Raft) UncommittedBytes() uint64 { return r.uncommitted }
 
-// LogBytes is what the entries in memory take, about.
+// LogBytes returns the approximate size of the entries held in memory.
 func (r *Raft) LogBytes() uint64 { return r.log.bytes }
 
-// Configuration is the one in force, committed or not. It is shared and must
-// not be written to.
+// Configuration returns the active configuration, committed or not. The caller must not
+// modify it.
 func (r *Raft) Configuration() Configuration { return r.config().config }
 
-// ConfigAt returns the configuration in force at an index that is not
-// compacted away, for the meta of a snapshot taken there, and the term of the
-// entry that ends there. False when the log has no entry that ends at i.
+// ConfigAt returns the configuration and term at index i, for use in a SnapshotMeta. It
+// returns false if i has been compacted or is not the last index of an entry.
 func (r *Raft) ConfigAt(i Index) (Configuration, Term, bool) {
 	t, ok := r.log.term(i)
 	if !ok || i < r.configs[0].index {

@@ -4,12 +4,12 @@ package raft
 // read and a leadership transfer take two, and so does TCP's recovery of a lost packet.
 const timeoutRoundTrips = 3
 
-// SetRoundTrip reports the round-trip time to the farthest voter. It lengthens the
-// timeouts of Config.ElectionTicks. Only liveness depends on it: members may have
+// SetRoundTrip sets the round-trip time to the farthest voter, which lengthens the timeouts
+// derived from Config.ElectionTicks. Only liveness depends on it: members may have
 // different values, and leases do not use it.
 func (r *Raft) SetRoundTrip(ticks int) { r.roundTrip = max(ticks, 0) }
 
-// ElectionTicks is the election timeout in force.
+// ElectionTicks returns the effective election timeout.
 func (r *Raft) ElectionTicks() int {
 	if r.cfg.FixedElectionTimeout {
 		return r.cfg.ElectionTicks
@@ -17,7 +17,7 @@ func (r *Raft) ElectionTicks() int {
 	return r.responseTicks()
 }
 
-// responseTicks is how long a read or a leadership transfer may take.
+// responseTicks returns the timeout for a read or a leadership transfer.
 func (r *Raft) responseTicks() int { return r.cfg.ElectionTicks + timeoutRoundTrips*r.roundTrip }
 
 // yieldTo keeps this member from competing with one whose pre-vote it has just granted.
@@ -30,7 +30,7 @@ func (r *Raft) yieldTo(m *Message) {
 	}
 	sameLog := m.LogIndex == r.log.last() && m.LogTerm == r.log.lastTerm()
 	switch {
-	case r.state == Follower: // the request for the vote is one round trip away
+	case r.state == Follower: // the vote request will arrive in one round trip
 		r.timeout = max(r.timeout, r.elapsed+2*(r.roundTrip+1))
 	case r.state == PreCandidate && (!sameLog || m.From < r.id):
 		r.becomeFollower(r.term, 0)

@@ -1,27 +1,27 @@
 package raft
 
-// distrust is the state of a member that may have lost entries which it
-// acknowledged (Initial.Untrusted, scenarios 56 and 69).
+// distrust is the state of a member that may have lost acknowledged entries
+// (Initial.Untrusted, scenarios 56 and 69).
 type distrust struct {
 	active bool
-	// term when the loss was noticed. The leader of a higher one never got an
-	// acknowledgement from before.
+	// term is the term in which the loss was noticed. Leaders of later terms cannot have
+	// received the lost acknowledgements.
 	term Term
-	// stream of that term in which old acknowledgements may still be under way.
+	// stream is the last stream of that term that may still carry old acknowledgements.
 	stream uint64
-	// renewed: the leader's present stream is a new one.
+	// renewed means that the leader has started a new stream.
 	renewed bool
-	// goal is the leader's commit index when the stream was new; known tells that
-	// it is set.
+	// goal is the leader's commit index at the start of the new stream, valid if known is
+	// set.
 	goal  Index
 	known bool
-	// of is the leader's term. The next leader has a goal of its own: this one's may never
-	// be reached.
+	// of is the term of the leader that set goal. Each new leader sets it again, since the
+	// old goal may never be reached.
 	of Term
 }
 
-// refuseWhileUntrusted handles a leader's message at a member that is not trusted: until
-// the leader has begun a new stream nothing is taken from it.
+// refuseWhileUntrusted reports whether a leader's message must be ignored. An untrusted
+// member rejects all of them until the leader starts a new stream.
 func (r *Raft) refuseWhileUntrusted(m *Message) bool {
 	d := &r.distrust
 	if !d.active {
@@ -42,9 +42,9 @@ func (r *Raft) refuseWhileUntrusted(m *Message) bool {
 	return m.Term == d.term && m.Stream <= d.stream
 }
 
-// lostLog is called when a leader says that this member acknowledged more than
-// it has: it must have lost it (scenario 69). That was before this member was started:
-// a leader of a later term has heard nothing from then.
+// lostLog handles a leader's claim that this member acknowledged entries beyond the end of
+// its log (scenario 69). They can only have been lost before this member started, so a
+// leader of a later term that makes this claim is faulty.
 func (r *Raft) lostLog(m *Message) {
 	if m.Term > r.startTerm {
 		r.alarm(AlarmMessage, m.From, "claims that index %d was acknowledged, but the log ends at %d", max(m.LogIndex, m.Commit), r.log.last())
@@ -55,11 +55,10 @@ func (r *Raft) lostLog(m *Message) {
 	r.refuseWhileUntrusted(m)
 }
 
-// regainTrust ends the distrust when all that may have been committed with
-// this member's help is durable here again. What the leader knew to be committed
-// is not enough: a new one doesn't know how far its predecessor came. But that is
-// all before the leader's first entry, so an entry of its own term must be
-// committed (seed 8712 of TestRandomWorlds).
+// regainTrust makes the member trusted again once every entry that it may have helped to
+// commit is durable here. Reaching the leader's commit index is not enough, because a new
+// leader does not know how far its predecessor committed. Those entries all precede the
+// leader's first one, so an entry of the current term must be committed too.
 func (r *Raft) regainTrust() {
 	d := &r.distrust
 	if !d.active || !d.known || r.commit < d.goal || r.durable < r.commit {

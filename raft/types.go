@@ -5,64 +5,63 @@ import (
 	"fmt"
 )
 
-// ID names a member. It is drawn at random when a data directory is created, and not
-// used again after the member was removed: see Configuration.Removed. 0 means none.
+// ID identifies a member. It is chosen at random when a data directory is created and is
+// never reused; see Configuration.Removed. The zero ID means none.
 type ID uint64
 
-// String is the sixteen hexadecimal digits by which people know a member.
+// String returns the ID as sixteen hexadecimal digits, the form shown to users.
 func (id ID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
 
-// Index is a position in the log. The first call of a cluster has a small
-// index above 0; 0 is before the log.
+// Index is a log index. Indexes start at 1; 0 precedes the log.
 type Index uint64
 
-// Term numbers elections: in each there is at most one leader (§3.3).
+// Term is a Raft term. Each term has at most one leader (§3.3).
 type Term uint64
 
-// LSN numbers Saves, from 1. 0 depends on nothing.
+// LSN is the sequence number of a Save, starting at 1. In Message.After, 0 means no
+// dependency.
 type LSN uint64
 
-// EntryKind says what an entry carries.
+// EntryKind is the type of a log entry.
 type EntryKind uint8
 
 const (
 	EntryNoop   EntryKind = 1 // first entry of a leader's term (§6.4)
 	EntryBatch  EntryKind = 2 // the caller's data
-	EntryConfig EntryKind = 3 // a Configuration, in force from its append on (§4.1)
+	EntryConfig EntryKind = 3 // a Configuration, effective as soon as it is appended (§4.1)
 )
 
-// Entry is one record of the log. It is a value: Data is shared and must not be
-// written to.
+// Entry is a log entry. Its Data is shared and must not be modified.
 type Entry struct {
-	Index Index // the last index that it covers
+	Index Index // last index covered
 	Term  Term
-	Span  uint32 // how many indexes it covers, at least 1
+	Span  uint32 // number of indexes covered, at least 1
 	Kind  EntryKind
 	Data  []byte
 }
 
-// First is the first index that the entry covers.
+// First returns the first index that the entry covers.
 func (e Entry) First() Index { return e.Index - Index(e.Span) + 1 }
 
-// HardState is what a member must remember to be safe (§3.8). Commit is only a
-// hint that shortens the replay after a restart.
+// HardState is the state that a member must persist for safety (§3.8). Commit is only a
+// hint that speeds up recovery after a restart.
 type HardState struct {
 	Term   Term
 	Vote   ID
 	Commit Index
 }
 
-// Role of a member in a Configuration.
+// Role is a member's role in a Configuration.
 type Role uint8
 
 const (
 	Voter    Role = 1
-	Learner  Role = 2 // receives the log, does not vote, is to become a voter (§4.2.1)
+	Learner  Role = 2 // receives the log and does not vote until it is promoted (§4.2.1)
 	Observer Role = 3 // receives the log and never votes
 )
 
-// Member is one line of a Configuration. Name and Addr are hints for people and
-// for finding the member; gossip may know a newer address.
+// Member is a member of a Configuration. Name and Addr are hints for display and for
+// connecting; gossip may know a newer address.
 type Member struct {
 	ID   ID
 	Role Role
@@ -70,40 +69,42 @@ type Member struct {
 	Addr string
 }
 
-// Configuration says who votes. While Outgoing is not empty the configuration
-// is joint: elections and commitment need a majority of the Voters in Members
-// and a majority of Outgoing (§4.3). Members are sorted by ID.
+// Configuration lists the members of a cluster, sorted by ID. While Outgoing is not empty,
+// the configuration is joint: elections and commits require a majority of the voters in
+// Members and a majority of Outgoing (§4.3).
 type Configuration struct {
 	Members  []Member
 	Outgoing []ID
-	// Removed are the ids that were members once: they are not let in again, and not
-	// listened to (scenarios 8, 41). Sorted, at most removedMax: then each removal
-	// forgets another one. That keeps order, not safety. A forgotten member that comes back
-	// with its log wins no election: each majority of the configuration that it knows has
-	// a member with a later entry, which refuses (§3.6.1). Its votes and acknowledgements
-	// count once it is a voter again: let in as a learner, brought up to date, promoted.
+	// Removed lists the IDs of former members, sorted. They cannot rejoin, and their
+	// messages are ignored (scenarios 8, 41). Once the list holds removedMax IDs, each
+	// removal evicts another ID.
+	//
+	// Safety does not depend on this list. An evicted member that returns with its log
+	// cannot win an election, because every majority of its configuration includes a member
+	// with a later entry (§3.6.1). Its votes and acknowledgements count only after it has
+	// been added as a learner, caught up and been promoted.
 	Removed []ID
 }
 
-// SnapshotMeta describes a snapshot: the state after all entries up to Index,
-// and the configuration in force there.
+// SnapshotMeta describes a snapshot: the state after applying all entries up to Index, and
+// the configuration at that index.
 type SnapshotMeta struct {
 	Index  Index
 	Term   Term
 	Config Configuration
-	Bytes  uint64   // size of the snapshot's file
-	Sum    [16]byte // hash of the file's bytes; two snapshots with equal meta are the same file
+	Bytes  uint64   // file size
+	Sum    [16]byte // hash of the file; snapshots with equal metadata are identical
 }
 
-// SnapshotChunk is a part of a snapshot's file on its way to a follower.
+// SnapshotChunk is a part of a snapshot file that is sent to a follower.
 type SnapshotChunk struct {
 	Meta   SnapshotMeta
 	Offset uint64
-	Data   []byte // in an outgoing message empty: the caller reads Length bytes at Offset from the file into it
+	Data   []byte // empty in an outgoing message; the caller fills it with Length bytes from Offset
 	Length uint32
 }
 
-// MessageKind says what a Message is.
+// MessageKind is the type of a Message.
 type MessageKind uint8
 
 const (
@@ -122,8 +123,8 @@ const (
 	MsgTimeoutNow
 )
 
-// Message is what members say to each other. Which fields count depends on
-// Kind; message.go has the table.
+// Message is a message between members. The fields in use depend on Kind; see the table in
+// message.go.
 type Message struct {
 	Kind     MessageKind
 	From, To ID
@@ -133,36 +134,34 @@ type Message struct {
 	Commit   Index
 	Entries  []Entry
 	Reject   bool
-	Hint     Index  // AppendReply that refuses: where the leader may look next; others: see message.go
+	Hint     Index  // rejecting AppendReply: where the logs may match; for other kinds see message.go
 	HintTerm Term   // term at Hint
-	Stream   uint64 // replication stream: answers of an older stream don't count (scenario 66)
-	Round    uint64 // Heartbeat: read round, echoed by the reply; Read: the asker's ReadID
-	Transfer bool   // Vote: allowed to depose a leader, because the leader asked for it (§3.10)
-	Sent     uint64 // Heartbeat: the leader's clock, ms, 0 if it wants no promise; its reply: echoed, a promise, or 0 (lease.go)
-	Lease    bool   // Read: an answer by the leader's lease will do; ReadReply: is one
+	Stream   uint64 // replication stream; responses from older streams are ignored (scenario 66)
+	Round    uint64 // Heartbeat: read round, echoed by the reply; Read: the sender's ReadID
+	Transfer bool   // Vote: part of a leadership transfer, so it may depose a live leader (§3.10)
+	Sent     uint64 // Heartbeat: leader's clock in ms, or 0 without leases; a reply echoes it to make a promise (lease.go)
+	Lease    bool   // Read: a lease may be used; ReadReply: a lease was used
 	Snapshot *SnapshotChunk
-	After    LSN // must not leave before this Save is durable; never sent
+	After    LSN // send only after this Save is durable; not transmitted
 }
 
-// ReadID names a linearizable read under way. It only grows while a member runs,
-// from a random start.
+// ReadID identifies a pending linearizable read. IDs increase from a random initial value.
 type ReadID uint64
 
-// ReadState answers a Read: once the caller has applied Index, the state may be
-// read.
+// ReadState is the result of a Read. The caller may serve the read once it has applied
+// Index.
 type ReadState struct {
 	ID    ReadID
 	Index Index
 }
 
-// Save is what must be written to stable storage, in this order: HardState if
-// not nil, then Reset if not nil, then the log cut behind TruncateTo (all
-// entries with an index above it go) if Truncate is set, then Entries.
+// Save is an update to stable storage. The caller writes it in this order: HardState if not
+// nil, Reset if not nil, the removal of all entries after TruncateTo if Truncate is set,
+// and then Entries.
 //
-// Reset says that all entries written so far are void: the log starts anew
-// after this snapshot, which is durable already (scenario 76). A crash before
-// the Reset is durable leaves a snapshot with a log that does not fit it; New
-// notices that and asks for the Reset again.
+// Reset invalidates all entries written so far: the log restarts after the given snapshot,
+// which is already durable (scenario 76). A crash before the Reset is durable leaves a log
+// that does not match the snapshot; New detects this and repeats the Reset.
 type Save struct {
 	LSN        LSN
 	HardState  *HardState
@@ -172,12 +171,12 @@ type Save struct {
 	Entries    []Entry
 }
 
-// Empty tells whether there is nothing to write.
+// Empty reports whether there is nothing to write.
 func (s Save) Empty() bool {
 	return s.HardState == nil && s.Reset == nil && !s.Truncate && len(s.Entries) == 0
 }
 
-// State is what a member is at the moment.
+// State is a member's election state.
 type State uint8
 
 const (
@@ -187,39 +186,38 @@ const (
 	Leader
 )
 
-// Output is what the caller has to carry out. Its slices belong to the caller,
-// but the entries in them (Save.Entries, Committed, Message.Entries) are shared
-// with the log: they may be kept for as long as one likes and must not be
-// written to.
+// Output is the work that the caller must execute. The caller owns its slices, except that
+// entries (Save.Entries, Committed, Message.Entries) are shared with the log: they may be
+// retained indefinitely but must not be modified.
 type Output struct {
 	Save      Save
 	Messages  []Message
-	Committed []Entry // newly committed, in order; durable here or not
+	Committed []Entry // newly committed entries in order; not necessarily durable locally
 	Reads     []ReadState
-	LostReads []ReadID // no leader answered the read: ask again with a new one, behind a Tick
-	// Chunks of a snapshot that arrived in order: store them. After the chunk
-	// that completes Meta.Bytes the caller checks and restores the snapshot and
-	// calls SnapshotInstalled.
+	LostReads []ReadID // reads that failed; retry each with a new Read after the next Tick
+	// Chunks are received snapshot chunks to store, in order. After the chunk that
+	// completes Meta.Bytes, the caller verifies and restores the snapshot and calls
+	// SnapshotInstalled.
 	Chunks []SnapshotChunk
-	// DropSnapshot: the transfer under way was given up; what was stored of it
-	// can be deleted.
+	// DropSnapshot means that the incoming snapshot was abandoned and its chunks can be
+	// deleted.
 	DropSnapshot bool
-	// Compacted, if not 0, says that log records up to this index may be deleted
-	// from stable storage, at once. (What was written before a Save with a Reset
-	// may be deleted when that Save is durable.)
+	// Compacted, if not 0, is the index up to which log records may now be deleted from
+	// stable storage. Records that precede a Reset may be deleted once its Save is durable.
 	Compacted Index
-	// Changed says that State, Term, Leader or the configuration is not what it
-	// was at the last Output.
+	// Changed means that State, Term, Leader or the configuration has changed since the
+	// last Output.
 	Changed bool
-	// Notes are facts for the log that do not stop anything.
+	// Notes are informational messages for the caller to log.
 	Notes []string
-	// Alarms are of messages that were dropped. At most maxNotes are here: a broken
-	// sender sends more of them.
+	// Alarms describe dropped messages. One Output holds at most maxNotes of them, since a
+	// faulty sender can cause any number.
 	Alarms []Alarm
 }
 
-// Alarm tells of a message that contradicts what this member knows: it or the sender is
-// broken, old or lies. The message has changed nothing. No correct cluster has one.
+// An Alarm reports a message that was dropped because it contradicts this member's state.
+// Either the sender or this member is faulty, outdated or malicious; a correct cluster
+// raises no alarms.
 type Alarm struct {
 	Kind AlarmKind
 	From ID
@@ -228,33 +226,33 @@ type Alarm struct {
 
 func (a Alarm) String() string { return fmt.Sprintf("%s: member %v: %s", a.Kind, a.From, a.Text) }
 
-// AlarmKind names an alarm.
+// AlarmKind is the type of an Alarm.
 type AlarmKind string
 
 const (
-	AlarmSecondLeader AlarmKind = "second_leader"  // of the present term
-	AlarmLog          AlarmKind = "log_differs"    // a leader has other entries than were committed here
-	AlarmSnapshot     AlarmKind = "wrong_snapshot" // it is not of the log that is here
-	AlarmMessage      AlarmKind = "bad_message"    // it claims what can't be
+	AlarmSecondLeader AlarmKind = "second_leader"  // the current term has two leaders
+	AlarmLog          AlarmKind = "log_differs"    // the leader's log conflicts with committed entries
+	AlarmSnapshot     AlarmKind = "wrong_snapshot" // a snapshot conflicts with the local log
+	AlarmMessage      AlarmKind = "bad_message"    // a message makes an impossible claim
 )
 
-// Errors that inputs return. None of them changes anything.
+// Errors returned by Raft's methods. A call that returns one of these has no effect.
 var (
-	// ErrNotLeader is returned when a proposal reaches a member that is not the
-	// leader, or a leader that is handing over.
+	// ErrNotLeader is returned when this member is not the leader, or is transferring
+	// leadership.
 	ErrNotLeader = errors.New("raft: not the leader")
 	// ErrOverloaded is returned when the uncommitted bytes have reached
 	// Config.UncommittedBytesMax.
 	ErrOverloaded = errors.New("raft: too many uncommitted bytes")
-	// ErrTooLarge is returned when one entry is above Config.EntryBytesMax.
+	// ErrTooLarge is returned when an entry exceeds Config.EntryBytesMax.
 	ErrTooLarge = errors.New("raft: entry too large")
-	// ErrConfigPending is returned when a configuration change is under way, or
-	// no entry of the present term has been committed yet (scenario 35).
+	// ErrConfigPending is returned when another configuration change is in progress, or no
+	// entry of the current term has been committed yet (scenario 35).
 	ErrConfigPending = errors.New("raft: a configuration change is in progress")
-	// ErrBadConfig is returned for a configuration that must not be: empty, a
-	// removed id, an id twice, too many members (scenarios 41, 42).
+	// ErrBadConfig is returned for an invalid configuration, such as one with no voters, a
+	// removed or duplicate ID, or too many members (scenarios 41, 42).
 	ErrBadConfig = errors.New("raft: bad configuration")
-	// ErrBadMessage is returned for a message that no correct member sends:
-	// another term's entries, an index gap, a stranger's vote.
+	// ErrBadMessage is returned for a message that no correct member would send, such as
+	// one with a gap between entries, entries from a later term, or the wrong recipient.
 	ErrBadMessage = errors.New("raft: bad message")
 )
