@@ -1,17 +1,15 @@
-// Package codec is syncsh's one way of writing and reading msgpack where bytes
-// must be canonical or the reader must be bounded: log entries, calls, results,
-// dumps and both wire protocols.
+// Package codec encodes and decodes msgpack wherever the bytes must be canonical or
+// decoding must be bounded: log entries, calls, results, dumps and both wire protocols.
 //
-// The encoder appends to a byte slice and always uses the shortest form, so
-// equal values give equal bytes. Numbers that are integral and exactly
-// representable as an int64 are integers, all others float64; -0 is 0 and every
-// NaN is the one canonical NaN. Floats of 32 bits, extensions and timestamps
-// are never written and are refused when read.
+// The encoder appends to a byte slice and always uses the shortest form, so equal values
+// have equal encodings. Numbers that are exactly representable as an int64 are written as
+// integers, and all others as float64. -0 becomes 0, and every NaN becomes one canonical
+// NaN. 32-bit floats, extensions and timestamps are never written, and the decoder rejects
+// them.
 //
-// The decoder reads from a byte slice, never past it, and checks a claimed
-// length against what is left before anything is allocated. Format codes are
-// those of github.com/vmihailenco/msgpack/v5/msgpcode, which also reads what
-// this package writes (codec_test.go holds the two against each other).
+// The decoder reads from a byte slice and checks each declared length against the remaining
+// input before allocating. The output is standard msgpack; codec_test.go cross-checks it
+// against github.com/vmihailenco/msgpack/v5, whose format codes this package uses.
 package codec
 
 import (
@@ -76,15 +74,15 @@ func AppendInt(b []byte, v int64) []byte {
 
 const canonicalNaN = 0x7ff8000000000000
 
-// Limits within which a float64 converts to an int64 without loss on every
-// architecture: the range is checked as floats, because the conversion of a
-// value outside it differs between amd64 and arm64.
+// The range of float64 values that convert to int64. It is checked before converting,
+// because out-of-range conversions differ between amd64 and arm64.
 const (
 	intMin = -1 << 63
 	intMax = 1 << 63 // exclusive
 )
 
-// AppendNumber appends a number: as an integer when it is one, else as a float64.
+// AppendNumber appends v as an integer if it is exactly an int64, and otherwise as a
+// float64.
 func AppendNumber(b []byte, v float64) []byte {
 	if v >= intMin && v < intMax && math.Trunc(v) == v {
 		return AppendInt(b, int64(v))
@@ -101,7 +99,7 @@ func AppendString(b []byte, s string) []byte {
 	return append(appendStringLen(b, len(s)), s...)
 }
 
-// AppendStringBytes appends a string that is held as bytes.
+// AppendStringBytes is like AppendString but takes a byte slice.
 func AppendStringBytes(b, s []byte) []byte {
 	return append(appendStringLen(b, len(s)), s...)
 }
@@ -113,7 +111,8 @@ func appendStringLen(b []byte, n int) []byte {
 	return appendLen(b, n, msgpcode.Str8)
 }
 
-// appendLen appends a length with the code for one byte, or the next two for more.
+// appendLen appends an 8-, 16- or 32-bit length, using format code8 or one of the two after
+// it.
 func appendLen(b []byte, n int, code8 byte) []byte {
 	if n <= math.MaxUint8 {
 		return append(b, code8, byte(n))
@@ -121,15 +120,16 @@ func appendLen(b []byte, n int, code8 byte) []byte {
 	return appendLen16(b, n, code8+1)
 }
 
-// AppendBytes appends a binary, used for a message inside a message.
+// AppendBytes appends a binary value. These are used for nested messages.
 func AppendBytes(b, p []byte) []byte {
 	return append(AppendBytesLen(b, len(p)), p...)
 }
 
-// AppendBytesLen appends the head of a binary of n bytes, which follow.
+// AppendBytesLen appends the header of an n-byte binary value. The caller appends the
+// bytes.
 func AppendBytesLen(b []byte, n int) []byte { return appendLen(b, n, msgpcode.Bin8) }
 
-// AppendArrayLen appends the head of an array of n values, which follow.
+// AppendArrayLen appends the header of an array. The caller appends its n elements.
 func AppendArrayLen(b []byte, n int) []byte {
 	if n < 16 {
 		return append(b, msgpcode.FixedArrayLow|byte(n))
@@ -137,7 +137,7 @@ func AppendArrayLen(b []byte, n int) []byte {
 	return appendLen16(b, n, msgpcode.Array16)
 }
 
-// appendLen16 appends a length with the code for two bytes, or the next for four.
+// appendLen16 appends a 16- or 32-bit length, using format code16 or the one after it.
 func appendLen16(b []byte, n int, code16 byte) []byte {
 	if n <= math.MaxUint16 {
 		return binary.BigEndian.AppendUint16(append(b, code16), uint16(n))
@@ -145,7 +145,7 @@ func appendLen16(b []byte, n int, code16 byte) []byte {
 	return binary.BigEndian.AppendUint32(append(b, code16+1), uint32(n))
 }
 
-// AppendMapLen appends the head of a map of n pairs, which follow.
+// AppendMapLen appends the header of a map. The caller appends its n key-value pairs.
 func AppendMapLen(b []byte, n int) []byte {
 	if n < 16 {
 		return append(b, msgpcode.FixedMapLow|byte(n))
@@ -153,7 +153,7 @@ func AppendMapLen(b []byte, n int) []byte {
 	return appendLen16(b, n, msgpcode.Map16)
 }
 
-// Kind is what the next value is.
+// Kind is the type of a msgpack value.
 type Kind uint8
 
 const (
@@ -172,47 +172,47 @@ func (k Kind) String() string {
 	return [...]string{"invalid", "nil", "boolean", "integer", "float", "string", "binary", "array", "map"}[k]
 }
 
-// Errors of the decoder, wrapped with the offset at which they arose.
+// Decoding errors. They are wrapped with the offset at which they occurred.
 var (
-	// ErrTruncated is returned when a value goes on past the end of the bytes.
+	// ErrTruncated is returned when a value extends past the end of the input.
 	ErrTruncated = errors.New("truncated")
-	// ErrType is returned when the next value is not of the wanted kind.
+	// ErrType is returned when the next value has an unexpected kind.
 	ErrType = errors.New("unexpected type")
-	// ErrRange is returned when a number does not fit what was asked for.
+	// ErrRange is returned when a number is outside the requested range.
 	ErrRange = errors.New("number out of range")
 	// ErrDepth is returned when values are nested deeper than DepthMax.
 	ErrDepth = errors.New("nested too deep")
-	// ErrTrailing is returned by End when bytes are left.
+	// ErrTrailing is returned by End when unread bytes remain.
 	ErrTrailing = errors.New("trailing bytes")
 )
 
-// DepthMax bounds the nesting that Skip follows.
+// DepthMax is the maximum nesting depth that Skip accepts.
 const DepthMax = 256
 
-// Decoder reads values from a byte slice. The zero value reads nothing; Reset
-// gives it bytes. After an error its position is unspecified.
+// Decoder reads values from a byte slice. The zero value has no input; use Reset to supply
+// it. After an error, the position is unspecified.
 type Decoder struct {
 	buf []byte
 	off int
-	err error // of a Reader
+	err error // used only by Reader
 }
 
-// NewDecoder returns a decoder of b.
+// NewDecoder returns a Decoder that reads from b.
 func NewDecoder(b []byte) Decoder { return Decoder{buf: b} }
 
-// Reset makes d read b from its start.
+// Reset makes d read from the start of b.
 func (d *Decoder) Reset(b []byte) { *d = Decoder{buf: b} }
 
-// Offset is the position of the next value.
+// Offset returns the position of the next value.
 func (d *Decoder) Offset() int { return d.off }
 
-// Left is the number of bytes not read yet.
+// Left returns the number of unread bytes.
 func (d *Decoder) Left() int { return len(d.buf) - d.off }
 
-// Rest is the bytes not read yet.
+// Rest returns the unread bytes.
 func (d *Decoder) Rest() []byte { return d.buf[d.off:] }
 
-// End returns ErrTrailing unless all was read.
+// End returns ErrTrailing if unread bytes remain.
 func (d *Decoder) End() error {
 	if d.off != len(d.buf) {
 		return d.fail(ErrTrailing)
@@ -222,8 +222,8 @@ func (d *Decoder) End() error {
 
 func (d *Decoder) fail(err error) error { return fmt.Errorf("msgpack at byte %d: %w", d.off, err) }
 
-// Peek tells the kind of the next value without reading it: KindInvalid at the
-// end and for formats that syncsh does not use.
+// Peek returns the kind of the next value without consuming it. It returns KindInvalid at
+// the end of the input and for unsupported formats.
 func (d *Decoder) Peek() Kind {
 	if d.off >= len(d.buf) {
 		return KindInvalid
@@ -231,7 +231,7 @@ func (d *Decoder) Peek() Kind {
 	return kinds[d.buf[d.off]]
 }
 
-// kinds are those that a value's first byte stands for.
+// kinds maps a value's first byte to its Kind.
 var kinds = func() (kinds [256]Kind) {
 	for _, r := range []struct {
 		low, high byte
@@ -289,7 +289,7 @@ func (d *Decoder) Nil() error {
 	return nil
 }
 
-// wrong is the error for a next value of another kind than wanted.
+// wrong returns the error for a next value that is missing or of an unexpected kind.
 func (d *Decoder) wrong() error {
 	if d.off >= len(d.buf) {
 		return d.fail(ErrTruncated)
@@ -307,10 +307,9 @@ func (d *Decoder) Bool() (bool, error) {
 	return c == msgpcode.True, nil
 }
 
-// integer reads an integer: its 64 bits, and whether they are to be read as
-// negative.
+// integer reads an integer and returns its 64 bits and whether it is negative.
 func (d *Decoder) integer() (v uint64, negative bool, err error) {
-	if p := d.buf[d.off:]; len(p) > 4 { // indexes, sessions, serials and timeouts
+	if p := d.buf[d.off:]; len(p) > 4 { // fast path for indexes, session IDs, sequence numbers and timeouts
 		switch p[0] {
 		case msgpcode.Uint16:
 			d.off += 3
@@ -340,14 +339,14 @@ func (d *Decoder) integer() (v uint64, negative bool, err error) {
 	}
 	bytes := 1 << (c - msgpcode.Int8)
 	v, err = d.number(bytes)
-	unused := 64 - 8*bytes // bits, to which the sign spreads
+	unused := 64 - 8*bytes // high bits to sign-extend into
 	v = uint64(int64(v<<unused) >> unused)
 	return v, int64(v) < 0, err
 }
 
 // Uint reads a non-negative integer.
 func (d *Decoder) Uint() (uint64, error) {
-	// Most are small, and each request has half a dozen.
+	// Fast path: most integers are small, and each request has half a dozen.
 	if d.off < len(d.buf) && d.buf[d.off] <= msgpcode.PosFixedNumHigh {
 		d.off++
 		return uint64(d.buf[d.off-1]), nil
@@ -389,10 +388,9 @@ func (d *Decoder) Number() (float64, error) {
 	return float64(v), err
 }
 
-// Bytes reads a string or a binary without copying: the result aliases the
-// decoder's bytes.
+// Bytes reads a string or binary value. The result aliases the input.
 func (d *Decoder) Bytes() ([]byte, error) {
-	if d.off < len(d.buf) { // names are short
+	if d.off < len(d.buf) { // fast path for short strings, such as names
 		c := d.buf[d.off]
 		end := d.off + 1 + int(c&msgpcode.FixedStrMask)
 		if c >= msgpcode.FixedStrLow && c <= msgpcode.FixedStrHigh && end <= len(d.buf) {
@@ -400,7 +398,7 @@ func (d *Decoder) Bytes() ([]byte, error) {
 			d.off = end
 			return p, nil
 		}
-		if p := d.buf[d.off:]; c == msgpcode.Bin8 && len(p) > 1 && 2+int(p[1]) <= len(p) { // and so are most commands
+		if p := d.buf[d.off:]; c == msgpcode.Bin8 && len(p) > 1 && 2+int(p[1]) <= len(p) { // and for short commands
 			n := 2 + int(p[1])
 			d.off += n
 			return p[2:n:n], nil
@@ -432,16 +430,16 @@ func (d *Decoder) Bytes() ([]byte, error) {
 	return p, nil
 }
 
-// String reads a string or a binary.
+// String reads a string or binary value.
 func (d *Decoder) String() (string, error) {
 	p, err := d.Bytes()
 	return string(p), err
 }
 
-// ArrayLen reads the head of an array. The length is at most the number of
-// bytes left, as each value takes one at least.
+// ArrayLen reads an array header. The length never exceeds the number of unread bytes,
+// since each element takes at least one.
 func (d *Decoder) ArrayLen() (int, error) {
-	if d.off < len(d.buf) { // those of commands and frames
+	if d.off < len(d.buf) { // fast path for short arrays, such as commands and frames
 		c := d.buf[d.off]
 		n := int(c & 0x0f)
 		if c >= msgpcode.FixedArrayLow && c <= msgpcode.FixedArrayHigh && n < len(d.buf)-d.off {
@@ -452,8 +450,7 @@ func (d *Decoder) ArrayLen() (int, error) {
 	return d.head(KindArray, msgpcode.FixedArrayLow, msgpcode.FixedArrayHigh, msgpcode.Array16, 1)
 }
 
-// MapLen reads the head of a map. Twice the length is at most the number of
-// bytes left.
+// MapLen reads a map header. The length never exceeds half the number of unread bytes.
 func (d *Decoder) MapLen() (int, error) {
 	return d.head(KindMap, msgpcode.FixedMapLow, msgpcode.FixedMapHigh, msgpcode.Map16, 2)
 }
@@ -482,7 +479,7 @@ func (d *Decoder) head(want Kind, low, high, code16 byte, each uint64) (int, err
 	return int(n), nil
 }
 
-// FixedArray reads the head of an array that must have exactly n values.
+// FixedArray reads the header of an array that must have exactly n elements.
 func (d *Decoder) FixedArray(n int) error {
 	got, err := d.ArrayLen()
 	if err == nil && got != n {
@@ -491,7 +488,7 @@ func (d *Decoder) FixedArray(n int) error {
 	return err
 }
 
-// Skip reads over one value, however nested.
+// Skip skips one value, including any nested values.
 func (d *Decoder) Skip() error { return d.skip(0) }
 
 func (d *Decoder) skip(depth int) error {
@@ -521,7 +518,7 @@ func (d *Decoder) skip(depth int) error {
 	return err
 }
 
-// Raw reads over one value and returns its bytes, which alias the decoder's.
+// Raw skips one value and returns its encoding, which aliases the input.
 func (d *Decoder) Raw() ([]byte, error) {
 	start := d.off
 	if err := d.Skip(); err != nil {

@@ -6,23 +6,23 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// Reader is a Decoder for values whose kinds and order are known. Its methods
-// keep the first error instead of returning it: it is asked for once, at the end, or
-// in a loop. What is read behind an error has no meaning.
+// Reader is a Decoder for input with a known layout. Its methods record the first error
+// instead of returning it, so the caller checks Err or End only at the end and in loops.
+// Values read after an error are meaningless.
 type Reader Decoder
 
-// NewReader returns a Reader of b.
+// NewReader returns a Reader that reads from b.
 func NewReader(b []byte) Reader { return Reader{buf: b} }
 
-// Reader goes on as a Reader; both have one position.
+// Reader returns a Reader that shares d's input and position.
 func (d *Decoder) Reader() *Reader { return (*Reader)(d) }
 
 func (r *Reader) decoder() *Decoder { return (*Decoder)(r) }
 
-// Err is the first error.
+// Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
-// End is the first error, ErrTrailing if there was none and bytes are left.
+// End returns the first error or, if there was none and unread bytes remain, ErrTrailing.
 func (r *Reader) End() error {
 	if r.err == nil && r.off != len(r.buf) {
 		r.err = r.decoder().End()
@@ -30,14 +30,14 @@ func (r *Reader) End() error {
 	return r.err
 }
 
-// Refuse keeps an error, nil for none, if it is the first.
+// Refuse records err unless an error has already been recorded. A nil err has no effect.
 func (r *Reader) Refuse(err error) {
 	if r.err == nil {
 		r.err = err
 	}
 }
 
-// kept returns a value of the Decoder's and keeps its error.
+// kept records err and returns v.
 func kept[T any](r *Reader, v T, err error) T {
 	if err != nil {
 		r.Refuse(err)
@@ -47,7 +47,7 @@ func kept[T any](r *Reader, v T, err error) T {
 
 // Uint reads a non-negative integer.
 func (r *Reader) Uint() uint64 {
-	if r.off < len(r.buf) && r.buf[r.off] <= msgpcode.PosFixedNumHigh { // most are small
+	if r.off < len(r.buf) && r.buf[r.off] <= msgpcode.PosFixedNumHigh { // fast path for small integers
 		r.off++
 		return uint64(r.buf[r.off-1])
 	}
@@ -58,7 +58,7 @@ func (r *Reader) Uint() uint64 {
 	return kept(r, v, err)
 }
 
-// UintIn reads an integer that has bounds; what names it in the error.
+// UintIn reads an integer in the range [least, most]. what names the value in the error.
 func (r *Reader) UintIn(what string, least, most uint64) uint64 {
 	v := r.Uint()
 	if v < least || v > most {
@@ -85,22 +85,22 @@ func (r *Reader) Bool() bool {
 	return kept(r, v, err)
 }
 
-// Bytes reads a string or a binary, which aliases the reader's bytes.
+// Bytes reads a string or binary value. The result aliases the input.
 func (r *Reader) Bytes() []byte {
 	p, err := r.decoder().Bytes()
 	return kept(r, p, err)
 }
 
-// Binary is Bytes, but not for strings.
+// Binary is like Bytes but rejects strings.
 func (r *Reader) Binary() []byte {
 	r.want(KindBytes)
 	return r.Bytes()
 }
 
-// String reads a string or a binary.
+// String reads a string or binary value.
 func (r *Reader) String() string { return string(r.Bytes()) }
 
-// StringMax reads a string or a binary of at most so many bytes.
+// StringMax reads a string or binary value of at most bytesMax bytes.
 func (r *Reader) StringMax(bytesMax int) string {
 	p := r.Bytes()
 	if len(p) > bytesMax {
@@ -110,19 +110,19 @@ func (r *Reader) StringMax(bytesMax int) string {
 	return string(p)
 }
 
-// Raw reads over one value and returns its bytes, which alias the reader's.
+// Raw skips one value and returns its encoding, which aliases the input.
 func (r *Reader) Raw() []byte {
 	p, err := r.decoder().Raw()
 	return kept(r, p, err)
 }
 
-// RawArray is Raw for an array.
+// RawArray is like Raw but requires an array.
 func (r *Reader) RawArray() []byte {
 	r.want(KindArray)
 	return r.Raw()
 }
 
-// RawOrNil is Raw, and nil for nil.
+// RawOrNil is like Raw but returns nil for a msgpack nil.
 func (r *Reader) RawOrNil() []byte {
 	if r.Peek() == KindNil {
 		r.off++
@@ -137,28 +137,28 @@ func (r *Reader) want(k Kind) {
 	}
 }
 
-// Left is the number of bytes not read yet.
+// Left returns the number of unread bytes.
 func (r *Reader) Left() int { return r.decoder().Left() }
 
-// Peek tells the kind of the next value without reading it.
+// Peek returns the kind of the next value without consuming it.
 func (r *Reader) Peek() Kind { return r.decoder().Peek() }
 
-// Array reads the head of an array that must have exactly n values.
+// Array reads the header of an array that must have exactly n elements.
 func (r *Reader) Array(n int) { r.Refuse(r.decoder().FixedArray(n)) }
 
-// Len reads the head of an array, see Decoder.ArrayLen.
+// Len reads an array header; see Decoder.ArrayLen.
 func (r *Reader) Len() int {
 	n, err := r.decoder().ArrayLen()
 	return kept(r, n, err)
 }
 
-// MapLen reads the head of a map, see Decoder.MapLen.
+// MapLen reads a map header; see Decoder.MapLen.
 func (r *Reader) MapLen() int {
 	n, err := r.decoder().MapLen()
 	return kept(r, n, err)
 }
 
-// List reads an array whose values one reads; after an error it is nil.
+// List reads an array, calling one to read each element. It returns nil after an error.
 func List[T any](r *Reader, one func(*Reader) T) (list []T) {
 	for range r.Len() {
 		if list = append(list, one(r)); r.err != nil {

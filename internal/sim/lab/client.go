@@ -14,69 +14,69 @@ import (
 )
 
 const (
-	// callTimeout is how long a call is tried.
+	// callTimeout is the default timeout of a call, including retries.
 	callTimeout = 30 * time.Second
-	// tryTimeout is how long a node has for an answer until another one is asked.
+	// tryTimeout is how long to wait for a node's response before trying another node.
 	tryTimeout = 2 * time.Second
-	// Tries are this far apart, doubled each time.
+	// The delay between attempts doubles from retryMin up to retryMax.
 	retryMin = 10 * time.Millisecond
 	retryMax = 300 * time.Millisecond
 )
 
-// Client is a program with a connection to the cluster and a session of its own,
-// as package client has them.
+// Client simulates a client.Client, with its own connection and session.
 type Client struct {
 	w    *World
 	name string
-	node *member // asked last
+	node *member // the node used last
 	dead bool
 
-	user       access.User // without a name: a member
-	registered bool        // the cluster knows the user
+	user       access.User // has no name for a client with a cluster member's permissions
+	registered bool        // the user has been added to the cluster
 
-	session uint64 // 0 until it is open
+	session uint64 // 0 until the session is open
 	opening bool
-	serial  uint64 // given last
-	floor   uint64 // all serials up to it have ended
+	serial  uint64 // last sequence number assigned
+	floor   uint64 // all calls up to this sequence number have completed
 	ended   map[uint64]bool
-	waiting []*call // for the session
+	waiting []*call // calls waiting for the session, or for room in its window
 	nextTry uint64
 }
 
-// call is one request of a client.
+// call is one client request, across all its attempts.
 type call struct {
 	c       *Client
 	op      wire.Op
 	mode    wire.Mode
 	payload []byte
 	done    func(command.Result, error)
-	expiry  *virtual.Event // its time is over
-	session uint64         // 0: of none
+	expiry  *virtual.Event // fires at the deadline
+	session uint64         // 0 if the call is outside a session
 	serial  uint64
-	try     *try // under way, nil between two
+	try     *try // the attempt in flight, or nil
 	pause   time.Duration
-	maybe   bool // a try may have been carried out
+	maybe   bool // an attempt may have been executed
 	over    bool
 }
 
-// try is a call at one node.
+// try is one attempt of a call, at one node.
 type try struct {
 	call  *call
 	id    uint64
 	to    *member
-	taken bool // the node was given it
+	taken bool // the node received it
 	over  bool
 }
 
-// NewClient returns a client; it opens its session with its first call.
+// NewClient returns a client, which opens its session on its first call.
 func (w *World) NewClient(name string) *Client {
 	return &Client{w: w, name: name, ended: map[uint64]bool{}}
 }
 
-// Name is what the client was called.
+// Name returns the client's name.
 func (c *Client) Name() string { return c.name }
 
-// Kill ends the client. What it asked for may still happen; nobody is told.
+// Kill stops the client. Its pending requests may still execute, but their callbacks do not
+// run.
 func (c *Client) Kill() {
 	if !c.dead {
 		c.w.Tell("client %s dies", c.name)
@@ -84,9 +84,8 @@ func (c *Client) Kill() {
 	c.dead = true
 }
 
-// Do sends a request; done is called once, in a Step, unless the client is killed
-// before. Answers that say that nothing happened are followed by another try
-// until the time is over.
+// Do sends a request and retries it, where that is safe, until the timeout. It calls done
+// once, during a Step, unless the client is killed first.
 func (c *Client) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if timeout <= 0 {
 		timeout = callTimeout
@@ -101,8 +100,8 @@ func (c *Client) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload [
 	c.enter(a)
 }
 
-// Exec sends a request and lets time pass until it has ended. It is not for
-// functions that are called in a Step.
+// Exec sends a request and advances time until it completes. It must not be called during a
+// Step.
 func (c *Client) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (res command.Result, err error) {
 	ended := false
 	c.Do(op, mode, 0, payload, func(r command.Result, e error) { res, err, ended = r, e, true })
@@ -117,7 +116,8 @@ func (c *Client) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload [
 	return res, err
 }
 
-// enter gives a call its place in the session, if it is to have one, and begins.
+// enter assigns a sequence number to a call that needs one, and sends it. Without a
+// session, or if the session's window is full, the call waits.
 func (c *Client) enter(a *call) {
 	if h, _, err := command.Split(a.payload); a.op != wire.OpPropose && a.op != wire.OpDeploy || err != nil || !h.CanBeIn() {
 		a.begin()
@@ -133,7 +133,7 @@ func (c *Client) enter(a *call) {
 	a.begin()
 }
 
-// open opens a session; those that wait for it end by their own time.
+// open opens a session. Calls that wait for it keep their own deadlines.
 func (c *Client) open() {
 	if c.opening || c.session != 0 {
 		return
@@ -156,7 +156,7 @@ func (c *Client) open() {
 	a.begin()
 }
 
-// admit gives those that wait a place in the session, as many as there is room for.
+// admit sends as many waiting calls as fit in the session's window.
 func (c *Client) admit() {
 	for len(c.waiting) > 0 && (c.waiting[0].over || c.session != 0 && c.serial-c.floor < command.SessionWindow) {
 		a := c.waiting[0]
@@ -171,13 +171,12 @@ func (c *Client) admit() {
 	}
 }
 
-// repeatable tells whether a call may be tried again after it may have been
-// carried out.
+// repeatable reports whether a call is safe to retry even if it may have been executed.
 func (a *call) repeatable() bool {
 	return a.session != 0 || a.op == wire.OpQuery || a.op == wire.OpCheck || slices.Equal(a.payload, command.AppendOpen(nil))
 }
 
-// begin gives the call to a node.
+// begin starts an attempt.
 func (a *call) begin() {
 	c, w := a.c, a.c.w
 	if a.over || c.dead {
@@ -198,7 +197,7 @@ func (a *call) begin() {
 			t.end(false)
 		case w.chance(unheardChance):
 			w.stats.Unheard++
-			t.end(false) // the connection breaks before
+			t.end(false) // the connection breaks before the request arrives
 		default:
 			t.taken = true
 			t.to.tries = append(t.to.tries, t)
@@ -212,7 +211,7 @@ func (a *call) begin() {
 	})
 }
 
-// request is what goes to the node.
+// request returns the wire request for this attempt.
 func (t *try) request() wire.Request {
 	a := t.call
 	req := wire.Request{ID: t.id, Op: a.op, Mode: a.mode, TimeoutMs: uint32(tryTimeout.Milliseconds()), Payload: a.payload}
@@ -225,7 +224,7 @@ func (t *try) request() wire.Request {
 	return req
 }
 
-// Reply implements replica.Replier: the answer sets out for the client.
+// Reply implements replica.Replier by sending the response to the client.
 func (t *try) Reply(id uint64, result []byte) {
 	w := t.call.c.w
 	if id != t.id {
@@ -243,7 +242,7 @@ func (t *try) Reply(id uint64, result []byte) {
 	w.After(delay, func() { t.answered(answer) })
 }
 
-// broken: the connection to the node broke before the answer came.
+// broken simulates a connection that breaks before the response arrives.
 func (t *try) broken() {
 	w := t.call.c.w
 	w.After(w.between(0, 10*time.Millisecond), func() {
@@ -253,7 +252,7 @@ func (t *try) broken() {
 	})
 }
 
-// end ends a try without an answer; maybe says that it may have been carried out.
+// end ends an attempt that got no response. maybe means that it may have been executed.
 func (t *try) end(maybe bool) {
 	t.over = true
 	a := t.call
@@ -262,7 +261,7 @@ func (t *try) end(maybe bool) {
 	a.again(true)
 }
 
-// answered takes an answer.
+// answered handles a response.
 func (t *try) answered(answer []byte) {
 	if t.over || t.call.over || t.call.c.dead {
 		return
@@ -287,8 +286,8 @@ func (t *try) answered(answer []byte) {
 	}
 }
 
-// sessionLost takes the answer that the cluster has no such session. A call that
-// certainly did not happen goes into a new one.
+// sessionLost handles a response that the session has expired. If the call was definitely
+// not executed, it is retried in a new session.
 func (a *call) sessionLost() {
 	c := a.c
 	if c.session == a.session {
@@ -302,7 +301,7 @@ func (a *call) sessionLost() {
 	c.enter(a)
 }
 
-// again tries a call once more after a pause, at another node where that may help.
+// again retries a call after a delay, at a random node if elsewhere is set.
 func (a *call) again(elsewhere bool) {
 	c, w := a.c, a.c.w
 	if a.over || c.dead {
@@ -324,7 +323,7 @@ func unknown() error {
 	return &command.Error{Code: command.CodeTimeout, Message: "no response before the deadline; outcome unknown"}
 }
 
-// expire ends a call whose time is over.
+// expire fails a call whose deadline has passed.
 func (a *call) expire() {
 	if a.maybe || a.try != nil && a.try.taken {
 		a.end(command.Result{}, unknown())
@@ -333,7 +332,7 @@ func (a *call) expire() {
 	a.end(command.Result{}, &command.Error{Code: command.CodeNoLeader, Message: "no leader was reachable before the deadline; safe to retry"})
 }
 
-// end ends a call.
+// end completes a call.
 func (a *call) end(res command.Result, err error) {
 	if a.over {
 		return

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Nodes are the names of all nodes, up or down.
+// Nodes returns the names of all nodes, up or down.
 func (w *World) Nodes() []string {
 	names := make([]string, len(w.members))
 	for i, m := range w.members {
@@ -14,7 +14,7 @@ func (w *World) Nodes() []string {
 	return names
 }
 
-// Leader is the name of the node that leads a majority, empty while none does.
+// Leader returns the name of the leader that a majority follows, or "" if there is none.
 func (w *World) Leader() string {
 	l := w.leader()
 	if l == nil {
@@ -32,7 +32,7 @@ func (w *World) Leader() string {
 	return l.name
 }
 
-// Killed tells whether a node is down until Restart.
+// Killed reports whether a node was stopped by Kill and has not been restarted.
 func (w *World) Killed(name string) bool {
 	m, err := w.member(name)
 	return err == nil && m.held
@@ -47,7 +47,7 @@ func (w *World) member(name string) (*member, error) {
 	return nil, fmt.Errorf("no node '%s'; the nodes are %s", name, strings.Join(w.Nodes(), ", "))
 }
 
-// Kill lets a node lose its power, until Restart.
+// Kill cuts a node's power. It stays down until Restart.
 func (w *World) Kill(name string) error {
 	m, err := w.member(name)
 	if err == nil {
@@ -57,7 +57,7 @@ func (w *World) Kill(name string) error {
 	return err
 }
 
-// Restart starts a node that is down with the data that it has on its disk.
+// Restart starts a stopped node from the data on its disk.
 func (w *World) Restart(name string) error {
 	m, err := w.member(name)
 	if err == nil {
@@ -67,7 +67,7 @@ func (w *World) Restart(name string) error {
 	return err
 }
 
-// Isolate cuts a node off from all other nodes, until Heal. Clients reach it.
+// Isolate partitions a node from all other nodes until Heal. Clients can still reach it.
 func (w *World) Isolate(name string) error {
 	m, err := w.member(name)
 	if err == nil {
@@ -77,7 +77,7 @@ func (w *World) Isolate(name string) error {
 	return err
 }
 
-// Cut cuts the link between two nodes, both ways, until Heal.
+// Cut cuts the link between two nodes in both directions, until Mend or Heal.
 func (w *World) Cut(a, b string) error {
 	from, err := w.member(a)
 	if err != nil {
@@ -95,7 +95,7 @@ func (w *World) Cut(a, b string) error {
 	return nil
 }
 
-// Mend ends the cut of the link between two nodes.
+// Mend restores the link between two nodes.
 func (w *World) Mend(a, b string) error {
 	from, err := w.member(a)
 	if err != nil {
@@ -110,7 +110,7 @@ func (w *World) Mend(a, b string) error {
 	return nil
 }
 
-// Heal ends all cuts.
+// Heal restores all links.
 func (w *World) Heal() {
 	if len(w.apart) > 0 {
 		w.Tell("the spec heals all partitions")

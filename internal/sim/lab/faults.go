@@ -2,7 +2,8 @@ package lab
 
 import "time"
 
-// Chances of a message between nodes, and of a request or answer of a client.
+// Fault probabilities per peer message and, for unheardChance, per client request or
+// response.
 const (
 	dropChance    = 0.01
 	lateChance    = 0.005
@@ -11,51 +12,50 @@ const (
 )
 
 const (
-	// callChance is how often a call of a client brings a fault, at about the time
-	// at which it is carried out: what takes a millisecond would hardly ever meet
-	// one that comes by the clock.
+	// callChance is the probability that a call triggers a fault at about the time it
+	// executes. Periodic faults alone would rarely hit a call that takes a millisecond.
 	callChance = 0.15
-	// Faults that come by the clock are this far apart.
+	// The interval between periodic faults.
 	faultEveryMin = time.Second
 	faultEveryMax = 15 * time.Second
-	// A fault lasts so long, and the cluster then has calm to find a leader.
+	// The duration of a fault, and of the quiet period after it in which to elect a leader.
 	faultMin = 20 * time.Millisecond
 	faultMax = 2 * time.Second
 	calm     = 2 * time.Second
-	// snapshotsMin and snapshotsMax are after how many entries a node dumps.
+	// The range of the snapshot interval, in entries.
 	snapshotsMin = 5
 	snapshotsMax = 200
-	// slowSnapshots is the same where people look on.
+	// slowSnapshots is the snapshot interval of a world with a View.
 	slowSnapshots = 20
-	// compactKeep is how many entries a node keeps behind a dump: fewer than a
-	// node misses that was away.
+	// compactKeep is the number of entries kept before a snapshot. It is small so that a
+	// node returning from an outage needs a snapshot.
 	compactKeep = 4
 )
 
-// faults is what goes wrong by itself.
+// faults is the state of random fault injection.
 type faults struct {
 	on        bool
-	until     time.Duration // no other fault before
-	snapshots uint64        // after so many entries; 0: never
+	until     time.Duration // no new fault starts before this time
+	snapshots uint64        // snapshot interval in entries; 0 means never
 }
 
-// Faults makes things go wrong by themselves, and be counted, from now on.
+// Faults enables random faults and resets the Stats.
 func (w *World) Faults() {
 	w.faults.on = true
 	w.stats = Stats{}
 	w.strikeLater()
 }
 
-// DumpOften makes nodes that start from now on write snapshots after few entries,
-// so that others need them.
+// DumpOften makes nodes started from now on take frequent snapshots, so that lagging nodes
+// need snapshot transfers.
 func (w *World) DumpOften() {
 	w.faults.snapshots = uint64(snapshotsMin + w.rng.IntN(snapshotsMax-snapshotsMin))
 }
 
-// Calm ends what goes wrong by itself.
+// Calm disables random faults.
 func (w *World) Calm() { w.faults.on = false }
 
-// chance is true with probability p while there are faults.
+// chance returns true with probability p while faults are enabled.
 func (w *World) chance(p float64) bool { return w.faults.on && w.rng.Float64() < p }
 
 func (w *World) strikeLater() {
@@ -67,15 +67,15 @@ func (w *World) strikeLater() {
 	})
 }
 
-// provoke perhaps brings a fault with a call.
+// provoke may schedule a fault to coincide with a call.
 func (w *World) provoke() {
 	if w.chance(callChance) {
 		w.After(w.between(0, 6*time.Millisecond), w.strike)
 	}
 }
 
-// strike brings one fault, if none is there. What the spec broke itself leaves no
-// room for another one: no cluster survives the loss of its majority.
+// strike injects one fault, unless another is active or the spec has stopped or partitioned
+// a node. Overlapping faults could take down a majority.
 func (w *World) strike() {
 	if !w.faults.on || w.clock.Now < w.faults.until || len(w.apart) > 0 {
 		return
@@ -126,7 +126,7 @@ func (w *World) strike() {
 	}
 }
 
-// leader is the one of the highest term, as far as members think so.
+// leader returns the running node that considers itself leader in the highest term, or nil.
 func (w *World) leader() (l *member) {
 	for _, m := range w.members {
 		if m.up && m.IsLeader() && (l == nil || m.Term() > l.Term()) {

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Timeouts of elections and heartbeats are a node's. The ticks are coarser, as an
-// hour of virtual time is to pass in a moment.
+// Election and heartbeat timeouts match a real node's. The ticks are coarser, so that an
+// hour of virtual time passes quickly.
 const (
 	tickInterval   = 50 * time.Millisecond
 	heartbeatTicks = 2
@@ -24,13 +24,13 @@ const (
 const (
 	segmentBytes = 64 << 10
 	clusterID    = "6c61626c61626c61626c61626c61626c"
-	// skewMax is how wrong a clock is at most. What expires does so by the clock of
-	// the leader, and leaders change.
+	// skewMax is the maximum clock error. Expiry follows the leader's clock, so skew shows
+	// when the leader changes.
 	skewMax = 200 * time.Millisecond
 )
 
-// member is one node with its disk and clock. What is in running goes with the
-// process. It is the process's virtual.Host.
+// member is a node with its disk and clock. It implements virtual.Host. The fields in
+// running are reset when its process ends.
 type member struct {
 	w        *World
 	id       raft.ID
@@ -40,7 +40,7 @@ type member struct {
 	skew     time.Duration
 
 	up   bool
-	held bool // down until the spec starts it again
+	held bool // stays down until the spec restarts it
 	running
 }
 
@@ -48,9 +48,9 @@ type running struct {
 	*virtual.Process
 	startedAt time.Duration
 	leads     bool
-	tries     []*try // of clients, that have no answer yet
+	tries     []*try // client attempts awaiting a response
 	watches   []*Watch
-	ledAt     time.Duration // when it knew of a leader
+	ledAt     time.Duration // when it last knew a leader
 }
 
 func newMember(w *World, id raft.ID) *member {
@@ -91,7 +91,7 @@ func (m *member) start() {
 	w.Tell("%v starts", m)
 }
 
-// print takes what replicated code prints. The others run the same.
+// print forwards the output of replicated code, only from the leader to avoid duplicates.
 func (m *member) print(object, text string) {
 	if m.Process != nil && m.IsLeader() {
 		m.w.print(object, text)
@@ -134,13 +134,13 @@ func (m *member) Output(out *replica.Output) {
 	}
 }
 
-// Fails implements virtual.Host: a node that can't go on is a bug.
+// Fails implements virtual.Host. A fatal error in a node is a bug, so it fails the world.
 func (m *member) Fails(err error) {
 	m.w.fail(fmt.Errorf("%v: %w", m, err))
 	m.End()
 }
 
-// Ticked ends the watches of a node that hears no leader.
+// Ticked implements virtual.Host. It drops the watches of a node that has no leader.
 func (m *member) Ticked() {
 	if m.Leader() != 0 {
 		m.ledAt = m.w.clock.Now
@@ -156,17 +156,17 @@ func (m *member) Wrote(s *raft.Save, err error) {
 	}
 }
 
-// Changed tells those who watch.
+// Changed passes state changes to the node's watches.
 func (m *member) Changed(changes []luafsm.Change) {
 	for _, w := range slices.Clone(m.watches) {
 		w.changed(changes)
 	}
 }
 
-// Replaced has those who watch begin anew.
+// Replaced restarts the node's watches after a snapshot has replaced its state.
 func (m *member) Replaced(raft.Index) { m.loseWatches() }
 
-// crash ends the process. Power that goes takes along what was not synced.
+// crash ends the process. If power is set, unsynced data may be lost too.
 func (m *member) crash(power bool) {
 	w := m.w
 	if !m.up {
@@ -185,7 +185,7 @@ func (m *member) crash(power bool) {
 	m.up = false
 	m.loseWatches()
 	m.running = running{}
-	for _, other := range w.members { // connections break, of clients too
+	for _, other := range w.members { // peer and client connections break
 		if other != m && other.up && w.rng.IntN(4) != 0 {
 			other.After(w.between(0, 5*time.Millisecond), func() { other.Lose(m.id) })
 		}

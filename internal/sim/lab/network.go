@@ -8,23 +8,24 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// How long a message takes, and how long one that is late.
+// The latency of normal and of delayed messages.
 const (
 	delayMin = 50 * time.Microsecond
 	delayMax = time.Millisecond
 	lateMin  = 20 * time.Millisecond
 	lateMax  = 400 * time.Millisecond
-	// Where people see them travel; elections still take much longer.
+	// With a View, messages are slow enough to watch, but still far below the election
+	// timeout.
 	slowMin = 30 * time.Millisecond
 	slowMax = 45 * time.Millisecond
 )
 
-// send takes a message of a member to another. A message of raft may arrive
-// twice. A request or an answer that was forwarded may not: it goes over a
-// connection between two processes and ends with either.
+// send sends a peer message. Raft messages may be duplicated. Forwarded requests and
+// responses are not: they use a connection between two processes, and are lost if either
+// one ends.
 func (w *World) send(from *member, to raft.ID, msg wire.PeerMessage) {
 	target := w.members[to-1]
-	frame := wire.AppendPeer(nil, msg) // the receiver shares no memory with the sender
+	frame := wire.AppendPeer(nil, msg) // encode it so that sender and receiver share no memory
 	kind := kindOf(&msg)
 	if !w.reaches(from.id, to) {
 		w.lost(from.name, target.name, kind)
@@ -62,7 +63,7 @@ func (w *World) delay() time.Duration {
 	return w.travel()
 }
 
-// travel is how long a message takes that is not late.
+// travel returns a random latency for a message that is not delayed.
 func (w *World) travel() time.Duration {
 	if w.conf.View != nil {
 		return w.between(slowMin, slowMax)
@@ -70,7 +71,7 @@ func (w *World) travel() time.Duration {
 	return w.between(delayMin, delayMax)
 }
 
-// arrive gives a frame to a member.
+// arrive delivers a frame to a member.
 func (w *World) arrive(from raft.ID, to *member, frame []byte) {
 	if !to.up || !w.reaches(from, to.id) {
 		return
@@ -84,15 +85,15 @@ func (w *World) arrive(from raft.ID, to *member, frame []byte) {
 	to.Receive(msg)
 }
 
-// link is one direction between two members.
+// link is a one-way connection between two members.
 type link struct{ from, to raft.ID }
 
-// reaches tells whether messages pass.
+// reaches reports whether the link between two members is up.
 func (w *World) reaches(from, to raft.ID) bool {
 	return !w.cut[link{from, to}] && !w.apart[link{from, to}]
 }
 
-// isolate cuts a member off from all others.
+// isolate adds all of m's links to cut.
 func (w *World) isolate(m *member, cut map[link]bool) {
 	for _, x := range w.members {
 		if x != m {

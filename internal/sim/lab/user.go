@@ -30,8 +30,8 @@ func (c *Client) register() {
 	})
 }
 
-// denied is the error of a request that the client's user may not send, as a node would
-// return it; otherwise nil.
+// denied returns the error that a node would return if the client's user lacks a
+// permission, or nil.
 func (c *Client) denied(need access.Need) error {
 	if c.user.Name == "" || c.user.Rights.Allow(need) {
 		return nil
@@ -39,7 +39,7 @@ func (c *Client) denied(need access.Need) error {
 	return &command.Error{Code: command.CodeDenied, Message: c.user.Rights.Denied(c.user.Name, need)}
 }
 
-// need is what a command requires. Queries are checked when they run.
+// need returns the permission that a command requires. Queries are checked when they run.
 func (a *call) need() access.Need {
 	h, fields, err := command.Split(a.payload)
 	if a.op == wire.OpQuery || err != nil {
@@ -49,8 +49,8 @@ func (a *call) need() access.Need {
 	return need
 }
 
-// User implements virtual.Sender. Descriptions are not limited to what the user may see,
-// because all clients of a test share one.
+// User implements virtual.Sender. Catalog and describe queries are not filtered by
+// permission, because all clients of a test share their results.
 func (t *try) User() access.User {
 	d := codec.NewDecoder(t.call.payload)
 	if kind, _ := command.DecodeQueryKind(&d); kind == command.Catalog || kind == command.Describe {

@@ -11,37 +11,37 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// View is told what a picture of the world needs and nobody could ask for later. It is
-// called in a Step, or when a client sends something.
+// A View receives the transient events needed to visualise a world. Its methods are called
+// during a Step, or when a client sends a request.
 type View interface {
-	// Sent is called when a message sets out.
+	// Sent is called when a message is sent.
 	Sent(Message)
-	// Started tells what a node found on its disk.
+	// Started is called with the state that a node recovered from its disk.
 	Started(node string, rec *persist.Recovered)
-	// Wrote tells what is on a node's disk now.
+	// Wrote is called after a node has written a Save to its disk.
 	Wrote(node string, s *raft.Save)
 }
 
-// MessageKind says what a message is about.
+// MessageKind is the category of a message.
 type MessageKind string
 
 // The kinds of messages.
 const (
-	MessageCall      MessageKind = "call"      // of a client, with its answer, also as a node passes them on
-	MessageEntries   MessageKind = "entries"   // of the log, and that they are written
-	MessageVote      MessageKind = "vote"      // and the question who would vote
-	MessageHeartbeat MessageKind = "heartbeat" // and the other small talk of members
+	MessageCall      MessageKind = "call"      // client requests and responses, including forwarded ones
+	MessageEntries   MessageKind = "entries"   // log entries and their acknowledgements
+	MessageVote      MessageKind = "vote"      // votes and pre-votes
+	MessageHeartbeat MessageKind = "heartbeat" // heartbeats and all other peer messages
 	MessageSnapshot  MessageKind = "snapshot"
 )
 
-// Message is one on its way. From and To are names of nodes and clients.
+// Message is a message in flight. From and To are node or client names.
 type Message struct {
 	From    string        `json:"from"`
 	To      string        `json:"to"`
 	Kind    MessageKind   `json:"kind"`
 	Leaves  time.Duration `json:"leaves"`
 	Arrives time.Duration `json:"arrives"`
-	Lost    bool          `json:"lost,omitempty"` // it does not arrive
+	Lost    bool          `json:"lost,omitempty"` // it will not arrive
 }
 
 func (w *World) sent(from, to string, kind MessageKind, delay time.Duration) {
@@ -80,21 +80,20 @@ func kindOf(m *wire.PeerMessage) MessageKind {
 	return MessageHeartbeat
 }
 
-// Node is what a node is and knows at the moment.
+// Node is the current status of a node.
 type Node struct {
 	raft.Status
 	Name string
-	Up   bool // else the rest is empty
-	// Election is how long the node waits until it asks for votes if it hears no
-	// leader, and Waited how much of it has passed.
+	Up   bool // if false, only Name is set
+	// Election is the node's election timeout, and Waited how much of it has elapsed.
 	Election, Waited time.Duration
-	Applied          raft.Index // by the machine
+	Applied          raft.Index // last index applied to the state machine
 	Digest           luafsm.Digest
-	Snapshot         raft.Index // the newest on its disk
-	Writing          bool       // its disk has not got all that the rest tells of
+	Snapshot         raft.Index // index of the newest snapshot on disk
+	Writing          bool       // a write is in progress, so the disk lags the other fields
 }
 
-// Look returns all nodes as they are now.
+// Look returns the current status of all nodes.
 func (w *World) Look() []Node {
 	nodes := make([]Node, len(w.members))
 	for i, m := range w.members {
@@ -108,8 +107,8 @@ func (w *World) Look() []Node {
 	return nodes
 }
 
-// Ask asks a node that is up for what it has applied, without a message and in no
-// time.
+// Ask runs a query directly on a node's applied state. It sends no message and takes no
+// virtual time.
 func (w *World) Ask(node string, query []byte) (command.Result, error) {
 	m, err := w.member(node)
 	if err != nil || !m.up {
@@ -125,7 +124,7 @@ func (w *World) Ask(node string, query []byte) (command.Result, error) {
 	return res, err
 }
 
-// CutLinks are the links that Cut and Isolate cut.
+// CutLinks returns the links that Cut and Isolate have cut.
 func (w *World) CutLinks() (links [][2]string) {
 	for i, a := range w.members {
 		for _, b := range w.members[i+1:] {

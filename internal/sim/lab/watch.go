@@ -16,35 +16,35 @@ import (
 )
 
 const (
-	// leaderlessMax is for how long a node may hear no leader before it ends its
-	// watches: it may be cut off, and the others go on.
+	// leaderlessMax is how long a node may be without a leader before it drops its watches.
+	// It may be partitioned while the others make progress.
 	leaderlessMax = 3 * time.Second
-	// eventsMost is how many kept events a watch of a topic takes at once: more than
-	// a machine keeps by default.
+	// eventsMost is the maximum number of events replayed to a topic watch. It exceeds the
+	// number that the state machine retains by default.
 	eventsMost = 10_000
 )
 
-// Update is what a client hears of what it watches; one of its parts is set.
+// An Update is a notification from a watch.
 type Update struct {
 	Index   uint64
-	Began   bool            // all that happens behind the index is told
-	Picture []byte          // of a place: an array of the value that is there
-	Changes []luafsm.Change // of a place: what one call changed
-	Event   *luafsm.Event   // of a topic
-	Err     error           // the watch is over
+	Began   bool            // the watch has started; everything after Index will be reported
+	Picture []byte          // path watch: the current value, as a one-element array
+	Changes []luafsm.Change // path watch: the changes made by one call
+	Event   *luafsm.Event   // topic watch: one event
+	Err     error           // the watch has ended
 }
 
-// WatchOptions say what is watched: a place of an object's state, or a topic.
+// WatchOptions selects what to watch: a path in an object's state, or a topic.
 type WatchOptions struct {
 	Object string
-	Keys   []lua.LValue // of the path below the object's state
-	Path   []byte       // the same, as a query has them
+	Keys   []lua.LValue // the path within the object's state
+	Path   []byte       // Keys, encoded as in a query
 	Topic  string
-	Resume bool // begin with the events behind the log index From
+	Resume bool // start with the events after log index From
 	From   uint64
 }
 
-// Watch is what a client watches, at one node after the other.
+// Watch is a client's watch. It moves to another node when its node fails.
 type Watch struct {
 	c    *Client
 	o    WatchOptions
@@ -52,18 +52,18 @@ type Watch struct {
 
 	node    *member
 	handle  *luafsm.Watch
-	live    bool     // the picture is on its way
-	early   []Update // came before it
+	live    bool     // the initial value has been sent
+	early   []Update // updates held until then
 	arrives time.Duration
 	began   bool
-	seen    uint64 // number of the last event
+	seen    uint64 // sequence number of the last event
 	stopped bool
-	number  uint64 // counts the nodes that were asked
+	number  uint64 // incremented whenever the watch leaves a node
 }
 
-// Watch begins to watch; tell is called in Steps. When a node is lost the watch
-// goes on at another one: events follow without a gap, of a place there is a new
-// picture.
+// Watch starts a watch and calls tell for each update, during a Step. If its node fails,
+// the watch resumes at another: a topic watch misses no events, and a path watch receives
+// the current value again.
 func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 	w := &Watch{c: c, o: o, tell: tell}
 	if err := c.denied(access.Need{Right: access.Read, Object: o.Object, Any: o.Topic != "", Whole: o.Topic != ""}); err != nil {
@@ -80,7 +80,7 @@ func (w *Watch) Stop() {
 	w.leave()
 }
 
-// leave gives up the watch at the node.
+// leave unregisters the watch from its node.
 func (w *Watch) leave() {
 	if w.handle != nil {
 		w.handle.Release()
@@ -93,7 +93,7 @@ func (w *Watch) leave() {
 	w.number++
 }
 
-// begin asks a node.
+// begin registers the watch at a random node.
 func (w *Watch) begin() {
 	world := w.c.w
 	if w.stopped || w.c.dead {
@@ -118,7 +118,7 @@ func (w *Watch) begin() {
 	})
 }
 
-// again goes to another node after a pause.
+// again restarts the watch at a random node after a delay.
 func (w *Watch) again() {
 	w.leave()
 	w.c.w.After(w.c.w.between(retryMin, retryMax), w.begin)
@@ -135,16 +135,16 @@ func (w *Watch) Watch(m *luafsm.Machine) {
 	}
 }
 
-// Reply implements replica.Replier. Only refusals come this way: the picture is
-// made by Read.
+// Reply implements replica.Replier. It receives only errors, since Read produces the
+// initial value.
 func (w *Watch) Reply(id uint64, _ []byte) {
 	if !w.stopped && id == w.number {
 		w.again()
 	}
 }
 
-// Read implements virtual.Reader: it tells what there is, and then what has changed
-// since.
+// Read implements virtual.Reader. It sends the initial value or the missed events, followed
+// by the updates held in the meantime.
 func (w *Watch) Read(querier *luafsm.Querier, v *luafsm.Version) {
 	if w.stopped || w.handle == nil {
 		return
@@ -170,7 +170,7 @@ func (w *Watch) Read(querier *luafsm.Querier, v *luafsm.Version) {
 	w.early = nil
 }
 
-// picture is the value at the place, as an array.
+// picture returns the value at the watched path, as a one-element array.
 func (w *Watch) picture(querier *luafsm.Querier, v *luafsm.Version) ([]byte, error) {
 	result, _ := replica.Picture(querier, v, w.o.Object, w.o.Path, !w.began, nil)
 	d := codec.NewDecoder(result)
@@ -181,7 +181,7 @@ func (w *Watch) picture(querier *luafsm.Querier, v *luafsm.Version) ([]byte, err
 	return res.Values, err
 }
 
-// replay tells the events that were missed.
+// replay sends the missed events, and reports whether all were still retained.
 func (w *Watch) replay(v *luafsm.Version, index uint64) bool {
 	if !w.began && !w.o.Resume {
 		w.seen = v.LastEvent()
@@ -209,7 +209,7 @@ func (w *Watch) replay(v *luafsm.Version, index uint64) bool {
 	return true
 }
 
-// changed takes what an entry did, at the node.
+// changed handles the changes made by one entry on the node.
 func (w *Watch) changed(changes []luafsm.Change) {
 	for len(changes) > 0 && w.handle != nil {
 		var next []luafsm.Change
@@ -223,7 +223,7 @@ func (w *Watch) changed(changes []luafsm.Change) {
 		switch {
 		case next[0].Watch != w.handle:
 		case slices.ContainsFunc(t.Changes, func(c luafsm.Change) bool { return c.TooLarge }):
-			w.again() // for a new picture
+			w.again() // fetch the whole value again
 		case !w.live:
 			w.early = append(w.early, t)
 		default:
@@ -232,7 +232,8 @@ func (w *Watch) changed(changes []luafsm.Change) {
 	}
 }
 
-// pass reports a change, and an event that was not reported before.
+// pass sends an update, skipping events that were already sent or that the user may not
+// read.
 func (w *Watch) pass(t Update) {
 	if t.Event != nil {
 		if t.Event.Seq <= w.seen {
@@ -245,7 +246,7 @@ func (w *Watch) pass(t Update) {
 	w.arrive(t)
 }
 
-// arrive brings something to the client, behind what was told before.
+// arrive delivers an update to the client after a network delay, preserving order.
 func (w *Watch) arrive(t Update) {
 	world := w.c.w
 	w.arrives = max(w.arrives, world.clock.Now+world.delay())
@@ -256,7 +257,7 @@ func (w *Watch) arrive(t Update) {
 	})
 }
 
-// loseWatches has the clients that watch at a node go elsewhere.
+// loseWatches restarts all watches registered at m.
 func (m *member) loseWatches() {
 	for _, w := range slices.Clone(m.watches) {
 		w.again()

@@ -1,35 +1,31 @@
-// Package lab is a whole cluster on one goroutine, in virtual time, for specs:
-// the replica, applier, store and machine of production (internal/server/replica, raft,
-// persist, luafsm) with clocks, a network and disks that follow from a seed.
+// Package lab simulates a cluster on one goroutine in virtual time, for running specs. It
+// runs the production replica, applier, store and state machine, with clocks, network and
+// disks driven by a seed.
 //
-// # What it promises
+// # Guarantees
 //
-// Equal seeds and equal use give equal worlds: nothing in here looks at the
-// machine's clock, at random sources of its own or at the order of a map. Time
-// passes only in Step, from one event to the next, however far away that is.
-// Clients are as those of package client: a call goes to a node, is tried again
-// elsewhere when its answer is lost, and happens exactly once.
+// The same seed and the same calls produce the same run: nothing depends on the real clock,
+// other sources of randomness or map order. Time advances only in Step, which jumps to the
+// next event. Clients behave like those of package client: a call is retried on another
+// node if its response is lost, and executes exactly once.
 //
-// # What it asks of the caller
+// # Requirements
 //
-// All methods are called by one goroutine at a time. A World whose Err is not
-// nil does nothing more.
+// A World is not safe for concurrent use. Once Err is not nil, it does nothing more.
 //
-// # Beside internal/test/simulator
+// # Comparison with internal/test/simulator
 //
-// The simulator looks for bugs of the cluster: it breaks all that can break and
-// checks every log, vote and digest after every event. A lab looks for bugs of
-// the objects that people write: its faults are those that a correct cluster
-// survives with all that it promises, few enough that calls come to their end
-// within seconds, and it checks nothing that the spec does not. It is in the
-// binary that people use, which internal/test/simulator with its checks and planted bugs
-// must not be.
+// The simulator looks for bugs in the cluster: it injects every possible fault and checks
+// all logs, votes and digests after every event. This package looks for bugs in users'
+// objects. It injects only faults that a correct cluster tolerates, rarely enough that
+// calls complete within seconds, and leaves all checks to the spec. It is linked into the
+// released binary, which the simulator with its checks and mutants must not be.
 //
 // # Where to start reading
 //
-// world.go has the World, member.go its nodes, network.go
-// the messages between them, client.go the clients, control.go what a spec does to
-// nodes, faults.go what goes wrong by itself, view.go what a picture of it shows.
+// world.go defines World, member.go its nodes, network.go their network and client.go the
+// clients. control.go has the operations that a spec performs on nodes, faults.go the
+// random faults, and view.go the hooks for visualisation.
 package lab
 
 import (
@@ -45,33 +41,32 @@ import (
 )
 
 const (
-	// NodesMax bounds a cluster.
+	// NodesMax is the maximum cluster size.
 	NodesMax = 9
-	// eventsMax ends a world that makes events without letting time pass: a day of
-	// five nodes has fewer.
+	// eventsMax stops a world that generates events without advancing time. Five nodes
+	// generate fewer in a day.
 	eventsMax = 50_000_000
-	// start is what the clocks show at the beginning, in ms since 1970:
-	// 2027-01-15 08:00:00 UTC.
+	// start is the initial wall clock time in Unix milliseconds: 2027-01-15 08:00:00 UTC.
 	start = 1_800_000_000_000
 )
 
-// Config of a World.
+// Config holds the settings of a World.
 type Config struct {
 	Seed  uint64
-	Nodes int // voters, n1, n2 and so on
-	// Memo, if set, is shared with other worlds that get the same scripts.
+	Nodes int // number of voters, named n1, n2 and so on
+	// Memo, if set, is shared with other worlds that run the same scripts.
 	Memo *luafsm.Memo
-	// Story, if set, is told what happens: one line each.
+	// Story, if set, receives a trace of the run, one line per event.
 	Story func(line string)
-	// Print, if set, receives what replicated code prints at the leader, and queries
-	// at any node.
+	// Print, if set, receives the output of replicated code on the leader, and of queries
+	// on any node.
 	Print func(text string)
-	// View, if set, is told what a picture of the world needs. Messages then take long
-	// enough to be seen, and nodes write snapshots after few entries.
+	// View, if set, receives events for visualisation. Messages are then slowed down enough
+	// to be visible, and nodes take frequent snapshots.
 	View View
 }
 
-// World is one cluster and all that can happen to it.
+// A World is a simulated cluster with its network, clients and faults.
 type World struct {
 	conf  Config
 	rng   *rand.Rand
@@ -79,11 +74,11 @@ type World struct {
 	err   error
 
 	members []*member
-	cut     map[link]bool // by themselves, see faults.go
-	apart   map[link]bool // by Cut
+	cut     map[link]bool // links cut by random faults
+	apart   map[link]bool // links cut by Cut and Isolate
 	faults  faults
 	stats   Stats
-	querier *luafsm.Querier // of Ask
+	querier *luafsm.Querier // used by Ask
 }
 
 // New returns a world whose nodes are about to start.
@@ -105,13 +100,12 @@ func New(conf Config) *World {
 	return w
 }
 
-// After makes something happen later.
+// After schedules run after a delay of virtual time.
 func (w *World) After(delay time.Duration, run func()) *virtual.Event {
 	return w.clock.After(delay, run)
 }
 
-// Step lets the next event happen. It is false when there is none, or when
-// something went wrong.
+// Step runs the next event. It returns false if there is none or the world has failed.
 func (w *World) Step() (ok bool) { return w.guarded(w.clock.Step) }
 
 func (w *World) guarded(step func() bool) (ok bool) {
@@ -131,35 +125,35 @@ func (w *World) guarded(step func() bool) (ok bool) {
 	return ok && w.err == nil
 }
 
-// StepBy is Step up to a time, in which the world then is: false when nothing more
-// happens by it.
+// StepBy is like Step, but if no event is due by end, it advances the clock to end and
+// returns false.
 func (w *World) StepBy(end time.Duration) (ok bool) {
 	return w.guarded(func() bool { return w.clock.StepBy(end) })
 }
 
-// fail ends the world: this is a bug of the cluster or of this package.
+// fail stops the world because of a bug in the cluster or in this package.
 func (w *World) fail(err error) {
 	if w.err == nil {
 		w.err = fmt.Errorf("seed %d: after %v of virtual time: %w", w.conf.Seed, w.clock.Now, err)
 	}
 }
 
-// Err is what went wrong with the world itself.
+// Err returns the error that stopped the world, if any.
 func (w *World) Err() error { return w.err }
 
-// Elapsed is how much virtual time has passed.
+// Elapsed returns the virtual time since the start.
 func (w *World) Elapsed() time.Duration { return w.clock.Now }
 
-// Now is what a clock without error shows.
+// Now returns the virtual wall clock time, without skew.
 func (w *World) Now() time.Time { return time.UnixMilli(start).UTC().Add(w.clock.Now) }
 
-// Rand draws a number from 0 up to n-1.
+// Rand returns a random number in [0, n).
 func (w *World) Rand(n int) int { return w.rng.IntN(n) }
 
-// Float draws a number from 0 up to 1.
+// Float returns a random number in [0, 1).
 func (w *World) Float() float64 { return w.rng.Float64() }
 
-// Stats is what happened so far.
+// Stats returns the fault counts so far.
 func (w *World) Stats() Stats { return w.stats }
 
 func (w *World) print(_, text string) {
@@ -168,34 +162,33 @@ func (w *World) print(_, text string) {
 	}
 }
 
-// Tell adds a line to the story.
+// Tell adds a line to the trace; see Config.Story.
 func (w *World) Tell(format string, args ...any) {
 	if w.conf.Story != nil {
 		w.conf.Story(fmt.Sprintf("%10.3f s  ", w.clock.Now.Seconds()) + fmt.Sprintf(format, args...))
 	}
 }
 
-// between draws a duration.
+// between returns a random duration in [low, high).
 func (w *World) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(w.rng.Int64N(int64(max(high-low, 1))))
 }
 
-// anyMember draws a member, up or down.
+// anyMember returns a random member, up or down.
 func (w *World) anyMember() *member { return w.members[w.rng.IntN(len(w.members))] }
 
-// Stats counts what went wrong by itself: a run in which nothing did shows
-// nothing.
+// Stats counts the injected faults, to show whether a run exercised any.
 type Stats struct {
 	Crashes   int `json:"crashes"`   // nodes that lost power or were killed
-	Leaders   int `json:"leaders"`   // of these, those that led
-	Cuts      int `json:"cuts"`      // of links, or of a node from all others
-	Pauses    int `json:"pauses"`    // nodes that stood still
-	Transfers int `json:"transfers"` // of leadership
-	Lost      int `json:"lost"`      // messages between nodes
-	Late      int `json:"late"`      // messages between nodes that took much longer
-	Doubled   int `json:"doubled"`   // messages between nodes that came twice
-	Unheard   int `json:"unheard"`   // requests and answers of clients that were lost
-	Retries   int `json:"retries"`   // tries of calls after the first
+	Leaders   int `json:"leaders"`   // crashes of leaders
+	Cuts      int `json:"cuts"`      // cut links and isolated nodes
+	Pauses    int `json:"pauses"`    // paused nodes
+	Transfers int `json:"transfers"` // leadership transfers
+	Lost      int `json:"lost"`      // dropped peer messages
+	Late      int `json:"late"`      // delayed peer messages
+	Doubled   int `json:"doubled"`   // duplicated peer messages
+	Unheard   int `json:"unheard"`   // lost client requests and responses
+	Retries   int `json:"retries"`   // client retries
 }
 
 // Add adds the counts of another world.
@@ -206,7 +199,7 @@ func (s *Stats) Add(o Stats) {
 	}
 }
 
-// Faults is how much went wrong.
+// Faults returns the total number of injected faults.
 func (s Stats) Faults() int {
 	return s.Crashes + s.Cuts + s.Pauses + s.Transfers + s.Lost + s.Late + s.Doubled + s.Unheard
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Connection is a client of the lab as a shell.Cluster that can be watched.
+// Connection adapts a lab.Client to shell.Cluster, with support for watches.
 type Connection struct{ *lab.Client }
 
 // Tell implements shell.WorldWatcher.
@@ -35,7 +35,7 @@ func (c Connection) Tell(o client.WatchOptions, onEvent func(client.WatchEvent, 
 	return w.Stop, nil
 }
 
-// watchEvent is what package client makes of the same.
+// watchEvent converts an Update to the event that package client would deliver.
 func watchEvent(t lab.Update) (e client.WatchEvent, err error) {
 	e.Index = t.Index
 	switch {
@@ -61,7 +61,7 @@ func watchEvent(t lab.Update) (e client.WatchEvent, err error) {
 	return e, err
 }
 
-// one is the only value of an array.
+// one decodes an array and returns its first element.
 func one(array []byte) (any, error) {
 	values, err := client.DecodeValues(array)
 	if err != nil || len(values) == 0 {

@@ -16,20 +16,19 @@ import (
 )
 
 const (
-	// eventuallyDefault is how long eventually waits, and eventuallyEvery how often
-	// it looks.
+	// The default timeout and the polling interval of t:eventually.
 	eventuallyDefault = 60 * time.Second
 	eventuallyEvery   = 100 * time.Millisecond
-	// leaderPatience is how long leader waits for one, leaderEvery how often it looks.
+	// The timeout and the polling interval of t:leader.
 	leaderPatience = 30 * time.Second
 	leaderEvery    = 10 * time.Millisecond
-	// depthMax bounds the nesting of tables that are compared.
+	// depthMax is the maximum depth to which tables are compared.
 	depthMax = 100
-	// shownMax bounds a value in a message.
+	// shownMax is the maximum length of a value in a failure message.
 	shownMax = 500
 )
 
-// open adds the function test.
+// open defines the global function test.
 func (p *testRun) open(_ *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(func(l *lua.LState) int {
 		name, fn := l.CheckString(1), l.CheckFunction(2)
@@ -47,7 +46,7 @@ func (p *testRun) open(_ *shell.Session, l *lua.LState) {
 	}))
 }
 
-// newT makes the table that a test is given.
+// newT creates the table t that is passed to a test function.
 func (p *testRun) newT(l *lua.LState) *lua.LTable {
 	t := l.NewTable()
 	t.RawSetString("name", lua.LString(p.name))
@@ -56,7 +55,7 @@ func (p *testRun) newT(l *lua.LState) *lua.LTable {
 	return t
 }
 
-// methods are those of the table that a test is given.
+// methods returns the methods of t.
 func (p *testRun) methods() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"equal": p.equal, "differ": p.differ, "truthy": p.truthy, "falsy": p.falsy, "near": p.near, "fails": p.fails,
@@ -66,11 +65,11 @@ func (p *testRun) methods() map[string]lua.LGFunction {
 		"leader":  func(l *lua.LState) int { return shell.Return(l, lua.LString(p.awaitLeader(l))) },
 		"restart": func(l *lua.LState) int { return onNode(l, p.world.Restart) },
 		"heal":    func(*lua.LState) int { p.world.Heal(); return 0 },
-		"calm":    func(*lua.LState) int { p.world.Calm(); return 0 }, // nothing goes wrong by itself any more
+		"calm":    func(*lua.LState) int { p.world.Calm(); return 0 }, // stop injecting random faults
 	}
 }
 
-// guard gives a table its methods, and raises an error when another one is read.
+// guard adds methods to a table, and makes reading any unknown field an error.
 func guard(l *lua.LState, t *lua.LTable, name string, methods map[string]lua.LGFunction) {
 	names := make([]string, 0, len(methods))
 	for m, f := range methods {
@@ -95,7 +94,7 @@ func guard(l *lua.LState, t *lua.LTable, name string, methods map[string]lua.LGF
 	t.Metatable = mt
 }
 
-// raise fails the test: message, or what the test says itself in argument n.
+// raise fails the test. If argument n is not nil, it is prepended to the message.
 func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if why := l.Get(n); why != lua.LNil {
@@ -104,7 +103,7 @@ func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
 	l.Error(lua.LString(l.Where(1)+" "+text), 0)
 }
 
-// show is a value in a message.
+// show formats a value for a failure message.
 func show(v lua.LValue) string {
 	text := shell.Format(v)
 	if len(text) > shownMax {
@@ -113,7 +112,7 @@ func show(v lua.LValue) string {
 	return text
 }
 
-// same compares values as data: tables by what is in them.
+// same reports whether two values are deeply equal.
 func same(a, b lua.LValue, depth int) bool {
 	ta, ok := a.(*lua.LTable)
 	tb, both := b.(*lua.LTable)
@@ -129,7 +128,7 @@ func same(a, b lua.LValue, depth int) bool {
 	return equal
 }
 
-// equal is t:equal(got, want [, why]).
+// equal implements t:equal(got, want [, why]).
 func (p *testRun) equal(l *lua.LState) int {
 	if got, want := l.Get(2), l.Get(3); !same(got, want, 0) {
 		p.raise(l, 4, "got %s, want %s", show(got), show(want))
@@ -137,7 +136,7 @@ func (p *testRun) equal(l *lua.LState) int {
 	return 0
 }
 
-// differ is t:differ(got, other [, why]).
+// differ implements t:differ(got, other [, why]).
 func (p *testRun) differ(l *lua.LState) int {
 	if got := l.Get(2); same(got, l.Get(3), 0) {
 		p.raise(l, 4, "got %s, want something else", show(got))
@@ -145,7 +144,7 @@ func (p *testRun) differ(l *lua.LState) int {
 	return 0
 }
 
-// truthy is t:truthy(v [, why]); it returns v.
+// truthy implements t:truthy(v [, why]), which returns v.
 func (p *testRun) truthy(l *lua.LState) int {
 	if v := l.Get(2); !lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want a truthy value", show(v))
@@ -153,7 +152,7 @@ func (p *testRun) truthy(l *lua.LState) int {
 	return shell.Return(l, l.Get(2))
 }
 
-// falsy is t:falsy(v [, why]).
+// falsy implements t:falsy(v [, why]).
 func (p *testRun) falsy(l *lua.LState) int {
 	if v := l.Get(2); lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want nil or false", show(v))
@@ -161,7 +160,7 @@ func (p *testRun) falsy(l *lua.LState) int {
 	return 0
 }
 
-// near is t:near(got, want, most [, why]).
+// near implements t:near(got, want, tolerance [, why]).
 func (p *testRun) near(l *lua.LState) int {
 	got, ok := l.Get(2).(lua.LNumber)
 	want, most := l.CheckNumber(3), l.CheckNumber(4)
@@ -171,7 +170,7 @@ func (p *testRun) near(l *lua.LState) int {
 	return 0
 }
 
-// fails is t:fails([code or text,] f, ...); it returns the error.
+// fails implements t:fails([code or text,] f, ...), which returns the error.
 func (p *testRun) fails(l *lua.LState) int {
 	want, at := "", 2
 	if s, ok := l.Get(2).(lua.LString); ok {
@@ -205,7 +204,7 @@ func wanted(want string) string {
 	return ", want " + want
 }
 
-// eventually is t:eventually(f [, seconds [, why]]); it returns what f does.
+// eventually implements t:eventually(f [, seconds [, why]]), which returns f's results.
 func (p *testRun) eventually(l *lua.LState) int {
 	fn, within := l.CheckFunction(2), eventuallyDefault
 	if l.Get(3) != lua.LNil {
@@ -227,20 +226,20 @@ func (p *testRun) eventually(l *lua.LState) int {
 	}
 }
 
-// fail is t:fail([why]).
+// fail implements t:fail([why]).
 func (p *testRun) fail(l *lua.LState) int {
 	l.Error(lua.LString(l.Where(1)+" "+l.OptString(2, "failed")), 0)
 	return 0
 }
 
-// skip is t:skip([why]).
+// skip implements t:skip([why]).
 func (p *testRun) skip(l *lua.LState) int {
 	p.skipped = l.OptString(2, "no reason given")
 	l.RaiseError("skipped")
 	return 0
 }
 
-// log is t:log(...): a line that is shown if the test fails, with the time.
+// log implements t:log(...), which adds a line to the test's output and to the trace.
 func (p *testRun) log(l *lua.LState) int {
 	var parts []string
 	for _, v := range shell.Args(l, 2) {
@@ -258,7 +257,7 @@ func (p *testRun) pause(l *lua.LState, d time.Duration) {
 	}
 }
 
-// sleep is t:sleep(seconds).
+// sleep implements t:sleep(seconds).
 func (p *testRun) sleep(l *lua.LState) int {
 	p.pause(l, shell.Seconds(l, 2))
 	return 0
@@ -272,7 +271,7 @@ func list(names []string) *lua.LTable {
 	return t
 }
 
-// awaitLeader waits for a node that leads a majority.
+// awaitLeader waits for a leader that a majority follows, and returns its name.
 func (p *testRun) awaitLeader(l *lua.LState) string {
 	for end := p.world.Elapsed() + leaderPatience; ; {
 		if name := p.world.Leader(); name != "" {
@@ -285,8 +284,8 @@ func (p *testRun) awaitLeader(l *lua.LState) string {
 	}
 }
 
-// followers is t:followers(): the nodes that don't lead, without those that were
-// killed.
+// followers implements t:followers(), which returns all nodes except the leader and killed
+// ones.
 func (p *testRun) followers(l *lua.LState) int {
 	leader := p.awaitLeader(l)
 	l.Push(list(slices.DeleteFunc(p.world.Nodes(), func(n string) bool {
@@ -295,7 +294,7 @@ func (p *testRun) followers(l *lua.LState) int {
 	return 1
 }
 
-// onNode does something to a node that is named.
+// onNode calls f with the node name in argument 2.
 func onNode(l *lua.LState, f func(name string) error) int {
 	if err := f(l.CheckString(2)); err != nil {
 		l.ArgError(2, err.Error())
@@ -303,7 +302,7 @@ func onNode(l *lua.LState, f func(name string) error) int {
 	return 0
 }
 
-// kill is t:kill(node), or t:kill(client).
+// kill implements t:kill(node) and t:kill(client).
 func (p *testRun) kill(l *lua.LState) int {
 	if t, ok := l.Get(2).(*lua.LTable); ok {
 		if kill, ok := t.RawGetString("kill").(*lua.LFunction); ok {
@@ -316,7 +315,7 @@ func (p *testRun) kill(l *lua.LState) int {
 	return onNode(l, p.world.Kill)
 }
 
-// cutOff is t:cut(node), from all others, or t:cut(node, node).
+// cutOff implements t:cut(node), which isolates a node, and t:cut(node, node).
 func (p *testRun) cutOff(l *lua.LState) int {
 	if l.Get(3) == lua.LNil {
 		return onNode(l, p.world.Isolate)
@@ -325,8 +324,9 @@ func (p *testRun) cutOff(l *lua.LState) int {
 	return onNode(l, func(name string) error { return p.world.Cut(name, other) })
 }
 
-// client is t:client([name]): a program of its own, which can die. A name stands for one
-// program in all of the test, the dead too; without a name each is another.
+// client implements t:client([name]), which returns a separate client that can be killed.
+// Within a test, a name always returns the same client, even a dead one. Without a name,
+// each call returns a new client.
 func (p *testRun) client(l *lua.LState) int {
 	name := l.OptString(2, "")
 	if t := p.clients[name]; t != nil {
@@ -343,8 +343,9 @@ func (p *testRun) client(l *lua.LState) int {
 	return shell.Return(l, t)
 }
 
-// user is t:user(name [, permission...]): a client that is logged in as a new user, by default
-// with the permission call. Later, the name alone returns the same client.
+// user implements t:user(name [, permission...]), which returns a client logged in as a new
+// user. The default permission is "call". Later calls with only the name return the same
+// client.
 func (p *testRun) user(l *lua.LState) int {
 	name, permissions := l.CheckString(2), []string(nil)
 	for i := 3; i <= l.GetTop(); i++ {
@@ -366,7 +367,7 @@ func (p *testRun) user(l *lua.LState) int {
 	return shell.Return(l, p.clients[key])
 }
 
-// newProgram returns the table that stands for a client.
+// newProgram returns the Lua table that represents a client.
 func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
 	c := &program{p, client, p.session.NewProcess(Connection{client})}
 	t := l.NewTable()
@@ -375,20 +376,20 @@ func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
 	return t
 }
 
-// program is a client of a test.
+// program is a client created by t:client or t:user.
 type program struct {
 	testRun *testRun
 	client  *lab.Client
 	process *shell.Process
 }
 
-// methods are those of the table that stands for a client.
+// methods returns the methods of a client's Lua table.
 func (c *program) methods() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{"run": c.run, "start": c.start, "kill": c.kill,
 		"dead": func(l *lua.LState) int { return shell.Return(l, lua.LBool(c.process.Dead())) }}
 }
 
-// function reads the function and its arguments.
+// function returns the function and arguments passed to c:run or c:start.
 func (c *program) function(l *lua.LState) (fn *lua.LFunction, args []lua.LValue) {
 	fn = l.CheckFunction(2)
 	if c.process.Dead() {
@@ -397,7 +398,7 @@ func (c *program) function(l *lua.LState) (fn *lua.LFunction, args []lua.LValue)
 	return fn, shell.Args(l, 3)
 }
 
-// run is c:run(f, ...): f as the client, to its end; it returns what f does.
+// run implements c:run(f, ...), which calls f as the client and returns its results.
 func (c *program) run(l *lua.LState) int {
 	fn, args := c.function(l)
 	var values []lua.LValue
@@ -417,7 +418,7 @@ func (c *program) run(l *lua.LState) int {
 	return shell.Return(l, values...)
 }
 
-// start is c:start(f, ...): f as the client, in the background.
+// start implements c:start(f, ...), which calls f as the client in the background.
 func (c *program) start(l *lua.LState) int {
 	fn, args := c.function(l)
 	c.testRun.session.Spawn(c.process, "client "+c.client.Name(), func(l *lua.LState) error {
@@ -427,7 +428,8 @@ func (c *program) start(l *lua.LState) int {
 	return 0
 }
 
-// kill is c:kill(): all that the client does ends at once, as when a process is killed.
+// kill implements c:kill(), which stops all of the client's tasks as if its process were
+// killed.
 func (c *program) kill(*lua.LState) int {
 	c.client.Kill()
 	c.process.Kill()

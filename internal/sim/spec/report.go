@@ -17,33 +17,33 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Defaults of a run.
+// Default settings for a Config.
 const (
 	SeedsDefault = 10
 	NodesDefault = 3
 	LimitDefault = 3 * time.Hour
 )
 
-// faultySeeds is the number of seeds with random faults from which on a run without
-// any fault is an error.
+// faultySeeds is the number of runs with faults enabled at which it becomes an error if no
+// fault was injected.
 const faultySeeds = 20
 
-// Config of a run.
+// Config holds the settings for running specs.
 type Config struct {
-	Seeds   uint64 // seeds 0 to Seeds
-	Seed    uint64 // the only one, if One
+	Seeds   uint64 // run seeds 0 to Seeds
+	Seed    uint64 // the only seed to run, if One is set
 	One     bool
-	Faults  bool // random faults, except with seed 0
+	Faults  bool // inject random faults, except with seed 0
 	Nodes   int
-	Match   *regexp.Regexp // of the names of tests; nil: all
-	Limit   time.Duration  // of virtual time, of one test
+	Match   *regexp.Regexp // selects tests by name; nil selects all
+	Limit   time.Duration  // virtual time limit per test
 	Verbose bool
 	Out     io.Writer
 
-	memo luafsm.Memo // of all worlds
+	memo luafsm.Memo // shared by all worlds
 }
 
-// seeds are those of each test.
+// seeds returns the seeds to run each test with.
 func (c *Config) seeds() []uint64 {
 	if c.One {
 		return []uint64{c.Seed}
@@ -55,44 +55,44 @@ func (c *Config) seeds() []uint64 {
 	return out
 }
 
-// withFaults tells whether a seed has random faults.
+// withFaults reports whether random faults are injected with this seed.
 func (c *Config) withFaults(seed uint64) bool { return c.Faults && seed != 0 }
 
-// Result is how one test ended.
+// Result is the result of one test across all seeds.
 type Result struct {
 	File    string `json:"file"`
 	Test    string `json:"test"`
 	Passed  bool   `json:"passed"`
-	Skipped string `json:"skipped,omitempty"` // why
-	Seeds   int    `json:"seeds"`             // that passed
-	// Of a test that failed: with the lowest seed that it failed with.
+	Skipped string `json:"skipped,omitempty"` // the reason for skipping
+	Seeds   int    `json:"seeds"`             // number of seeds that passed
+	// For a failed test, these describe the failure with the lowest seed.
 	Seed    *uint64 `json:"seed,omitempty"`
 	Place   string  `json:"place,omitempty"` // file:line
-	Code    string  `json:"code,omitempty"`  // the line
+	Code    string  `json:"code,omitempty"`  // the source line
 	Message string  `json:"message,omitempty"`
 	Output  string  `json:"output,omitempty"`
-	// Timer is the error of a timer that failed: it is reported only here.
+	// Timer is the error of a failed timer, which is not reported anywhere else.
 	Timer  string `json:"timer,omitempty"`
 	Replay string `json:"replay,omitempty"`
-	// Seconds of virtual time that the longest world took.
+	// Seconds is the virtual time taken by the longest run.
 	Seconds float64 `json:"seconds"`
 
 	story []string
 }
 
-// Report is what a run found.
+// Report is the result of Run.
 type Report struct {
 	Passed bool      `json:"passed"`
 	Tests  []Result  `json:"tests"`
 	Worlds int       `json:"worlds"`
 	Faults lab.Stats `json:"faults"`
-	// Problem is what is wrong with the run as a whole.
+	// Problem describes a failure that is not specific to one test.
 	Problem string `json:"problem,omitempty"`
 
-	faulty int // runs with random faults
+	faulty int // runs with faults enabled
 }
 
-// failedTimer finds what the machine prints when the call of a timer fails.
+// failedTimer matches the line that the state machine prints when a timer's call fails.
 var failedTimer = regexp.MustCompile(`(?m)^timer \S+ failed: .*$`)
 
 // job is a test with all its seeds.
@@ -100,11 +100,11 @@ type job struct {
 	file     *File
 	name     string
 	outcomes []outcome
-	failed   atomic.Int64 // the lowest index of a seed with which it failed
+	failed   atomic.Int64 // index of the lowest failing seed, or the number of seeds if none has failed
 }
 
-// Run plays all tests, file by file, and calls each, if set, with the results of
-// a file. The error is one of the files.
+// Run runs all tests, file by file. If each is not nil, it receives each file's results.
+// Test failures are in the Report; an error means that a file could not be run.
 func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*Report, error) {
 	r := &Report{Passed: true, Tests: []Result{}}
 	all, err := c.jobs(ctx, files)
@@ -131,7 +131,7 @@ func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*
 	return r, nil
 }
 
-// runFile plays the tests of a file.
+// runFile runs the tests of one file.
 func (c *Config) runFile(ctx context.Context, r *Report, jobs []*job) ([]Result, error) {
 	seeds := c.seeds()
 	if err := c.runAll(ctx, jobs, seeds); err != nil {
@@ -168,7 +168,7 @@ func (c *Config) runFile(ctx context.Context, r *Report, jobs []*job) ([]Result,
 	return r.Tests[first:], nil
 }
 
-// jobs finds the tests.
+// jobs returns the tests in files that match c.Match.
 func (c *Config) jobs(ctx context.Context, files []*File) (jobs []*job, err error) {
 	for _, f := range files {
 		p, err := c.runTest(ctx, f, "", 0, nil)
@@ -196,8 +196,8 @@ func (c *Config) jobs(ctx context.Context, files []*File) (jobs []*job, err erro
 	return jobs, nil
 }
 
-// runAll plays each job with each seed, some at a time. Of a job that failed the
-// higher seeds are left out.
+// runAll runs every job with every seed, in parallel. Once a job fails, its higher seeds
+// are skipped.
 func (c *Config) runAll(ctx context.Context, jobs []*job, seeds []uint64) error {
 	for _, j := range jobs {
 		j.outcomes = make([]outcome, len(seeds))
@@ -240,7 +240,8 @@ func (c *Config) runAll(ctx context.Context, jobs []*job, seeds []uint64) error 
 	return failed
 }
 
-// describeFailure describes a failure.
+// describeFailure fills in res for a failed test. In verbose mode it reruns the test to get
+// a trace.
 func (c *Config) describeFailure(ctx context.Context, res *Result, j *job, seed uint64, o *outcome) {
 	res.Passed, res.Seed = false, &seed
 	res.Place, res.Message, res.Code, res.Output = o.failure.place, o.failure.message, o.failure.code, o.output
@@ -256,7 +257,7 @@ func (c *Config) describeFailure(ctx context.Context, res *Result, j *job, seed 
 	}
 }
 
-// replay is the command that plays a test with a seed again.
+// replay returns the command line that reruns a test with one seed.
 func (c *Config) replay(j *job, seed uint64) string {
 	args := []string{"syncsh", "test"}
 	for _, path := range j.file.Given {
@@ -275,7 +276,7 @@ func (c *Config) replay(j *job, seed uint64) string {
 	return strings.Join(append(args, "-v"), " ")
 }
 
-// quote makes a text one word of a shell.
+// quote quotes text as a single shell word.
 func quote(text string) string {
 	if regexp.MustCompile(`^[A-Za-z0-9_./-]+$`).MatchString(text) {
 		return text
@@ -290,8 +291,8 @@ func (f *failure) text(path string) string {
 	return f.place + ": " + f.message
 }
 
-// Lines writes the results of a file for people: a line if all is well, else those
-// of the tests that failed.
+// Lines prints the results of one file: a single line if all tests passed, and otherwise
+// the failures.
 func (c *Config) Lines(tests []Result) {
 	failed, skipped := 0, 0
 	for _, t := range tests {
@@ -319,7 +320,7 @@ func (c *Config) Lines(tests []Result) {
 	}
 }
 
-// line writes one test.
+// line prints the result of one test.
 func (c *Config) line(t Result) {
 	switch {
 	case t.Skipped != "":
@@ -344,7 +345,7 @@ func (c *Config) line(t Result) {
 	fmt.Fprintf(c.Out, "      replay: %s\n", t.Replay)
 }
 
-// printed writes what a test printed, replicated code included.
+// printed prints a test's output, including that of replicated code.
 func (c *Config) printed(t Result) {
 	if t.Output != "" {
 		fmt.Fprintf(c.Out, "      output:\n")
@@ -354,7 +355,7 @@ func (c *Config) printed(t Result) {
 	}
 }
 
-// Summary writes the last lines of a run for people.
+// Summary prints the final summary of a run.
 func (c *Config) Summary(r *Report) {
 	failed := 0
 	for _, t := range r.Tests {

@@ -20,16 +20,16 @@ import (
 )
 
 const (
-	// instructionsMax bounds what one test may execute on the client's side.
+	// instructionsMax limits the client-side Lua instructions of one test.
 	instructionsMax = 10_000_000
-	// outputMax bounds what is kept of what a test prints.
+	// outputMax limits the captured output of one test, in bytes.
 	outputMax = 64 << 10
 )
 
-// world is how a shell.Session sees the lab.
+// world adapts a lab.World for shell.Session.
 type world struct {
 	*lab.World
-	over  bool // the test has ended: time stands still
+	over  bool // the test has ended, so time no longer advances
 	limit time.Duration
 	late  func() // called when the limit is reached
 }
@@ -45,7 +45,7 @@ func (w *world) Step() bool {
 		w.late()
 		return false
 	}
-	if !w.World.Step() { // its Err says why
+	if !w.World.Step() { // World.Err has the reason
 		w.over = true
 		w.late()
 		return false
@@ -53,49 +53,51 @@ func (w *world) Step() bool {
 	return true
 }
 
-// testRun is one test on the world of one seed.
+// testRun is one run of a test with one seed.
 type testRun struct {
 	conf    *Config
 	file    *File
-	name    string // of the test; empty to find out which there are
+	name    string // the test to run, or empty to only list the tests
 	seed    uint64
 	world   *world
 	session *shell.Session
-	clients map[string]*lua.LTable // by the names that the test gave
+	clients map[string]*lua.LTable // named clients and users
 	output  bytes.Buffer
-	cut     bool // of the output
+	cut     bool // the output was truncated
 
-	names   []string       // of all tests, in order
-	run     *lua.LFunction // the test's
+	names   []string       // all test names, in order
+	run     *lua.LFunction // the test function
 	place   string         // where the test's error was raised
 	skipped string
 	out     outcome
 }
 
-// outcome is how a play ended.
+// outcome is the result of a testRun.
 type outcome struct {
-	failure *failure // nil: the test passed
-	skipped string   // why it did not run
+	failure *failure // nil if the test passed
+	skipped string   // the reason for skipping
 	output  string
-	took    time.Duration // of virtual time
+	took    time.Duration // virtual time
 	stats   lab.Stats
 }
 
-// failure is why a test did not pass.
+// failure describes why a test failed.
 type failure struct {
-	place   string // file:line; empty if it is not known
+	place   string // file:line, or empty if unknown
 	message string
-	code    string // the line there
+	code    string // the source line
 }
 
-// worldSeed gives each test worlds of its own, whatever other tests there are.
+// worldSeed derives a world's seed from the test's name, so that tests get different worlds
+// that do not depend on which other tests exist.
 func worldSeed(name string, seed uint64) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s\x00%d", name, seed)
 	return h.Sum64()
 }
 
-// runTest plays a test. The error is that of the files, not of the test.
+// runTest runs one test with one seed. A test failure is recorded in the testRun; an error
+// means that the test could not be run.
 func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64, story func(string)) (*testRun, error) {
 	p := &testRun{conf: c, file: f, name: name, seed: seed, clients: map[string]*lua.LTable{}}
 	w := lab.New(lab.Config{Seed: worldSeed(name, seed), Nodes: c.Nodes, Memo: &c.memo, Story: story, Print: func(text string) { fmt.Fprintln(p, text) }})
@@ -145,7 +147,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	return p, nil
 }
 
-// test loads the spec and runs its test; it is a task.
+// test loads the spec and runs the selected test. It runs as a session task.
 func (p *testRun) test(l *lua.LState) error {
 	proto, err := shell.CompileScript(p.file.Path, p.file.Source)
 	if err != nil {
@@ -166,8 +168,8 @@ func (p *testRun) test(l *lua.LState) error {
 	return nil
 }
 
-// locate keeps the innermost line of the spec in the traceback of the first error:
-// one in the background ends the others.
+// locate records the innermost spec line in an error's traceback. Only the first error
+// counts, because an error in a background task aborts the other tasks.
 func (p *testRun) locate(err error) error {
 	var api *lua.ApiError
 	if errors.As(err, &api) && p.place == "" {
@@ -176,7 +178,7 @@ func (p *testRun) locate(err error) error {
 	return err
 }
 
-// failed says what was wrong.
+// failed converts an error to a failure.
 func (p *testRun) failed(err error) *failure {
 	f := &failure{place: p.place}
 	switch {
@@ -191,7 +193,8 @@ func (p *testRun) failed(err error) *failure {
 	if errors.As(err, &exit) {
 		f.message = fmt.Sprintf("the test called exit(%d)", exit.Code)
 	}
-	// A message that names the line itself says it once.
+	// If the message starts with a location, move that to f.place so that it is printed
+	// only once.
 	at := regexp.MustCompile(`^` + regexp.QuoteMeta(p.file.Path) + `:(\d+)(?::\d+)?(?:: )?`)
 	if m := at.FindString(f.message); m != "" {
 		f.place, f.message = strings.TrimSuffix(m, ": "), f.message[len(m):]
@@ -205,7 +208,7 @@ func (p *testRun) failed(err error) *failure {
 	return f
 }
 
-// Write takes what the test prints.
+// Write captures the test's output.
 func (p *testRun) Write(b []byte) (int, error) {
 	if room := outputMax - p.output.Len(); len(b) > room {
 		if !p.cut {

@@ -1,22 +1,21 @@
-// Package spec runs specs: Lua files with tests of objects, each on a simulated
-// cluster of its own in virtual time (internal/sim/lab), once per seed.
+// Package spec runs specs, which are Lua files with tests for objects. Each test runs once
+// per seed, on its own simulated cluster in virtual time (internal/sim/lab).
 //
-// # What it promises
+// # Guarantees
 //
-// A test, a seed and the scripts give one outcome, whatever else runs: the same
-// results, the same faults, the same output. With seed 0 there are no faults but
-// those of the test; with any other seed nodes crash, links are cut and answers are
-// lost. A test that does not come to its end is stopped: by virtual
-// time if it waits, by a count of instructions if it does not.
+// The test, the seed and the scripts determine the results, faults and output, regardless
+// of what else is running. With seed 0, the only faults are those that the test causes.
+// With any other seed, nodes crash, links are cut and responses are lost. A test that does
+// not finish is stopped by a virtual time limit or an instruction limit.
 //
-// # What it asks of the caller
+// # Usage
 //
-// Load first, then Run. Both may be called from any goroutine.
+// Call Load and then Config.Run. Both may be called from any goroutine.
 //
 // # Where to start reading
 //
-// spec.go has what a spec is and which scripts it is run with, run.go runs one
-// test on one cluster, lua.go has the functions for tests, report.go what is printed.
+// spec.go finds specs and their scripts, run.go runs one test on one cluster, lua.go
+// defines the Lua test API, and report.go runs all tests and prints the results.
 package spec
 
 import (
@@ -34,22 +33,21 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// Endings of files that are specs. Another file is one if it calls test.
+// endings are the file name suffixes of specs. Any other file is a spec if it calls test.
 var endings = []string{"_spec.lua", "_test.lua"}
 
 // File is one spec.
 type File struct {
 	Path    string
-	Given   []string // as the command line has it: the scripts, then the spec
+	Given   []string // the command-line arguments that select it: the scripts, then the spec
 	Source  string
 	Scripts []command.Script
 }
 
-// Load reads files: specs, scripts that they are to be run with, and directories
-// of specs. A spec is run with the scripts that are given, with the one that it is
-// named after (lock_spec.lua: lock.lua beside it or one directory above), and with
-// the objects of the library that it names. A script alone stands for the spec
-// that is named after it.
+// Load reads specs, scripts and directories of specs. Each spec runs with the given
+// scripts, the script it is named after (for lock_spec.lua, lock.lua in the same or the
+// parent directory), and the bundled objects that it mentions. If paths contains only
+// scripts, Load uses the specs named after them.
 func Load(paths []string) ([]*File, error) {
 	paths, err := expand(paths)
 	if err != nil {
@@ -89,7 +87,7 @@ func Load(paths []string) ([]*File, error) {
 	return files, nil
 }
 
-// expand replaces directories by the specs in them and in their subdirectory spec.
+// expand replaces each directory with the specs in it and in its spec subdirectory.
 func expand(paths []string) (out []string, err error) {
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -115,14 +113,14 @@ func expand(paths []string) (out []string, err error) {
 	return out, nil
 }
 
-// isSpec tells a spec from a script with objects.
+// isSpec reports whether a file is a spec rather than a script.
 func isSpec(path, source string) (bool, error) {
 	named := slices.ContainsFunc(endings, func(e string) bool { return strings.HasSuffix(path, e) })
 	if _, err := shell.CompileScript(path, source); err != nil {
 		if named {
 			return true, err
 		}
-		return false, nil // the check of scripts says what is wrong with it
+		return false, nil // the error is reported when the scripts are checked
 	}
 	words, err := deploy.WordsOf(source)
 	if err != nil {
@@ -134,7 +132,7 @@ func isSpec(path, source string) (bool, error) {
 	return words.Calls["test"], nil
 }
 
-// companions are the specs that scripts are named after.
+// companions returns the specs that are named after the given scripts.
 func companions(paths []string) (files []*File, err error) {
 	for _, path := range paths {
 		stem, found := strings.TrimSuffix(path, ".lua"), false
@@ -158,7 +156,7 @@ func companions(paths []string) (files []*File, err error) {
 	return files, nil
 }
 
-// choose decides with which scripts a spec is run.
+// choose selects the scripts that a spec runs with.
 func (f *File) choose(given []command.Script, names []string) error {
 	f.Given = append(slices.Clone(names), f.Path)
 	f.Scripts = slices.Clone(given)
@@ -177,7 +175,7 @@ func (f *File) choose(given []command.Script, names []string) error {
 			}
 		}
 	}
-	// What can't be read defines nothing; the check below says what is wrong with it.
+	// Ignore parse errors here; lint.Check reports them below.
 	defined := map[string]bool{}
 	for _, s := range f.Scripts {
 		words, _ := deploy.WordsOf(s.Source)
@@ -189,7 +187,7 @@ func (f *File) choose(given []command.Script, names []string) error {
 			f.Scripts = append(f.Scripts, s)
 		}
 	}
-	if len(f.Scripts) == 0 { // the test may use no object
+	if len(f.Scripts) == 0 { // a test need not use any object
 		return nil
 	}
 	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {

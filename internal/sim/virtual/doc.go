@@ -1,12 +1,10 @@
-// Package virtual runs members of a cluster in virtual time: the replica, driver,
-// applier, store and machine of production on one goroutine, with a clock that moves
-// from one event to the next and disks in memory. internal/test/simulator looks for bugs of the
-// cluster with it, internal/sim/lab for bugs of the objects that people write.
+// Package virtual runs cluster members in virtual time. The production replica, driver,
+// applier, store and state machine run on one goroutine, with in-memory disks and a clock
+// that jumps from event to event. internal/test/simulator uses it to find bugs in the
+// cluster, and internal/sim/lab to find bugs in users' objects.
 //
-// Time is the clock and what is to happen by it. A Process is one run of a member,
-// from its start to its end: it does with events what internal/server/node does with
-// goroutines. A Host is what is around it: the simulator decides there how long
-// things take, what the clocks show, how messages travel, and what goes wrong.
-// Nothing in here draws a number or looks at the clock of the machine: a world
-// follows from its seed.
+// Time is the clock and event queue. A Process is one run of a member from start to exit;
+// it does with events what internal/server/node does with goroutines. A Host is its
+// environment, and controls latencies, clocks, the network and faults. The package uses no
+// random source or real clock, so a simulation is determined by its seed.
 package virtual

@@ -10,56 +10,58 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Task is something that takes time.
+// A Task is an activity whose duration the Host chooses.
 type Task uint8
 
 const (
-	Tick  Task = iota + 1 // until the next one
-	Turn                  // until the loop runs that was woken
-	Save                  // a write with its sync; it is the first of Process.Saves
-	Apply                 // until the applier runs
-	Read                  // until queries are answered
-	Dump                  // until a snapshot is written
-	Part                  // until a part of a snapshot is read for a peer
+	Tick  Task = iota + 1 // the interval until the next tick
+	Turn                  // the delay until a woken loop runs
+	Save                  // writing and syncing Process.Saves[0]
+	Apply                 // the delay until the applier runs
+	Read                  // executing queries
+	Dump                  // writing a snapshot
+	Part                  // reading a snapshot chunk for a peer
 )
 
-// Host is the machine of a process and the simulator around it. A type that embeds
-// *Process has all methods but the first group, and may have more to say in them.
+// Host is the simulated environment of a Process. A type that embeds *Process needs to
+// implement only the first group of methods, and may override the others.
 type Host interface {
-	// Clocks is what the clocks show: see replica.SetClocks.
+	// Clocks returns the current clock readings; see replica.SetClocks.
 	Clocks() (wall int64, monotonic uint64)
-	// Takes draws how long a task takes.
+	// Takes returns the duration of a task.
 	Takes(Task) time.Duration
-	// Send is replica.Send; parts of snapshots have their bytes.
+	// Send sends a peer message, like replica.Send. Snapshot chunks already contain their
+	// data.
 	Send(to raft.ID, m wire.PeerMessage) (leaves bool)
-	// Output is shown what the replica asked for before the rest of it is done.
+	// Output is called with each output of the replica, before its work and Save are
+	// queued.
 	Output(*replica.Output)
-	// Fails ends the process, or the world: it can't go on.
+	// Fails handles a fatal error by stopping the process or the simulation.
 	Fails(error)
 
-	// Effects are those of the applier. Dumped is replica.Dumped.
+	// Effects receives the applier's effects, and Dumped the result of writing a snapshot.
 	replica.Effects
 	Dumped(raft.SnapshotMeta, error)
-	// Work does some of the works that wait, and tells how many.
+	// Work executes a prefix of the pending work items and returns its length.
 	Work([]replica.Work, *replica.Done) int
-	// Wrote is told how a write ended, before the replica is: a check must not take the
-	// store's word for what is durable.
+	// Wrote receives the result of a write before the replica does, so that checks can
+	// track durability independently.
 	Wrote(*raft.Save, error)
-	// Ticked is called behind a tick of the replica, Settled behind every event.
+	// Ticked is called after each tick of the replica, and Settled after every event.
 	Ticked()
 	Settled()
 }
 
-// Config is what a Process starts from.
+// Config holds the settings for Start.
 type Config struct {
 	persist.Options
 	Identity   persist.Identity
-	Founding   raft.Configuration // without members: another node founds the cluster
+	Founding   raft.Configuration // the initial members, or empty if this node joins later
 	Durability replica.Durability
 	Machine    luafsm.Options
-	Print      func(object, text string) // of queries; that of Machine is for the log's entries
+	Print      func(object, text string) // output of queries; Machine.Print receives that of log entries
 	Replica    replica.Config
-	// Overlap has the loop go on while the disk writes: raft allows several Saves to be
-	// under way (§10.2.1).
+	// Overlap lets the loop continue while the disk is writing, since Raft allows several
+	// Saves to be in flight (§10.2.1).
 	Overlap bool
 }

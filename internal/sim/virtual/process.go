@@ -16,22 +16,22 @@ import (
 // DataDir is the data directory on each member's disk.
 const DataDir = "/data"
 
-// turnsMax ends a loop that would never end.
+// turnsMax limits the outputs handled in one turn, to detect an infinite loop.
 const turnsMax = 10_000
 
-// ErrRefused is what Host.Fails gets, wrapped, when the replica refuses a message of
-// a peer.
+// ErrRefused is passed, wrapped, to Host.Fails when the replica rejects a peer's message.
 var ErrRefused = errors.New("rejected a message")
 
-// ErrAlarm is the same for an alarm of the core: the members are all correct here.
+// ErrAlarm is passed, wrapped, to Host.Fails when the replica raises an alarm. All
+// simulated members are correct, so an alarm indicates a bug.
 var ErrAlarm = errors.New("alarm")
 
-// Process is one run of a member. What is in it goes with it.
+// Process is one run of a member. It holds the state that is lost when the member stops.
 type Process struct {
 	*replica.Driver
 	Applier  *replica.Applier
-	Saves    []raft.Save   // that the disk was given and has not reported, the oldest first
-	PausedTo time.Duration // the process stands still until then
+	Saves    []raft.Save   // writes in flight, oldest first
+	PausedTo time.Duration // the process is paused until this time
 
 	time    *Time
 	host    Host
@@ -41,15 +41,16 @@ type Process struct {
 	overlap bool
 	ended   bool
 
-	inputs   []func() // what the loop drains at once
-	ticked   bool     // a loop that is busy gets one tick for all that it missed, as from a time.Ticker
-	woken    bool     // a run of the loop is due
-	writing  bool     // the disk is at Saves[0]
+	inputs   []func() // inputs for the loop's next turn
+	ticked   bool     // a tick is pending; missed ticks coalesce, as with a time.Ticker
+	woken    bool     // a turn of the loop is scheduled
+	writing  bool     // the disk is writing Saves[0]
 	works    []replica.Work
 	applying bool
 }
 
-// Start boots a member from its disk, as internal/server/node does, or founds the cluster.
+// Start boots a member from its disk, as internal/server/node does. On the first start, it
+// bootstraps the cluster if c.Founding has members.
 func Start(t *Time, host Host, c Config) (*Process, *persist.Recovered, error) {
 	dir, err := persist.Open(DataDir, c.Options)
 	if err != nil {
@@ -84,11 +85,11 @@ func Start(t *Time, host Host, c Config) (*Process, *persist.Recovered, error) {
 	return p, rec, nil
 }
 
-// End ends the process.
+// End stops the process.
 func (p *Process) End() { p.ended = true }
 
-// Interrupt lets the writes that are under way have come any part of their way: not
-// begun, handed to the operating system, or all of it. draw gives a number below n.
+// Interrupt leaves the writes in flight in a random state: not started, flushed to the
+// operating system, or complete. draw returns a random number in [0, n).
 func (p *Process) Interrupt(draw func(n int) int) {
 	for _, s := range p.Saves {
 		var err error
@@ -108,7 +109,8 @@ func (p *Process) Interrupt(draw func(n int) int) {
 	}
 }
 
-// After makes something happen later if the process still runs then.
+// After schedules run after a delay. It is postponed while the process is paused, and
+// dropped if the process has ended.
 func (p *Process) After(delay time.Duration, run func()) {
 	p.time.After(delay, func() {
 		wait := p.PausedTo - p.time.Now
@@ -123,18 +125,18 @@ func (p *Process) After(delay time.Duration, run func()) {
 	})
 }
 
-// Input has the loop do something with the replica, in its next turn.
+// Input queues do for the loop's next turn.
 func (p *Process) Input(do func()) {
 	p.inputs = append(p.inputs, do)
 	p.wake()
 }
 
-// Receive takes a message of a peer.
+// Receive queues a message from a peer.
 func (p *Process) Receive(m wire.PeerMessage) {
 	p.Input(func() {
 		err := p.Step(m, replier{p, m.From})
 		if m.Join != nil && errors.Is(err, raft.ErrBadConfig) {
-			return // the peer was removed and does not know yet
+			return // the peer does not know yet that it was removed
 		}
 		if err != nil {
 			p.host.Fails(fmt.Errorf("%w from %v: %w", ErrRefused, m.From, err))
@@ -142,7 +144,7 @@ func (p *Process) Receive(m wire.PeerMessage) {
 	})
 }
 
-// Lose says that the connection to a peer broke.
+// Lose reports a broken connection to a peer.
 func (p *Process) Lose(id raft.ID) { p.Input(func() { p.LostPeer(id) }) }
 
 func (p *Process) tickLater() {
@@ -153,10 +155,10 @@ func (p *Process) tickLater() {
 	})
 }
 
-// busy tells whether the loop waits for the disk.
+// busy reports whether the loop is waiting for the disk.
 func (p *Process) busy() bool { return len(p.Saves) > 0 && !p.overlap }
 
-// wake makes the loop run soon, unless it waits for the disk.
+// wake schedules a turn of the loop, unless it is waiting for the disk.
 func (p *Process) wake() {
 	if !p.woken && !p.busy() {
 		p.woken = true
@@ -164,12 +166,12 @@ func (p *Process) wake() {
 	}
 }
 
-// loop is one turn of node.loop: it feeds the replica and carries out what that
-// asks for.
+// loop runs one turn of the node's event loop: it feeds inputs to the replica and executes
+// its outputs.
 func (p *Process) loop() {
 	p.woken = false
 	if p.busy() {
-		return // written wakes it
+		return // written will wake it
 	}
 	p.SetClocks(p.host.Clocks())
 	inputs, ticked := p.inputs, p.ticked
@@ -189,8 +191,8 @@ func (p *Process) loop() {
 	p.carryOut()
 }
 
-// carryOut is node.carryOut. Where that waits for the disk this comes back when
-// the write is done.
+// carryOut executes the replica's outputs, like the node's carryOut. Instead of blocking on
+// the disk, it returns and is called again when the write completes.
 func (p *Process) carryOut() {
 	for turns := 0; !p.ended && !p.busy(); turns++ {
 		if turns > turnsMax {
@@ -223,7 +225,7 @@ func (p *Process) carryOut() {
 	}
 }
 
-// write has the disk do the next write.
+// write starts the next pending write.
 func (p *Process) write() {
 	if !p.writing && len(p.Saves) > 0 {
 		p.writing = true
@@ -246,14 +248,14 @@ func (p *Process) written() {
 	}
 }
 
-// send is replica.Send. Parts of snapshots are read beside the loop.
+// send implements replica.Send. It reads snapshot chunks outside the loop.
 func (p *Process) send(to raft.ID, m wire.PeerMessage) bool {
 	if m.Raft == nil || m.Raft.Kind != raft.MsgSnapshot {
 		return p.host.Send(to, m)
 	}
 	part, chunk := *m.Raft, *m.Raft.Snapshot
 	p.After(p.host.Takes(Part), func() {
-		if p.store.Fill(&chunk) == nil { // else a newer one has taken its place, or the disk fails
+		if p.store.Fill(&chunk) == nil { // fails if the snapshot was pruned, or on a disk error
 			part.Snapshot = &chunk
 			p.host.Send(to, wire.PeerMessage{Raft: &part})
 		}
@@ -261,7 +263,7 @@ func (p *Process) send(to raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// replier sends the answer to a forwarded request back to the member it came from.
+// replier sends the response to a forwarded request back to the forwarding member.
 type replier struct {
 	p  *Process
 	to raft.ID
@@ -271,12 +273,12 @@ func (r replier) Reply(id uint64, result []byte) {
 	r.p.host.Send(r.to, wire.PeerMessage{ForwardReply: &wire.ForwardReply{ID: id, Result: result}})
 }
 
-// Reader is a replica.Replier that makes its answer to a query itself.
+// Reader is a replica.Replier that executes its own query.
 type Reader interface {
 	Read(q *luafsm.Querier, v *luafsm.Version)
 }
 
-// applyLater makes the applier, a goroutine of its own in a node, go on.
+// applyLater schedules the applier, which in a real node is a separate goroutine.
 func (p *Process) applyLater() {
 	if !p.applying && len(p.works) > 0 {
 		p.applying = true
@@ -284,7 +286,7 @@ func (p *Process) applyLater() {
 	}
 }
 
-// apply does works that wait, and reports.
+// apply executes pending work and reports the results to the replica.
 func (p *Process) apply() {
 	p.applying = false
 	var done replica.Done
@@ -298,7 +300,7 @@ func (p *Process) apply() {
 	p.applyLater()
 }
 
-// Work does all works.
+// Work executes all work items.
 func (p *Process) Work(works []replica.Work, done *replica.Done) int {
 	for i := range works {
 		p.Applier.Do(&works[i], done)
@@ -341,12 +343,12 @@ func (p *Process) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return p.store.Install(meta)
 }
 
-// Changed, Replaced and Users implement replica.Effects: nobody watches or logs in.
+// Changed, Replaced and Users implement replica.Effects and do nothing.
 func (p *Process) Changed([]luafsm.Change) {}
 func (p *Process) Replaced(raft.Index)     {}
 func (p *Process) Users(access.Users)      {}
 
-// Wrote, Ticked and Settled have nothing to add.
+// Wrote, Ticked and Settled implement Host and do nothing.
 func (p *Process) Wrote(*raft.Save, error) {}
 func (p *Process) Ticked()                 {}
 func (p *Process) Settled()                {}

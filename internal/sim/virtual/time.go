@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Time stands still but for Step.
+// Time is a virtual clock with an event queue. It advances only in Step and StepBy.
 type Time struct {
-	Now    time.Duration // since the beginning
-	Count  int           // events that have happened
+	Now    time.Duration // time since the start
+	Count  int           // number of events run
 	seq    uint64
 	events queue
 }
 
-// Event is something that is to happen.
+// An Event is a scheduled function call.
 type Event struct {
 	at  time.Duration
-	seq uint64 // equal times keep the order in which they were made
-	run func() // nil once it was stopped
+	seq uint64 // orders simultaneous events by creation
+	run func() // nil after Stop
 }
 
-// Stop keeps an event from happening.
+// Stop cancels the event.
 func (e *Event) Stop() { e.run = nil }
 
-// After makes something happen later.
+// After schedules run after a delay.
 func (t *Time) After(delay time.Duration, run func()) *Event {
 	t.seq++
 	e := &Event{t.Now + max(delay, 0), t.seq, run}
@@ -31,8 +31,7 @@ func (t *Time) After(delay time.Duration, run func()) *Event {
 	return e
 }
 
-// Step lets the next event happen, however far away it is. It is false when there
-// is none.
+// Step advances the clock to the next event and runs it. It returns false if there is none.
 func (t *Time) Step() bool {
 	for len(t.events) > 0 {
 		e := heap.Pop(&t.events).(*Event)
@@ -46,8 +45,8 @@ func (t *Time) Step() bool {
 	return false
 }
 
-// StepBy is Step up to a time: if nothing happens by then it is false, and the clock
-// shows that time.
+// StepBy is like Step, but if no event is due by end, it advances the clock to end and
+// returns false.
 func (t *Time) StepBy(end time.Duration) bool {
 	for len(t.events) > 0 && t.events[0].run == nil {
 		heap.Pop(&t.events)

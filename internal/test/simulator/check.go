@@ -2,7 +2,7 @@ package main
 
 import "fmt"
 
-// check is what a failure broke, for the table of planted bugs.
+// check names the property that a failure violates. The mutant table prints it.
 type check string
 
 const (
@@ -39,7 +39,7 @@ const (
 	noAlarm          check = "no alarm"
 )
 
-// failure is a broken guarantee; it ends the world.
+// failure is a violated property. It stops the simulation.
 type failure struct {
 	check check
 	err   error

@@ -16,7 +16,7 @@ import (
 //go:embed ledger.lua
 var ledgerSource string
 
-// opKind is what a client asks for.
+// opKind is the type of a client request.
 type opKind uint8
 
 const (
@@ -25,16 +25,16 @@ const (
 	opCounter                    // counter:get()
 	opLedger                     // ledger:get()
 	opCount                      // ledger:count(id of an earlier call)
-	opDeploy                     // counter.lua and ledger.lua
-	opSnapshot                   // take one now
-	opTransfer                   // hand leadership to another member
+	opDeploy                     // deploy counter.lua and ledger.lua
+	opSnapshot                   // take a snapshot
+	opTransfer                   // transfer leadership
 	opMember                     // change the configuration
 	opOpen                       // open a session
-	opLater                      // ledger:later(id, seconds): ledger:ring(id), once, then
+	opLater                      // ledger:later(id, seconds), which sets a timer to call ledger:ring(id) once
 	opRevision                   // ledger:revision()
-	opRings                      // ledger:rings(), when no timer waits any more
-	opSetting                    // session_ttl or sessions
-	opUser                       // change what a user may call, or remove the user
+	opRings                      // ledger:rings(), read once all timers have fired
+	opSetting                    // change a setting
+	opUser                       // change a user's permission, or remove the user
 )
 
 func (k opKind) String() string {
@@ -47,46 +47,45 @@ func (k opKind) reads() bool {
 	return k == opCounter || k == opLedger || k == opCount || k == opRevision || k == opRings
 }
 
-// outcome is what a client knows of its request.
+// outcome is the result of a request as its client sees it.
 type outcome uint8
 
 const (
 	waiting outcome = iota
 	happened
-	never   // the answer, or a refused connection, says that nothing happened
-	unknown // no answer, or one that says so
+	never   // the response, or a refused connection, shows that it had no effect
+	unknown // there was no response, or the response left the outcome open
 )
 
-// op is one request. A call of a session that got no answer is asked again, by
-// an op of its own.
+// op is one attempt of a request. Each retry of a call in a session is a separate op.
 type op struct {
 	id      uint64
 	kind    opKind
 	stale   bool
-	mode    wire.Mode // of a read that is not stale
-	about   *op       // opCount: whose id is looked up
+	mode    wire.Mode // the read mode, unless stale is set
+	about   *op       // opCount: the op whose id is looked up
 	to      *member
 	life    int
-	took    bool // the member was given it
-	answers int  // by the member
+	took    bool // the member received it
+	answers int  // number of responses from the member
 	outcome outcome
-	floor   raft.Index // the highest index that anybody had been told of when it began
+	floor   raft.Index // highest index that any client had seen when it began
 	by      *client
 
-	began, ended time.Duration // of a first try: when it was asked for, and when it was first answered
-	known        bool          // of a first try: what it returned, in value
+	began, ended time.Duration // first attempt only: when the call began, and when it first got a result
+	known        bool          // first attempt only: value holds the call's result
 	value        int64
 	revision     int64    // opDeploy
 	setting      *setting // opSetting
-	user, right  string   // opUser; no right: the user is removed
-	padding      int      // opAdd: bytes of a second argument, which is ignored
+	user, right  string   // opUser; an empty right removes the user
+	padding      int      // opAdd: size of an extra, ignored argument
 	payload      []byte   // opTransfer, opMember
 
 	session, serial, acked uint64
-	first                  *op  // of a further try: the first one
-	tries                  int  // of a first one
-	settled                bool // of a first one: it happened, did not, or was given up
-	denied                 bool // of a first one: that is its result in the session
+	first                  *op  // for a retry, the first attempt
+	tries                  int  // first attempt only: number of attempts
+	settled                bool // first attempt only: the outcome is known, or the client gave up
+	denied                 bool // first attempt only: the session has stored a permission error as its result
 }
 
 func (o *op) String() string {
@@ -96,7 +95,7 @@ func (o *op) String() string {
 	return fmt.Sprintf("#%d %v", o.id, o.kind)
 }
 
-// call is the first try.
+// call returns the first attempt of o.
 func (o *op) call() *op {
 	if o.first != nil {
 		return o.first
@@ -104,10 +103,10 @@ func (o *op) call() *op {
 	return o
 }
 
-// laterMax is how long a timer waits at most, in 100 ms.
+// laterMax is the maximum timer delay, in units of 100 ms.
 const laterMax = 15
 
-// newDeploy deploys ledger.lua with a change: it knows its revision.
+// newDeploy returns an op that deploys a new revision of ledger.lua.
 func (w *world) newDeploy() *op {
 	w.revision++
 	return &op{kind: opDeploy, revision: w.revision}
@@ -117,22 +116,21 @@ func ledgerOf(revision int64) string {
 	return strings.Replace(ledgerSource, "return 0 -- revision", fmt.Sprintf("return %d", revision), 1)
 }
 
-// triesMax is after how many tries a client gives a call up.
+// triesMax is the number of attempts after which a client gives up on a call.
 const triesMax = 30
 
-// client asks a few things at once, waits for the answers, thinks, and asks
-// again.
+// client repeatedly sends a few concurrent requests, waits for the responses and pauses.
 type client struct {
 	w        *world
 	open     int
-	user     string // it is logged in as; empty: a member
-	once     bool   // it asks nothing of its own accord
-	sessions bool   // it wants one
-	session  uint64 // 0: none
-	calls    []*op  // of the session, by serial-1
+	user     string // the logged-in user, or empty for a cluster member's permissions
+	once     bool   // sends only the requests passed to ask
+	sessions bool   // uses sessions
+	session  uint64 // 0 if none is open
+	calls    []*op  // the session's calls, indexed by sequence number minus 1
 }
 
-// acked is how far the calls of the session are settled.
+// acked returns the sequence number up to which all calls in the session are settled.
 func (c *client) acked() (n uint64) {
 	for int(n) < len(c.calls) && c.calls[n].settled {
 		n++
@@ -151,7 +149,7 @@ func (w *world) makeClients() {
 	}
 }
 
-// next asks again, if the world has not come to its end.
+// next sends the next group of requests, unless the fault phase has ended.
 func (c *client) next() {
 	w := c.w
 	if !w.faults {
@@ -207,7 +205,7 @@ func (c *client) draw() *op {
 	return &op{kind: opCount, about: w.history.anyAdd(), stale: w.rng.IntN(4) == 0}
 }
 
-// request is what goes to the member.
+// request returns the wire request for o.
 func (o *op) request(timeoutMs uint32) wire.Request {
 	req := wire.Request{ID: o.id, Login: loginOf(o.by.user), Op: wire.OpPropose, Mode: o.mode, TimeoutMs: timeoutMs, Payload: o.payload}
 	if o.stale {
@@ -215,7 +213,7 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 	}
 	object, method, _ := strings.Cut(o.kind.String(), ":")
 	switch {
-	case o.kind.writes(): // the serial says in the log whose call it is; session 0 is none
+	case o.kind.writes(): // outside a session, the sequence number identifies the op in the log
 		req.Payload = command.AppendCall(nil, 0, o.id, object, method, o.args())
 		if o.session != 0 {
 			req.Payload = command.AppendIn(nil, req.Payload, o.session, o.serial, o.acked)
@@ -246,7 +244,7 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 	return req
 }
 
-// args of a method are a number or nothing.
+// args returns the encoded arguments of the method call.
 func (o *op) args() []byte {
 	var n uint64
 	switch o.kind {
@@ -267,8 +265,8 @@ func (o *op) args() []byte {
 	return codec.AppendUint(codec.AppendArrayLen(nil, 1), n)
 }
 
-// enter gives an op its place in the client's session. A further try stays in
-// the session of the first.
+// enter assigns a write its session and sequence number. A retry keeps those of the first
+// attempt.
 func (c *client) enter(o *op) {
 	if o.first == nil {
 		if c.session == 0 || !o.kind.writes() {
@@ -283,22 +281,21 @@ func (c *client) enter(o *op) {
 	}
 }
 
-// leave ends a session for the client, which was told that it has expired: what is
-// still unknown of its calls stays so.
+// leave abandons an expired session. Its unsettled calls keep an unknown outcome.
 func (c *client) leave(session uint64) {
 	if c.session == session {
 		c.session, c.calls = 0, nil
 	}
 }
 
-// again asks for the outcome of a call that is still unknown. It tells whether
-// it will.
+// again schedules a retry of a call whose outcome is still unknown, and reports whether it
+// did.
 func (c *client) again(o *op, f outcome) bool {
 	first := o.call()
 	if o.session == 0 || first.settled {
 		return false
 	}
-	// One whose user was removed is refused for ever: that must not go on at the world's end.
+	// Calls by a removed user are rejected forever, so stop retrying after the fault phase.
 	pointless := !c.w.faults && o.answers > 0
 	if f == happened || f == never || pointless || first.tries >= triesMax || o.session != c.session {
 		first.settled = true
@@ -307,7 +304,7 @@ func (c *client) again(o *op, f outcome) bool {
 	w := c.w
 	w.After(w.between(10*time.Millisecond, 300*time.Millisecond), func() {
 		c.open--
-		if first.settled { // by a late answer
+		if first.settled { // a late response settled it
 			c.idle()
 			return
 		}
@@ -316,7 +313,7 @@ func (c *client) again(o *op, f outcome) bool {
 	return true
 }
 
-// idle goes on when nothing is open.
+// idle schedules the next requests once none are outstanding.
 func (c *client) idle() {
 	if w := c.w; c.open == 0 && !c.once {
 		w.After(w.between(0, 100*time.Millisecond), c.next)
@@ -349,7 +346,7 @@ func (c *client) ask(o *op, to *member) {
 	w.After(time.Duration(timeout)*time.Millisecond+w.between(time.Second, 2*time.Second), func() { c.end(o, unknown) })
 }
 
-// Reply implements replica.Replier: the answer sets out for the client.
+// Reply implements replica.Replier by sending the response to the client.
 func (o *op) Reply(id uint64, result []byte) {
 	w := o.by.w
 	if id != o.id {
@@ -367,7 +364,7 @@ func (o *op) Reply(id uint64, result []byte) {
 	w.After(w.between(50*time.Microsecond, 2*time.Millisecond), func() { o.by.answered(o, answer) })
 }
 
-// answered takes an answer, perhaps one that comes after the client gave up.
+// answered handles a response, which may arrive after the client has given up.
 func (c *client) answered(o *op, answer []byte) {
 	w := c.w
 	d := codec.NewDecoder(answer)
@@ -390,12 +387,12 @@ func (c *client) answered(o *op, answer []byte) {
 	c.end(o, f)
 }
 
-// end closes a request for its client; the first word counts.
+// end records the outcome of a request. The first definite outcome is final.
 func (c *client) end(o *op, f outcome) {
 	w := c.w
 	if o.outcome == waiting || o.outcome == unknown {
 		if f == never && o.session != 0 && (o.call().tries > 1 || o.outcome == unknown) {
-			f = unknown // this try did nothing, another one has or may
+			f = unknown // this attempt had no effect, but another may have
 		}
 		was := o.outcome
 		o.outcome = f
@@ -413,7 +410,7 @@ func (c *client) end(o *op, f outcome) {
 	}
 }
 
-// clientsLose tells clients that their connection to a member broke.
+// clientsLose notifies clients that their connection to m has broken.
 func (w *world) clientsLose(m *member) {
 	for _, o := range w.history.ops {
 		if o.to == m && o.outcome == waiting && o.took {

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// mayBreak tells whether a member can be lost for good: a majority of the voters
-// stays intact, and it is the only one.
+// mayBreak reports whether m can safely be lost permanently: a majority of voters would
+// remain, and no other member is at risk.
 func (w *world) mayBreak(m *member) bool {
 	l := w.leader()
 	if w.atRisk != nil || l == nil || len(w.members) < 2 || m.broken || m.flipped {
@@ -26,7 +26,7 @@ func (w *world) mayBreak(m *member) bool {
 	return !in || c.Role != raft.Voter || len(now.Voters()) >= 3
 }
 
-// damage breaks a member: a bit flips in what it stored, or its disk is lost.
+// damage corrupts a random member's storage by flipping a bit or losing the whole disk.
 func (w *world) damage() {
 	m := w.anyMember()
 	if !w.mayBreak(m) {
@@ -44,8 +44,8 @@ func (w *world) damage() {
 	}
 }
 
-// flipSnapshot inverts a bit of the newest snapshot while the member may be
-// sending it. The receiver must notice, and so must the member at its next start.
+// flipSnapshot flips a bit in the newest snapshot while the member may be sending it. The
+// receiver must detect the corruption, and so must the member at its next start.
 func (m *member) flipSnapshot() {
 	w := m.w
 	names, err := m.disk.List(virtual.DataDir)
@@ -62,7 +62,8 @@ func (m *member) flipSnapshot() {
 	w.After(w.between(time.Second/2, 3*time.Second), m.kill)
 }
 
-// flip inverts a bit of a file and returns which.
+// flip flips a random bit of a file and returns its offset, or -1 if the file is empty or
+// missing.
 func (m *member) flip(path string) int64 {
 	b, err := m.disk.ReadFile(path)
 	if err != nil || len(b) == 0 {
@@ -81,10 +82,9 @@ func (m *member) flipWithin(path string, from, to int64) int64 {
 	return bit
 }
 
-// flipBit inverts a bit of what a member that is down has stored, and looks what
-// becomes of it. It must be noticed, or be in a place that holds nothing. Often it
-// is in the last record, which could pass for a torn write and may be all that an
-// acknowledged call has in a majority.
+// flipBit flips a bit on the disk of a stopped member and checks that loading either
+// detects it or is unaffected. It favours the last record, where corruption could be
+// mistaken for a torn write and drop an acknowledged call from its majority.
 func (m *member) flipBit() {
 	w := m.w
 	names, err := m.disk.List(virtual.DataDir)
@@ -93,7 +93,7 @@ func (m *member) flipBit() {
 	}
 	was, err := m.look()
 	if err != nil {
-		return // its disk is not good as it is: half founded
+		return // the directory is already unusable, after an interrupted first start
 	}
 	file, from, to := m.lastRecord()
 	last := file != "" && w.chance(0.3)
@@ -127,14 +127,14 @@ func (m *member) flipBit() {
 	}
 }
 
-// lastRecord is where the last whole record of the log is; file is empty if there
-// is none behind a segment's first.
+// lastRecord returns the location of the log's last complete record. file is empty if that
+// is the first record of its segment.
 func (m *member) lastRecord() (file string, from, to int64) {
 	c, err := persist.Inspect(virtual.DataDir, persist.InspectOptions{FS: m.disk.Clone()})
 	if err != nil {
 		return "", 0, 0
 	}
-	const firstRecord = 64 // docs/FORMATS.md
+	const firstRecord = 64 // see docs/FORMATS.md
 	err = c.Records(func(r *persist.Record) error {
 		file, from, to = r.Segment, r.Offset, r.Offset+r.Bytes
 		return nil
@@ -145,7 +145,7 @@ func (m *member) lastRecord() (file string, from, to int64) {
 	return file, from, to
 }
 
-// look reads a copy of the disk.
+// look loads a copy of the member's data directory.
 func (m *member) look() (*persist.Recovered, error) {
 	dir, err := persist.Open(virtual.DataDir, persist.Options{FS: m.disk.Clone(), Sync: true, SegmentBytes: m.w.profile.Segment})
 	if err != nil {
@@ -165,14 +165,13 @@ func logEnd(r *persist.Recovered) raft.Index {
 	return 0
 }
 
-// sameLog tells whether two readings come to the same. They may begin behind
-// different snapshots, as a damaged one is passed over.
+// sameLog reports whether two loads recovered the same log. They may start from different
+// snapshots, because Load skips a corrupt one.
 func sameLog(a, b *persist.Recovered) bool {
 	return a.HardState.Term == b.HardState.Term && a.HardState.Vote == b.HardState.Vote && logEnd(a) == logEnd(b) && prefixOf(b, a)
 }
 
-// prefixOf tells whether the entries of a are among those of b, or behind b's
-// snapshot.
+// prefixOf reports whether every entry of a is in b or covered by b's snapshot.
 func prefixOf(a, b *persist.Recovered) bool {
 	for _, e := range a.Entries {
 		if b.Snapshot != nil && e.Index <= b.Snapshot.Index {
@@ -187,7 +186,7 @@ func prefixOf(a, b *persist.Recovered) bool {
 	return true
 }
 
-// fillDisk leaves a disk little space for a while.
+// fillDisk temporarily leaves a random disk almost full.
 func (w *world) fillDisk() {
 	m := w.anyMember()
 	space := w.rng.Int64N(6000)
@@ -200,8 +199,8 @@ func (w *world) fillDisk() {
 	})
 }
 
-// maybeCutTransfer cuts the transfer of a snapshot in its middle: the connection
-// breaks, or the receiver goes down.
+// maybeCutTransfer may interrupt a snapshot transfer by cutting the link or crashing the
+// receiver.
 func (m *member) maybeCutTransfer(id raft.ID, c *raft.SnapshotChunk) {
 	w := m.w
 	to := w.machines[id]

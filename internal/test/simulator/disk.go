@@ -7,36 +7,35 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// errPower is what a disk answers after the power has gone. Nobody sees it: the
+// errPower is returned by a disk after a power failure. It is never handled, because the
 // member is down by the end of the event.
 var errPower = errors.New("power failure")
 
-// errDisk is what a faulty disk answers.
+// errDisk is the error injected by a faulty disk.
 var errDisk = errors.New("input/output error")
 
-// disk is a member's file system. It can lose its power between any two
-// operations, also in the middle of a write, and MemFS.Crash then decides what
-// is left of what was not synced.
+// disk is a member's file system. It can lose power between any two operations or during a
+// write; MemFS.Crash then determines which unsynced data survives.
 type disk struct {
 	*persist.MemFS
-	left int  // changing operations until the power goes, if armed
-	arm  bool // left counts
-	dead bool // the power has gone
+	left int  // mutating operations left before the power fails
+	arm  bool // the countdown in left is running
+	dead bool // the power has failed
 
 	other persist.Fault
-	ops   int // that other has seen
+	ops   int // number of operations passed to other
 }
 
-// powerGoesAfter lets the power go at the nth changing operation from now.
+// powerGoesAfter schedules a power failure after n more mutating operations.
 func (d *disk) powerGoesAfter(n int) { d.arm, d.left = true, n }
 
-// powerBack readies the disk for another start.
+// powerBack restores power for the next start.
 func (d *disk) powerBack() {
 	d.arm, d.left, d.dead = false, 0, false
 	d.MemFS.SetFault(d.fault)
 }
 
-// SetFault is MemFS.SetFault beside the power.
+// SetFault is like MemFS.SetFault, but keeps power failures working.
 func (d *disk) SetFault(f persist.Fault) { d.other, d.ops = f, 0 }
 
 func (d *disk) fault(_ int, op persist.Op, path string) (keep int, err error) {
@@ -44,7 +43,7 @@ func (d *disk) fault(_ int, op persist.Op, path string) (keep int, err error) {
 	if d.arm && changes && !d.dead {
 		if d.left--; d.left < 0 {
 			d.dead = true
-			return math.MaxInt, errPower // written, for MemFS.Crash to say what is left of it
+			return math.MaxInt, errPower // store the whole write; MemFS.Crash decides how much survives
 		}
 	}
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// membersMax bounds the machines in service at the same time.
+// membersMax is the maximum number of hosts in service at once.
 const membersMax = 7
 
 func (w *world) makeMembers() {
@@ -26,8 +26,7 @@ func (w *world) makeMembers() {
 	}
 }
 
-// addMachine puts a machine into service, with an empty disk and an id that
-// nobody had before.
+// addMachine adds a host with an empty disk and a new ID.
 func (w *world) addMachine(role raft.Role, founder bool) *member {
 	id := raft.ID(len(w.machines) + 1)
 	name := fmt.Sprintf("n%d", id)
@@ -45,8 +44,7 @@ func (w *world) addMachine(role raft.Role, founder bool) *member {
 	return m
 }
 
-// retire switches a machine off for good. While there are faults another one may
-// take its place: a replaced machine.
+// retire shuts a host down permanently. During the fault phase, a new host may replace it.
 func (m *member) retire() {
 	w := m.w
 	w.log("%v is switched off for good", m)
@@ -76,7 +74,7 @@ func (m *member) retire() {
 	})
 }
 
-// breaks takes a machine out of service: its disk is damaged or lost.
+// breaks takes a host out of service because its disk is corrupt or lost.
 func (m *member) breaks(why string) {
 	w := m.w
 	w.log("%v is broken: %s", m, why)
@@ -88,13 +86,12 @@ func (m *member) breaks(why string) {
 	}
 }
 
-// forget ends a process that had only memory. What starts in its place has its name
-// and nothing else: another id, an empty log and no vote. The old id counts until
-// an operator removes it.
+// forget stops a memory-only member. Its successor has the same name but a new ID, an empty
+// log and no vote. The old ID stays in the configuration until it is removed.
 func (m *member) forget(how string) {
 	w := m.w
 	w.stats.Forgot++
-	if !w.profile.durability().Forgets() { // a planted bug
+	if !w.profile.durability().Forgets() { // only with a mutant
 		w.log("%v forgets everything: %s", m, how)
 		m.disk = &disk{MemFS: persist.NewMemFS()}
 		m.down()
@@ -113,8 +110,8 @@ func (m *member) forget(how string) {
 	})
 }
 
-// settled tells whether every voter is there and has the committed configuration
-// in force: then any one of them may be lost for good.
+// settled reports whether any one voter can safely be lost: there are at least three, and
+// all are up and using the committed configuration.
 func (w *world) settled() bool {
 	config := w.history.config()
 	for _, c := range config.Members {
@@ -128,8 +125,8 @@ func (w *world) settled() bool {
 	return !config.Joint() && len(config.Voters()) >= 3
 }
 
-// operate is what an operator does again and again: switch off removed members,
-// remove broken ones, promote learners.
+// operate performs an operator's routine tasks: it shuts down removed members, removes
+// broken ones and promotes learners.
 func (w *world) operate() {
 	config := w.history.config()
 	for _, m := range slices.Clone(w.members) {
@@ -139,7 +136,7 @@ func (w *world) operate() {
 			continue // its vote still counts (§4.3)
 		}
 		if (removed || m.broken && !in) && (!w.faults || m.broken || w.rng.IntN(2) == 0) {
-			m.retire() // a removed one that runs on meanwhile must disturb nobody
+			m.retire() // until then, the removed member must not disrupt the cluster
 		}
 	}
 	l := w.leader()
@@ -160,7 +157,7 @@ func (w *world) operate() {
 	switch {
 	case len(change.Remove)+len(change.Promote) == 0:
 	case len(change.Remove)+len(change.Promote) > 1 && w.rng.IntN(2) == 0:
-		w.changeMembers(l, change.Promote, change.Remove) // the configuration is joint
+		w.changeMembers(l, change.Promote, change.Remove) // requires a joint configuration
 	case len(change.Remove) > 0:
 		w.changeMembers(w.anyMember(), nil, change.Remove[:1])
 	default:
@@ -169,13 +166,12 @@ func (w *world) operate() {
 	}
 }
 
-// changeMembers asks a member for a change, as syncsh member does.
+// changeMembers requests a membership change, as "syncsh member" does.
 func (w *world) changeMembers(to *member, promote, remove []raft.ID) {
 	w.clients[0].ask(&op{kind: opMember, payload: wire.AppendMemberChange(nil, promote, remove)}, to)
 }
 
-// remove takes a member out that could stay: often the leader, or one that is
-// down.
+// remove removes a random member, favouring the leader. The member may be down.
 func (w *world) remove() {
 	l := w.leader()
 	if l == nil {
@@ -195,7 +191,7 @@ func (w *world) remove() {
 		w.stats.RemovedDead++
 	}
 	w.log("operator: remove %v", m.ID)
-	for _, c := range config.Members { // a new one for an old one, in one step
+	for _, c := range config.Members { // prefer to replace it with a learner in one step
 		if x := w.machines[c.ID]; c.Role == raft.Learner && x.up && w.rng.IntN(4) != 0 {
 			w.changeMembers(l, []raft.ID{c.ID}, []raft.ID{m.ID})
 			return

@@ -12,38 +12,38 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// history is what is known to be true of a world: what was applied, by whom
-// first, what the state must be at every index, and what clients were told.
+// history is the reference model of a run: the applied entries and who applied each first,
+// the expected state at every index, and the responses that clients received.
 //
-// Linearizability needs no search here, as every answer names its log index:
-// the order of the indexes is the order of the calls. What is left to check is
-// that each answer has the value of its index, and that no request has an index
-// below one that anybody was told of before it began.
+// Checking linearizability needs no search, because every response includes its log index
+// and the indexes order the calls. It suffices to check that each response has the value
+// expected at its index, and that this index is not below any that a client had seen before
+// the request began.
 type history struct {
-	version   int    // of the machine, once the log has raised it
-	deadAfter int64  // the setting; 0: the default
-	seed      uint64 // of the batch that the model is at
+	version   int    // the machine version, once the log has raised it
+	deadAfter int64  // the dead_after setting; 0 means the default
+	seed      uint64 // seed of the current batch
 
 	w          *world
-	deployed   bool       // a client knows that the scripts are there
-	deployedAt raft.Index // the first time
+	deployed   bool       // a client has seen a deploy succeed
+	deployedAt raft.Index // index of the first deploy
 
 	logs    logs
 	entries map[raft.Index]appliedEntry // by last index
-	configs []configAt                  // committed ones, by index
+	configs []configAt                  // committed configurations, in log order
 	states  []modelState                // by index
-	clock   int64                       // of the last entry
-	effects map[uint64]raft.Index       // index of each call, by op
+	clock   int64                       // log clock of the last entry
+	effects map[uint64]raft.Index       // log index of each call, by op id
 
 	sessions sessions
-	calls    map[[2]uint64]*op   // by session and serial
-	refused  map[raft.Index]bool // calls of sessions that had ended
-	users    map[string]string   // right of each behind the last index
-	denied   map[raft.Index]bool // commands of users who had not the right
+	calls    map[[2]uint64]*op   // by session and sequence number
+	refused  map[raft.Index]bool // indexes of calls in expired sessions
+	users    map[string]string   // each user's current permission
+	denied   map[raft.Index]bool // indexes of commands that lacked permission
 
 	ops             []*op // by id-1
 	adds            []*op
-	highestAnswered raft.Index // the highest index in any answer
+	highestAnswered raft.Index // the highest index in any response
 	answeredAt      []answerTime
 }
 
@@ -54,13 +54,13 @@ type appliedEntry struct {
 	by     *member
 }
 
-// answerTime is when an answer had a higher index than any before.
+// answerTime records when the highest index in any response increased.
 type answerTime struct {
 	at    time.Duration
 	index raft.Index
 }
 
-// answeredBy is the highest index in any answer until then.
+// answeredBy returns the highest index in any response up to the given time.
 func (h *history) answeredBy(at time.Duration) raft.Index {
 	for i := len(h.answeredAt) - 1; i >= 0; i-- {
 		if h.answeredAt[i].at <= at {
@@ -70,14 +70,14 @@ func (h *history) answeredBy(at time.Duration) raft.Index {
 	return 0
 }
 
-// modelState is what the objects hold behind an index.
+// modelState is the expected state of the objects after an index.
 type modelState struct {
 	counter, ledger int64
-	revision        int64 // of ledger.lua
-	later           int64 // ledger:later that took effect
+	revision        int64 // revision of ledger.lua
+	later           int64 // number of ledger:later calls applied
 }
 
-// configAt is a configuration that was committed.
+// configAt is a committed configuration and its index.
 type configAt struct {
 	index  raft.Index
 	config raft.Configuration
@@ -91,10 +91,10 @@ func (h *history) init(w *world) {
 	h.sessions.init()
 }
 
-// top is the last index that anybody has applied.
+// top returns the highest index that any member has applied.
 func (h *history) top() raft.Index { return raft.Index(len(h.states) - 1) }
 
-// begin gives a request its id.
+// begin registers a request and assigns its id.
 func (h *history) begin(o *op) {
 	h.ops = append(h.ops, o)
 	o.id, o.floor, o.began = uint64(len(h.ops)), h.highestAnswered, h.w.Now
@@ -106,7 +106,7 @@ func (h *history) begin(o *op) {
 	}
 }
 
-// anyAdd draws an earlier ledger:add, or makes one up.
+// anyAdd returns a random earlier ledger:add, or a dummy op if there is none.
 func (h *history) anyAdd() *op {
 	if len(h.adds) == 0 {
 		return &op{id: math.MaxUint32}
@@ -114,7 +114,7 @@ func (h *history) anyAdd() *op {
 	return h.adds[h.w.rng.IntN(len(h.adds))]
 }
 
-// applied takes note that a member applied an entry, and of its state after it.
+// applied records that a member has applied an entry, and checks the resulting state.
 func (h *history) applied(m *member, e raft.Entry, s replica.Applied) {
 	if s.Index != e.Index {
 		h.w.fail(prefixAgrees, "%v is at index %d after the entry %d", m, s.Index, e.Index)
@@ -138,24 +138,25 @@ func (h *history) applied(m *member, e raft.Entry, s replica.Applied) {
 	}
 }
 
-// stamp is the clock of a batch that a leader made.
+// stamp is the log clock that a leader assigned to a batch.
 type stamp struct {
 	term  raft.Term
 	clock int64
-	mono  uint64 // what the leader's monotonic clock showed
+	mono  uint64 // the leader's monotonic clock at that time
 
-	settled bool // the log clock will not jump any more in this term
+	settled bool // the log clock will not jump again in this term
 }
 
-// after is how far the log clock must and may be by now, while the same leader leads: its
-// wall clock makes it run a twentieth slower or faster.
+// after returns the range in which the log clock must be now, if m has remained leader. The
+// log clock may run up to 5% fast or slow to track the leader's wall clock.
 func (s stamp) after(m *member) (least, most int64) {
 	passed := int64(m.mono - s.mono)
 	return s.clock + passed - passed/20 - 1, s.clock + passed + passed/20 + 1
 }
 
-// stamps looks at the clocks that a leader gives to its batches: whatever its wall clock
-// does they go on as time does. It may have to apply later ones of the leader before it.
+// stamps checks that the clocks in a leader's batches advance with elapsed time, whatever
+// its wall clock does. They may also jump to a later clock applied from the previous
+// leader.
 func (h *history) stamps(m *member, s *raft.Save) {
 	for _, e := range s.Entries {
 		if e.Kind != raft.EntryBatch || e.Term != m.Term() || m.State() != raft.Leader {
@@ -176,7 +177,7 @@ func (h *history) stamps(m *member, s *raft.Save) {
 	}
 }
 
-// extend runs the model over an entry that nobody has applied before.
+// extend advances the model by an entry that no member has applied before.
 func (h *history) extend(e raft.Entry) {
 	if e.Kind == raft.EntryConfig {
 		c, err := raft.DecodeConfiguration(e.Data)
@@ -195,7 +196,7 @@ func (h *history) extend(e raft.Entry) {
 		h.w.fail(prefixAgrees, "entry %d has a batch of %d commands for %d indexes: %v", e.Index, head.Count, e.Span, err)
 	}
 	h.seed = head.Seed
-	h.sessions.tick(h.clock / 1000) // for good: the log clock never moves back
+	h.sessions.tick(h.clock / 1000) // expiry is final, since the log clock never goes back
 	for range head.Count {
 		payload, err := d.Bytes()
 		if err != nil {
@@ -236,7 +237,7 @@ func (h *history) extend(e raft.Entry) {
 			h.deadAfter = o.setting.value
 		case c.Kind == command.Setting:
 			h.sessions.set(o.setting)
-			h.sessions.tick(h.clock / 1000) // the calls behind it in the entry find them ended
+			h.sessions.tick(h.clock / 1000) // a lower TTL already affects later calls in this entry
 		case c.Kind == command.SetUser:
 			h.setUser(o)
 		default:
@@ -247,8 +248,8 @@ func (h *history) extend(e raft.Entry) {
 	}
 }
 
-// caller is whose command takes effect at the next index, nil if it is none of a
-// client's, or inSession says so.
+// caller returns the op whose command takes effect at the next index. It returns nil if no
+// op corresponds to the command, or if inSession returns nil.
 func (h *history) caller(user string, c command.Head) *op {
 	switch {
 	case c.Kind == command.Open:
@@ -266,7 +267,7 @@ func (h *history) caller(user string, c command.Head) *op {
 	return h.inSession(c)
 }
 
-// happens says that a request took effect at the top.
+// happens records that a request took effect at the latest index.
 func (h *history) happens(o *op) {
 	if at, twice := h.effects[o.id]; twice {
 		h.w.fail(exactlyOnce, "%v took effect at index %d and again at %d", o, at, h.top())
@@ -278,14 +279,14 @@ func (h *history) happens(o *op) {
 	h.w.stats.Effects++
 }
 
-// dumped checks the configuration of a snapshot that a member made.
+// dumped checks the configuration in a member's snapshot.
 func (h *history) dumped(m *member, meta raft.SnapshotMeta) {
 	if have, must := meta.Config.String(), h.configOf(meta.Index).String(); have != must {
 		h.w.fail(snapshotWhole, "%v has a snapshot at %d with the configuration {%s}, it was {%s}", m, meta.Index, have, must)
 	}
 }
 
-// restored checks a machine that comes from a snapshot.
+// restored checks a state machine restored from a snapshot.
 func (h *history) restored(m *member, machine replica.Applied, meta raft.SnapshotMeta) {
 	want, ok := h.entries[machine.Index]
 	if !ok {
@@ -297,7 +298,7 @@ func (h *history) restored(m *member, machine replica.Applied, meta raft.Snapsho
 	}
 }
 
-// answered checks an answer and says what the client then knows.
+// answered checks a response and returns the outcome that it implies.
 func (h *history) answered(o *op, res command.Result) outcome {
 	s := &h.w.stats
 	switch res.Code {
@@ -319,40 +320,40 @@ func (h *history) answered(o *op, res command.Result) outcome {
 		if !h.refused[raft.Index(res.Index)] {
 			h.w.fail(exactlyOnce, "%v is told at index %d that session %d has expired, and it has not", o, res.Index, o.session)
 		}
-		return never // of this try
+		return never // applies only to this attempt
 	case command.CodeDenied:
 		if !h.denied[raft.Index(res.Index)] {
 			h.w.fail(answersRight, "%v of user %q is denied at index %d, where it was allowed", o, o.by.user, res.Index)
 		}
-		return never // of this try
+		return never // applies only to this attempt
 	case command.CodeNotFound:
 		if o.kind == opUser {
-			return never // there was nobody to remove
+			return never // the user did not exist
 		}
 		if o.stale && raft.Index(res.Index) < h.deployedAt {
-			return happened // read from a time before the scripts
+			return happened // a stale read from before the first deploy
 		}
 	case command.CodeForgotten:
 		if o.session != 0 && o.serial <= h.sessions.floors[o.session] {
-			return unknown // a try that came after the call was settled
+			return unknown // a retry that arrived after the call was settled
 		}
 	case command.CodeBadArgument:
 		if o.kind == opTransfer || o.kind == opMember {
-			return never // to itself, or to a learner; of one that is no learner any more
+			return never // invalid target, such as a transfer to a learner or the promotion of a voter
 		}
 	}
 	h.w.fail(answersRight, "%v is answered by %v with %v: %s\n%s", o, o.to, res.Code, res.Message, res.Traceback)
 	return unknown
 }
 
-// ok checks an answer that says that it happened.
+// ok checks a successful response.
 func (h *history) ok(o *op, res command.Result) {
 	w, index := h.w, raft.Index(res.Index)
 	switch o.kind {
 	case opTransfer:
 		w.stats.Transfers++
 		return
-	case opRings: // looked at in finish
+	case opRings: // checked by timersRang
 		d := codec.NewDecoder(res.Values)
 		if _, err := d.ArrayLen(); err == nil {
 			o.value, _ = d.Int()
@@ -371,7 +372,7 @@ func (h *history) ok(o *op, res command.Result) {
 	case opDeploy:
 		h.deployed = true
 	case opSnapshot:
-		return // of any index
+		return // any index is valid
 	case opOpen:
 		if _, ok := h.sessions.floors[command.OpenedSession(res)]; !ok || index <= o.floor {
 			w.fail(answersRight, "%v is answered with index %d, where none was opened or before it began", o, index)
@@ -400,8 +401,8 @@ func (h *history) ok(o *op, res command.Result) {
 	}
 }
 
-// wanted is the values that an answer of an index must have; nil where it has none,
-// or any.
+// wanted returns the values expected in a response at index, or nil if they are not
+// checked.
 func (h *history) wanted(o *op, index raft.Index) []int64 {
 	state := h.states[index]
 	switch o.kind {
@@ -422,8 +423,8 @@ func (h *history) wanted(o *op, index raft.Index) []int64 {
 	return nil
 }
 
-// read checks that the index of a read is new enough. It tells whether the read was
-// linearizable, so that every read that begins from now on must see as much.
+// read checks that a read's index is recent enough. It reports whether the read was
+// linearizable, in which case every later read must see at least that index.
 func (h *history) read(o *op, index raft.Index) bool {
 	w := h.w
 	if o.stale {
@@ -432,7 +433,7 @@ func (h *history) read(o *op, index raft.Index) bool {
 	}
 	if within, ok := o.mode.Within(); ok {
 		w.stats.BoundedReads++
-		// The member measures by its own clock, which may be slow.
+		// The member measures staleness with its own clock, which may run slow.
 		if known := h.answeredBy(o.began - time.Duration(float64(within)*float64(time.Millisecond)/(1-w.profile.Drift))); index < known {
 			w.fail(linearizable, "%v at %v read index %d, but %d was known %d ms before it began", o, o.to, index, known, within)
 		}
@@ -448,7 +449,7 @@ func (h *history) read(o *op, index raft.Index) bool {
 	return true
 }
 
-// values checks the values of an answer.
+// values checks the values in a response.
 func (h *history) values(o *op, res command.Result, want []int64) {
 	b := codec.AppendArrayLen(nil, len(want))
 	for _, v := range want {
@@ -459,14 +460,14 @@ func (h *history) values(o *op, res command.Result, want []int64) {
 	}
 }
 
-// ended looks at a request that its client has done with.
+// ended checks a request that its client considers finished.
 func (h *history) ended(o *op) {
 	if at, ok := h.effects[o.id]; ok && o.outcome == never {
 		h.w.fail(answersRight, "%v took effect at index %d, but its client is told that nothing happened", o, at)
 	}
 }
 
-// check holds after every event of a member.
+// check verifies a member's invariants after every event.
 func (h *history) check(m *member) {
 	if m.Process == nil {
 		return
@@ -500,7 +501,7 @@ func (h *history) check(m *member) {
 	h.elected(m, term)
 }
 
-// configured notes a configuration that was committed.
+// configured records a committed configuration.
 func (h *history) configured(i raft.Index, c raft.Configuration) {
 	s := &h.w.stats
 	was := h.config()
@@ -512,7 +513,7 @@ func (h *history) configured(i raft.Index, c raft.Configuration) {
 	for _, m := range c.Members {
 		old, in := was.Member(m.ID)
 		switch {
-		case len(was.Members) == 0: // the founding
+		case len(was.Members) == 0: // the initial configuration
 		case !in && m.Role == raft.Observer:
 			s.Observers++
 		case !in:
@@ -528,10 +529,10 @@ func (h *history) configured(i raft.Index, c raft.Configuration) {
 	}
 }
 
-// config is the last configuration that is known to be committed.
+// config returns the last configuration known to be committed.
 func (h *history) config() raft.Configuration { return h.configOf(h.top() + 1) }
 
-// configOf is the configuration that was in force at a committed index.
+// configOf returns the configuration in effect at a committed index.
 func (h *history) configOf(i raft.Index) (c raft.Configuration) {
 	for _, at := range h.configs {
 		if at.index <= i {
@@ -541,7 +542,7 @@ func (h *history) configOf(i raft.Index) (c raft.Configuration) {
 	return c
 }
 
-// finish is the last look, when the members agree.
+// finish runs the final checks, after the members have converged.
 func (h *history) finish() {
 	for _, o := range h.ops {
 		at, took := h.effects[o.call().id]

@@ -7,15 +7,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// What tempts a leader to answer by a lease that is over: it is kept from hearing
-// of the next one, by the network or as it stands still, clients read from it
-// meanwhile, and others write through the other members. Faults that meet by
-// chance do that in next to no seed.
+// A trap tries to make a leader serve reads under an expired lease. A partition or a pause
+// hides its successor from it, while clients read from it and write through other members.
+// Random faults almost never produce this combination.
 
 const (
-	trapTime      = 3 * time.Second // how long a leader is kept in the trap at most
+	trapTime      = 3 * time.Second // maximum duration of a trap
 	trapReadEvery = 30 * time.Millisecond
-	// trapPromise is about when the promises of the last heartbeat end.
+	// trapPromise is roughly when the promises for the last heartbeat expire.
 	trapPromise = 600 * time.Millisecond
 )
 
@@ -32,21 +31,21 @@ func (w *world) trapLease() {
 	}
 	w.log("a trap of kind %d for the lease of %v", kind, l)
 	switch kind {
-	case 0: // it hands over, and does not hear that it was done
+	case 0: // it transfers leadership but never learns that the transfer succeeded
 		w.clients[0].ask(&op{kind: opTransfer, payload: wire.AppendTransfer(nil, w.otherVoter(l))}, l)
 		w.After(w.between(0, 20*time.Millisecond), func() { w.net.deafen(l) })
-	case 1: // its heartbeats stop arriving first, what the others send later
+	case 1: // its outgoing messages are dropped first, and later its incoming ones
 		w.net.silence(l)
 		w.After(w.between(trapPromise/4, trapPromise), func() { w.net.deafen(l) })
-	case 3: // it is cut off with one follower, through which clients read
+	case 3: // it is partitioned together with one follower, through which clients read
 		reader = w.anyMember()
 		w.net.isolate([]*member{l, reader})
-	default: // it stands still, and wakes alone
+	default: // it is paused, and resumes isolated
 		w.net.isolate([]*member{l})
 		l.PausedTo = w.Now + w.between(trapPromise, trapTime)
 		w.stats.Pauses++
 	}
-	if kind > 0 && w.rng.IntN(2) == 0 { // the others notice as early as they may
+	if kind > 0 && w.rng.IntN(2) == 0 { // the others detect the failure as early as possible
 		w.After(w.between(0, trapPromise), func() { w.allLose(l, reader) })
 	}
 	end := w.Now + w.between(trapPromise, trapTime)
@@ -54,7 +53,7 @@ func (w *world) trapLease() {
 	w.bait(reader, end)
 }
 
-// otherVoter draws one to hand over to; 0 leaves the choice to the leader.
+// otherVoter returns a random transfer target, or 0 to let the leader choose.
 func (w *world) otherVoter(l *member) raft.ID {
 	if m := w.anyMember(); m != l {
 		return m.id
@@ -62,7 +61,7 @@ func (w *world) otherVoter(l *member) raft.ID {
 	return 0
 }
 
-// bait reads from the leader in the trap by its lease, and writes through others.
+// bait sends lease reads to l, and writes to other members, until the trap ends.
 func (w *world) bait(l *member, end time.Duration) {
 	if !w.faults || w.Now >= end {
 		return

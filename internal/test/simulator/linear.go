@@ -9,27 +9,26 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Linearizability is checked twice. history.answered compares each answer with
-// the state of the log index that it names, which needs no search and misses
-// nothing, as long as the index in the answer is right. Here porcupine looks at
-// the same calls without it: when they began and ended, and what they returned.
+// Linearizability is checked twice. history.answered compares each response with the state
+// at its log index, which is complete and needs no search, but trusts that index. Here
+// porcupine checks the same calls using only their start times, end times and results.
 
 const (
-	// linearMax bounds the history of an object; porcupine's search may need
+	// linearMax limits the operations checked per object, since porcupine's search can take
 	// exponential time.
 	linearMax = 400
-	// linearTime bounds the search itself. Undecided is not a failure.
+	// linearTime is the timeout for each search. A timeout is not a failure.
 	linearTime = 2 * time.Second
 )
 
-// tally is what an operation does with a number: add to it, or read it.
+// tally is the input or output of an operation that increments or reads a counter.
 type tally struct {
 	adds    bool
-	unknown bool // what it returned is not known
+	unknown bool // the result is unknown
 	value   int64
 }
 
-// tallyModel is an object that counts.
+// tallyModel is the sequential specification of a counter.
 var tallyModel = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Step: func(state, input, output any) (bool, any) {
@@ -52,8 +51,8 @@ var tallyModel = porcupine.Model{
 	},
 }
 
-// linear checks the histories of the objects: the counter, the ledger's total,
-// and how often each id is in the ledger.
+// linear checks the histories of the counter, the ledger's total and the count of each
+// ledger id.
 func (h *history) linear() {
 	objects := map[string][]*op{}
 	var names []string
@@ -65,7 +64,7 @@ func (h *history) linear() {
 	}
 	for _, o := range h.ops {
 		switch {
-		case o.first != nil || o.stale: // a further try is part of its call
+		case o.first != nil || o.stale: // a retry is part of its original call
 		case o.kind == opInc || o.kind == opCounter:
 			add("counter", o)
 		case o.kind == opAdd:
@@ -92,7 +91,7 @@ func (h *history) linearObject(name string, ops []*op) {
 	for i, o := range ops {
 		out := tally{value: o.value}
 		returned := int64(o.ended)
-		if !o.known || returned >= end { // of what ends outside of the history only the effect counts
+		if !o.known || returned >= end { // without a result inside the history, only its effect matters
 			if _, took := h.effects[o.id]; !o.kind.writes() || !took {
 				continue
 			}

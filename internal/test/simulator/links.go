@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// wideEvery is which seeds make a wide-area world: its members are far apart, and their
-	// messages queue in order on links of limited bandwidth, as on TCP connections.
+	// Every wideEvery-th seed creates a wide-area world. Its links have high latency and
+	// limited bandwidth, and deliver messages in order, like TCP connections.
 	wideEvery = 8
 	// routerQueue is how long a saturated link delays the control lane.
 	routerQueue = 50 * time.Millisecond
 )
 
-// geography is the part of a profile that is zero in all but wide-area worlds.
+// geography holds the profile's wide-area settings. It is zero in other worlds.
 type geography struct {
-	RoundTrip time.Duration // the longest between two members
+	RoundTrip time.Duration // the longest round trip between two members
 	Unequal   bool          // members are in three regions, two of them close to each other
-	Bandwidth int           // bytes per second, of each link and direction
+	Bandwidth int           // bytes per second, per link and direction
 	Timeouts  bool          // some members run with --election-timeout
 }
 
 func (g *geography) wide() bool { return g.Bandwidth > 0 }
 
-// widen makes a wide-area world of a profile. It gets a real node's limits for what is in
-// flight: with the tiny ones, every few hundred bytes would cost a round trip.
+// widen turns a profile into a wide-area one. It uses a real node's in-flight limits,
+// because with the tiny ones every few hundred bytes would cost a round trip.
 func (p *profile) widen(r *rand.Rand) {
 	p.geography = geography{
 		RoundTrip: pick[time.Duration](r, 4, 4, 80, 150, 300, 500) * time.Millisecond,
@@ -39,17 +39,17 @@ func (p *profile) widen(r *rand.Rand) {
 	}
 	small := p.Raft
 	p.Raft = replica.RaftConfig(0, small.LeaseMs != 0 || p.Timeouts)
-	if p.Timeouts { // leases must be safe with any of them
+	if p.Timeouts { // leases must be safe with any mix of timeouts
 		p.TrapEvery = 2 * time.Second
 	}
 	p.Raft.CompactKeepEntries, p.Raft.CompactKeepBytes = small.CompactKeepEntries, small.CompactKeepBytes
 	p.Raft.SnapshotChunkBytes = 2000
 	p.Voters, p.Joiners = max(p.Voters, 3), min(p.Joiners, membersMax-max(p.Voters, 3))
-	p.SaveMax = min(p.SaveMax, 3*time.Millisecond) // the link is to be the bottleneck
+	p.SaveMax = min(p.SaveMax, 3*time.Millisecond) // keep the link the bottleneck
 	p.Drop, p.Double = min(p.Drop, 0.005), 0
 }
 
-// roundTrip is that between two members.
+// roundTrip returns the round-trip time between two members.
 func (g *geography) roundTrip(a, b raft.ID) time.Duration {
 	if !g.Unequal {
 		return g.RoundTrip
@@ -58,8 +58,8 @@ func (g *geography) roundTrip(a, b raft.ID) time.Duration {
 	return g.RoundTrip * parts[a%3][b%3] / 25
 }
 
-// patience is a time limit for members that are close to each other, stretched as much as
-// their election timeouts are.
+// patience scales a time limit for a local network by the factor that election timeouts
+// grow in this world.
 func (g *geography) patience(near time.Duration) time.Duration {
 	base := replica.ElectionTicks * tickInterval
 	longest := base + 3*g.RoundTrip
@@ -69,11 +69,11 @@ func (g *geography) patience(near time.Duration) time.Duration {
 	return time.Duration(float64(near) * float64(longest) / float64(base))
 }
 
-// fixedTimeoutMax is the longest --election-timeout that a member has.
+// fixedTimeoutMax is the longest --election-timeout given to a member.
 const fixedTimeoutMax = 2 * time.Second
 
-// configureTimeout may give a member that starts a fixed election timeout: a long one, or
-// the shortest that works, which can be shorter than a promise.
+// configureTimeout may give a starting member a fixed election timeout: either a long one
+// or the shortest that works, which can be shorter than a lease promise.
 func (m *member) configureTimeout(c *raft.Config) {
 	g := &m.w.profile.geography
 	if !g.Timeouts {
@@ -84,7 +84,7 @@ func (m *member) configureTimeout(c *raft.Config) {
 	c.ElectionTicks, c.HeartbeatTicks, c.FixedElectionTimeout = fixed.ElectionTicks, fixed.HeartbeatTicks, fixed.FixedElectionTimeout
 }
 
-// measure is node.watchRoundTrips.
+// measure sets the member's round-trip time, like the node's watchRoundTrips.
 func (m *member) measure() {
 	var farthest time.Duration
 	for _, id := range m.Configuration().Voters() {
@@ -95,12 +95,12 @@ func (m *member) measure() {
 	m.SetRoundTrip(farthest.Milliseconds())
 }
 
-// route is one direction between two members of a wide-area world, with the two lanes of
-// internal/server/node.
+// route is a one-way link in a wide-area world. Like the connections of
+// internal/server/node, it has a bulk lane and a control lane.
 type route struct {
-	bulkFree, controlFree time.Duration // when the lane has sent all that it was given
+	bulkFree, controlFree time.Duration // when each lane finishes sending its queue
 
-	// What the bulk lane has carried, while that is checked: see sentOnce.
+	// The last entry and snapshot offset sent on the bulk lane; see sentOnce.
 	index    raft.Index
 	snapshot raft.Index
 	offset   uint64
@@ -114,7 +114,7 @@ func (n *network) queue(from, to raft.ID, msg wire.PeerMessage, bytes int) time.
 	if !msg.IsBulk() {
 		free, earliest = &l.controlFree, min(max(l.bulkFree, w.Now), w.Now+routerQueue)
 	}
-	if w.chance(w.profile.Slow) { // a lost packet holds up all that follow
+	if w.chance(w.profile.Slow) { // a lost packet delays everything after it
 		w.stats.Slow++
 		sending += w.between(200*time.Millisecond, time.Second)
 	}
@@ -130,7 +130,7 @@ func (n *network) route(from, to raft.ID) *route {
 	return n.routes[key]
 }
 
-// sentOnce fails if a message repeats an entry or a part of a snapshot.
+// sentOnce fails if a message repeats an entry or a snapshot chunk.
 func (n *network) sentOnce(from *member, m *raft.Message) {
 	l := n.route(from.id, m.To)
 	if len(m.Entries) > 0 {

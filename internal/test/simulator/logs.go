@@ -9,27 +9,26 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// position names an entry by its last index.
+// position identifies an entry by its last index and its term.
 type position struct {
 	index raft.Index
 	term  raft.Term
 }
 
-// link is the entry at a position and what it follows on.
+// link records an entry's checksum and its predecessor.
 type link struct {
 	sum  uint64
-	prev position // term 0: not known
+	prev position // its term is 0 if unknown
 	by   *member
 }
 
-// onDisk is what is durable of a member's log: what it may count on, and others
-// with it. It outlives the process, as the disk does.
+// onDisk tracks the durable part of a member's log. Like the disk, it outlives the process.
 type onDisk struct {
-	base raft.Index // of the snapshot that the log begins behind
+	base raft.Index // index of the snapshot that precedes the log
 	tail []position
 }
 
-// has tells whether a committed position is there.
+// has reports whether a committed position is on disk.
 func (d *onDisk) has(p position) bool {
 	if p.index <= d.base {
 		return true
@@ -45,7 +44,7 @@ func (d *onDisk) last() raft.Index {
 	return d.base
 }
 
-// save follows a Save that is durable.
+// save records a durable Save.
 func (d *onDisk) save(s *raft.Save) {
 	if s.Reset != nil {
 		d.base, d.tail = s.Reset.Index, nil
@@ -62,14 +61,14 @@ func (d *onDisk) save(s *raft.Save) {
 	}
 }
 
-// logs is what is known of all logs: every entry that was ever in one, every
-// vote, and what is committed.
+// logs tracks all members' logs: every entry ever appended, every vote, and the highest
+// commit.
 type logs struct {
 	entries map[position]link
-	votes   map[vote]raft.ID // whom a member voted for
+	votes   map[vote]raft.ID // the candidate that each vote went to
 	leaders map[raft.Term]*member
 
-	began     map[raft.Term]bool // an entry of the term was committed
+	began     map[raft.Term]bool // terms in which an entry of that term was committed
 	committed position
 	// committedIn is the term of the leader that committed it.
 	committedIn raft.Term
@@ -84,16 +83,16 @@ func (l *logs) init() {
 	*l = logs{entries: map[position]link{}, votes: map[vote]raft.ID{}, leaders: map[raft.Term]*member{}, began: map[raft.Term]bool{}}
 }
 
-// sumOf tells entries of one position apart.
+// sumOf returns a hash that distinguishes different entries at the same position.
 func sumOf(e *raft.Entry) uint64 {
 	sum := fnv.New64a()
 	sum.Write(e.Data)
 	return sum.Sum64() ^ uint64(e.Span)<<32 ^ uint64(e.Kind)
 }
 
-// taken notes entries that a member's log takes, behind prev. Two entries of the
-// same index and term must be the same and follow on the same: so by induction
-// the logs up to there are equal (log matching, §3.5).
+// taken records entries appended to a member's log after prev. Entries with the same index
+// and term must be equal and have the same predecessor, so by induction the logs are equal
+// up to that point (log matching, §3.5).
 func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 	for i := range entries {
 		e := &entries[i]
@@ -118,14 +117,14 @@ func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 	}
 }
 
-// saves looks at what a member gives to its disk.
+// saves checks the entries in a Save for log matching.
 func (h *history) saves(m *member, s *raft.Save) {
 	if len(s.Entries) == 0 {
 		return
 	}
 	prev := position{}
 	first := s.Entries[0].First() - 1
-	if n := len(m.Saves); n > 0 { // the disk is behind
+	if n := len(m.Saves); n > 0 { // earlier Saves are still in flight
 		if e := m.Saves[n-1].Entries; len(e) > 0 && e[len(e)-1].Index == first {
 			prev = position{first, e[len(e)-1].Term}
 		}
@@ -138,11 +137,10 @@ func (h *history) saves(m *member, s *raft.Save) {
 	h.taken(m, s.Entries, prev)
 }
 
-// commits looks at what a leader has committed: it must be on the disks of a
-// majority, or a crash could take it back. In a world with durability async that
-// is what was handed to the operating system, and a member that lost some of it
-// and has not made it good may be counted. And it must be of the leader's own
-// term: what is older is committed with such an entry only (§3.6.2).
+// commits checks a leader's new commit. It must be on the disks of a majority, or a crash
+// could undo it. With async durability, data flushed to the operating system counts, and so
+// does a member that lost such data and has not yet caught up. The entry must also be of
+// the leader's own term; older entries commit only along with one (§3.6.2).
 func (h *history) commits(m *member, out *replica.Output) {
 	at := position{}
 	for i := range out.Work {
@@ -150,7 +148,7 @@ func (h *history) commits(m *member, out *replica.Output) {
 			at = position{w.Entry.Index, w.Entry.Term}
 		}
 	}
-	if m.State() == raft.Leader && at.term == m.Term() { // also when a newer leader has committed more by now
+	if m.State() == raft.Leader && at.term == m.Term() { // even if a newer leader has since committed more
 		h.logs.began[at.term] = true
 	}
 	if at.index <= h.logs.committed.index || m.State() != raft.Leader {
@@ -166,10 +164,10 @@ func (h *history) commits(m *member, out *replica.Output) {
 	h.logs.committed, h.logs.committedIn = at, m.Term()
 }
 
-// changes looks at the configurations that a leader appends: each when the one before
-// it is committed, a joint one included, and an entry of its own term. Two leaders
-// could else each commit a change that the other's majority does not know (§4.1,
-// scenarios 34 and 35). And more than one voter changes by a joint one only (§4.3).
+// changes checks the configurations that a leader appends. The previous configuration,
+// joint or not, and an entry of the leader's term must already be committed. Otherwise two
+// leaders could each commit a change unknown to the other's majority (§4.1, scenarios 34
+// and 35). Changing more than one voter requires a joint configuration (§4.3).
 func (h *history) changes(m *member, s *raft.Save) {
 	term, commit := m.Term(), m.Commit()
 	for _, e := range s.Entries {
@@ -201,7 +199,7 @@ type change struct {
 	config raft.Configuration
 }
 
-// votersMoved counts the voters that are in one of two configurations only.
+// votersMoved counts the members that are voters in exactly one of two configurations.
 func votersMoved(a, b raft.Configuration) (n int) {
 	for _, x := range [2][2]raft.Configuration{{a, b}, {b, a}} {
 		for _, m := range x[0].Members {
@@ -213,8 +211,8 @@ func votersMoved(a, b raft.Configuration) (n int) {
 	return n
 }
 
-// onMajority tells whether a majority of each half of a configuration has a
-// position on disk.
+// onMajority reports whether a majority of each half of a configuration has a position on
+// disk.
 func (h *history) onMajority(c raft.Configuration, at position) bool {
 	voters := c.Voters()
 	for _, half := range [][]raft.ID{voters, c.Outgoing} {
@@ -231,7 +229,7 @@ func (h *history) onMajority(c raft.Configuration, at position) bool {
 	return len(voters) > 0
 }
 
-// leads looks at a member that says it leads a term.
+// leads checks that m is the only member claiming to lead term.
 func (h *history) leads(m *member, term raft.Term) {
 	if other := h.logs.leaders[term]; other != nil && other != m {
 		h.w.fail(electionSafety, "%v and %v both lead term %d", m, other, term)
@@ -239,8 +237,8 @@ func (h *history) leads(m *member, term raft.Term) {
 	h.logs.leaders[term] = m
 }
 
-// elected looks at a new leader: it must have all that was committed in terms
-// before its own (§3.4). By log matching it is enough to look at the last.
+// elected checks that a new leader has every entry committed in earlier terms (§3.4). By
+// log matching, checking the last one is enough.
 func (h *history) elected(m *member, term raft.Term) {
 	h.w.stats.Elections++
 	if c := h.logs.committed; term > h.logs.committedIn && !m.durable.has(c) {
@@ -249,7 +247,7 @@ func (h *history) elected(m *member, term raft.Term) {
 	}
 }
 
-// says looks at what a message of raft claims of its sender.
+// says checks the votes and leadership claims in an outgoing Raft message.
 func (h *history) says(m *member, msg *raft.Message) {
 	switch msg.Kind {
 	case raft.MsgVote:

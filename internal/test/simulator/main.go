@@ -1,21 +1,20 @@
-// Command sim plays whole clusters through faults, from one seed each, and
-// checks after every event what must hold.
+// Command simulator runs whole clusters under injected faults, one per seed, and checks
+// their invariants after every event.
 //
-//	go run ./internal/test/simulator -seed 7 -v      the story of one seed
-//	go run ./internal/test/simulator -seeds 1000     many seeds, and a table
+//	go run ./internal/test/simulator -seed 7 -v      trace one seed
+//	go run ./internal/test/simulator -seeds 1000     run many seeds and print statistics
 //
-// A world is one to seven members on one goroutine: the replica, applier, store
-// and machine of production (internal/server/replica, raft, persist, luafsm) with a
-// driver that does, in virtual time, what internal/server/node does with goroutines,
-// sockets and disks. Everything follows from the seed: a seed that fails fails
-// again. docs/EVIDENCE.md lists what happens to the members and what is checked.
+// A world is a cluster of one to seven members on one goroutine. It runs the production
+// replica, applier, store and state machine, with a driver that does in virtual time what
+// internal/server/node does with goroutines, sockets and disks. The seed determines
+// everything, so failures are reproducible. docs/EVIDENCE.md lists the faults and the
+// checks.
 //
-// To read it start with world.go, then member.go. nemesis.go, damage.go and
-// fleet.go are what goes wrong and what an operator does; check.go names the
-// checks, history.go has those of calls and states, sessions.go the model of
-// sessions, logs.go those of logs, votes and disks, linear.go porcupine's. Counters
-// show that rare states were reached (stats.go). links.go and wide.go make and
-// check wide-area worlds. Bugs can be planted (mutants.go).
+// Start reading at world.go and member.go. nemesis.go, damage.go and fleet.go inject faults
+// and operator actions. check.go names the checks: history.go checks calls and states,
+// sessions.go models sessions, logs.go checks logs, votes and disks, and linear.go runs
+// porcupine. The counters in stats.go show that rare states were reached. links.go and
+// wide.go implement wide-area worlds, and mutants.go runs mutation tests.
 package main
 
 import (
@@ -31,8 +30,8 @@ import (
 
 func trace() string { return string(debug.Stack()) }
 
-// gcPercent lets the heap grow more between collections: worlds are small, and
-// most of what they allocate dies at once.
+// gcPercent makes garbage collection less frequent. Worlds are small, and most of their
+// allocations are short-lived.
 const gcPercent = 400
 
 func main() {
@@ -68,10 +67,10 @@ func main() {
 	}
 }
 
-// play plays the world of one seed.
+// play runs the world of one seed.
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }
 
-// tell plays it and keeps the story.
+// tell is like play but records a trace.
 func tell(seed uint64, print func(string)) (*world, error) { return end(newWorld(seed, true, print)) }
 
 func end(w *world) (*world, error) {
@@ -80,8 +79,8 @@ func end(w *world) (*world, error) {
 	return w, err
 }
 
-// playAll plays seeds on all processors. failed is told of each that fails, one at
-// a time, and says whether to go on.
+// playAll runs seeds on all CPUs. It calls failed for each failing seed, one call at a
+// time, and stops if that returns false.
 func playAll(first, seeds uint64, failed func(seed uint64, err error) bool) (total stats) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -111,8 +110,8 @@ func playAll(first, seeds uint64, failed func(seed uint64, err error) bool) (tot
 	return total
 }
 
-// report is what a failure says: the last events, the seed, the commit, what was
-// broken, and how to see it again.
+// report describes a failure: the last events, the seed, the commit, the violated property
+// and the command that reproduces it.
 func report(seed uint64, err error) string {
 	events := ""
 	if w, again := tell(seed, nil); again != nil {
@@ -123,11 +122,12 @@ func report(seed uint64, err error) string {
 	return fmt.Sprintf("%sseed %d, commit %s: %v\nreplay: %s", events, seed, commit(), err, replay(seed))
 }
 
-// replay is the command that plays a seed again; with planted bugs it names them.
+// replay returns the command that reruns a seed. playMutants replaces it to include the
+// mutant.
 var replay = func(seed uint64) string { return fmt.Sprintf("go run ./internal/test/simulator -seed %d -v", seed) }
 
-// commit is the revision that this program was built from. go test and go run
-// don't store it, so git is asked where there is one.
+// commit returns the source revision. It asks git, because go test and go run do not embed
+// it.
 func commit() string {
 	out, err := exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12").Output()
 	if err != nil {

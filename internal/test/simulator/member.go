@@ -16,63 +16,63 @@ import (
 
 const (
 	tickInterval = replica.TickMs * time.Millisecond
-	// wallStart is what the clocks show at the start, in ms since 1970.
+	// wallStart is the initial wall clock time in Unix milliseconds.
 	wallStart = 1_800_000_000_000
-	// clusterID is the cluster of all worlds.
+	// clusterID is the cluster ID of every world.
 	clusterID = "00112233445566778899aabbccddeeff"
-	// flushMs is so much that a power failure takes something along.
+	// flushMs is long enough that a power failure loses data under async durability.
 	flushMs = 1000
 )
 
-// member is one replica with its disk and clock: the virtual.Host of its processes.
-// What is in running goes with the process.
+// member is a replica with its disk and clock. It implements virtual.Host. The fields in
+// running are reset when its process ends.
 type member struct {
 	w        *world
 	id       raft.ID
 	name     string
-	host     string    // the name under which it joins: what starts in place of a member that forgot everything has the same
-	role     raft.Role // Learner: is to be a voter; Observer
+	host     string    // the name it joins under, which the successor of a memory-only member inherits
+	role     raft.Role // the role it joins with; a Learner is later promoted
 	founder  bool
 	priority int
 	disk     *disk
 	durable  onDisk
 
-	skew  time.Duration // of the clock
-	drift float64       // how much faster it runs
+	skew  time.Duration // clock offset
+	drift float64       // relative error of the clock's rate
 
 	up   bool
-	life int // counts starts
-	// lossy: the log may lack what was acknowledged. A node leaves word of that in
-	// its directory (node.trust.go).
+	life int // number of starts
+	// lossy means that the log may lack acknowledged entries. A real node records this in
+	// its data directory.
 	lossy bool
-	// flipped: a bit of a stored file was inverted. The member may have to be
+	// flipped means that a bit in a stored file was flipped, so the member may have to be
 	// replaced.
 	flipped bool
-	broken  bool // it does not start again, and is to be removed
-	gone    bool // it was switched off for good
-	soon    bool // the next start comes at once
+	broken  bool // cannot start again, and must be removed
+	gone    bool // permanently shut down
+	soon    bool // restart with almost no delay next time
 	running
 }
 
 type running struct {
-	*virtual.Process // nil while it boots
+	*virtual.Process // nil while booting
 	startedAt        time.Duration
 	ticks            int
 
-	kept []raft.Save // found no space on the disk
-	full bool        // the disk, as was told last
+	kept []raft.Save // Saves buffered because the disk is full
+	full bool        // the disk was full at the last tick
 
-	votedIn raft.Term // the last term with a vote that was given to the disk
+	votedIn raft.Term // the last term in which it began to save a vote
 
-	mono    uint64 // the monotonic clock as the process last read it: it may stamp after a save, without reading it again
-	stamped stamp  // the last that it gave as a leader
+	mono    uint64 // last monotonic clock reading, which the process may still use for stamps after a save
+	stamped stamp  // the last stamp it issued as leader
 
 	commit raft.Index // as last seen by history.check
 	agreed raft.Index
 	state  raft.State
 	term   raft.Term
 	config raft.Configuration
-	change change // the last configuration that it appended as a leader
+	change change // the last configuration it appended as leader
 }
 
 func (m *member) String() string { return m.name }
@@ -84,7 +84,7 @@ func (m *member) Clocks() (wall int64, monotonic uint64) {
 	return wallStart + (m.skew + passes(m.w.Now)).Milliseconds(), m.mono
 }
 
-// start boots the process; a disk that fails makes it try again later.
+// start boots the process. After a disk failure it retries later.
 func (m *member) start() {
 	if m.up || m.gone || m.broken {
 		return
@@ -111,7 +111,7 @@ func (m *member) start() {
 	}
 }
 
-// boot starts a process on what the disk holds.
+// boot starts a process from the data on disk.
 func (m *member) boot() error {
 	w := m.w
 	if !w.profile.Memory && w.chance(0.05) && m.mayLosePower() {
@@ -156,7 +156,7 @@ func (m *member) boot() error {
 	return nil
 }
 
-// recovered notes what is durable.
+// recovered records and checks the state loaded from disk.
 func (m *member) recovered(rec *persist.Recovered) {
 	prev := position{}
 	m.durable = onDisk{}
@@ -169,7 +169,8 @@ func (m *member) recovered(rec *persist.Recovered) {
 	m.w.history.taken(m, rec.Entries, prev)
 }
 
-// Settled implements virtual.Host: the power may have gone in the event.
+// Settled implements virtual.Host. It handles a power failure during the event and checks
+// invariants.
 func (m *member) Settled() {
 	if !m.up {
 		return
@@ -183,7 +184,7 @@ func (m *member) Settled() {
 	}
 }
 
-// Takes implements virtual.Host. Some tasks bring a fault.
+// Takes implements virtual.Host. It may also schedule a fault during the task.
 func (m *member) Takes(t virtual.Task) time.Duration {
 	w := m.w
 	switch t {
@@ -202,10 +203,10 @@ func (m *member) Takes(t virtual.Task) time.Duration {
 		}
 	case virtual.Dump:
 		wait := w.between(0, 50*time.Millisecond)
-		m.After(wait, func() { m.maybeFailOnce(0.02) }) // just before
+		m.After(wait, func() { m.maybeFailOnce(0.02) }) // just before the snapshot is written
 		return wait
 	case virtual.Part:
-		if w.profile.wide() { // they leave in order, as from a node
+		if w.profile.wide() { // keep chunks in order, as a real node does
 			return time.Millisecond
 		}
 		return w.between(0, 2*time.Millisecond)
@@ -224,8 +225,8 @@ func (m *member) Fails(err error) {
 	m.stop(err)
 }
 
-// maybeCrashWithin lets the power go before a write is reported done. Votes are
-// rare among the writes, and so meet this more often.
+// maybeCrashWithin may cut the power before a write completes. Writes of votes are rare, so
+// they get a higher probability.
 func (m *member) maybeCrashWithin(wait time.Duration) {
 	p := m.w.profile.SaveCrash
 	if hs := m.Saves[0].HardState; hs != nil && hs.Vote != 0 && hs.Term != m.votedIn {
@@ -234,13 +235,13 @@ func (m *member) maybeCrashWithin(wait time.Duration) {
 	}
 	if m.w.chance(p/float64(m.w.calm)) && m.mayLosePower() {
 		m.After(m.w.between(0, wait), func() {
-			m.soon = true // while the same candidates still ask
+			m.soon = true // restart while the same election is still running
 			m.powerFailure("while it wrote")
 		})
 	}
 }
 
-// saveTime draws how long a write with its sync takes.
+// saveTime returns a random duration for a write and its sync.
 func (w *world) saveTime() time.Duration {
 	if w.chance(w.profile.Stall) {
 		w.stats.Stalls++
@@ -262,7 +263,7 @@ func (m *member) Send(to raft.ID, msg wire.PeerMessage) bool {
 	return m.w.net.send(m, to, msg)
 }
 
-// Ticked has a member ask to be let in, as a node does.
+// Ticked implements virtual.Host. Like a real node, the member periodically asks to join.
 func (m *member) Ticked() {
 	m.noticeSpace()
 	if m.ticks++; m.ticks%replica.JoinTicks == 0 {
@@ -271,10 +272,10 @@ func (m *member) Ticked() {
 	}
 }
 
-// askToJoin is node.askToJoin; every other member is known from gossip.
+// askToJoin mirrors the node's askToJoin, assuming that gossip has found all other members.
 func (m *member) askToJoin() {
 	me := m.JoinRequest()
-	if me == nil || m.w.history.config().WasRemoved(m.id) { // a node is told so when it connects
+	if me == nil || m.w.history.config().WasRemoved(m.id) { // a real node learns of its removal when it connects
 		return
 	}
 	for _, other := range m.w.members {
@@ -284,7 +285,7 @@ func (m *member) askToJoin() {
 	}
 }
 
-// Output implements virtual.Host: it checks, counts and tells what an output has.
+// Output implements virtual.Host. It checks, counts and traces the output.
 func (m *member) Output(out *replica.Output) {
 	s, w := &m.w.stats, m.w
 	w.history.saves(m, &out.Save)
@@ -320,11 +321,10 @@ func (m *member) Output(out *replica.Output) {
 	}
 }
 
-// stop ends the process because of an error that it must not survive. What it
-// wrote stays with the operating system.
+// stop ends the process after a fatal error. Data flushed to the operating system survives.
 func (m *member) stop(err error) {
 	if !m.up || m.disk.dead {
-		return // Settled sees to it
+		return // Settled handles the power failure
 	}
 	if m.w.profile.Memory {
 		m.w.fail(simulatorItself, "%v has no disk and stops: %v", m, err)
@@ -338,7 +338,7 @@ func (m *member) stop(err error) {
 	m.down()
 }
 
-// kill ends the process; what it wrote stays with the operating system.
+// kill kills the process. Data flushed to the operating system survives.
 func (m *member) kill() {
 	if !m.up || m.w.profile.Memory && !m.mayLosePower() {
 		return
@@ -354,10 +354,10 @@ func (m *member) kill() {
 	m.down()
 }
 
-// mayLosePower tells whether a member can lose power without the loss of what
-// was acknowledged. With durability async that holds as long as all others have
-// what they acknowledged, and not for a member that is alone. With durability memory
-// the same holds, also for the end of the process only.
+// mayLosePower reports whether m can lose power without the cluster losing acknowledged
+// data, and marks it as at risk if necessary. With async durability, this requires at least
+// three voters and no other member at risk. With memory durability, the same applies even
+// to killing the process.
 func (m *member) mayLosePower() bool {
 	w := m.w
 	switch {
@@ -377,7 +377,8 @@ func (m *member) mayLosePower() bool {
 	return true
 }
 
-// trustedAgain is looked at after every event.
+// trustedAgain runs after every event, and clears m.lossy and w.atRisk once m has
+// recovered.
 func (m *member) trustedAgain(untrusted bool) {
 	if m.lossy && !untrusted {
 		m.w.log("%v is trusted again", m)
@@ -389,7 +390,7 @@ func (m *member) trustedAgain(untrusted bool) {
 	}
 }
 
-// powerFailure ends the machine; what was not synced may be gone.
+// powerFailure crashes the host. Unsynced data may be lost.
 func (m *member) powerFailure(when string) {
 	if !m.up || !m.mayLosePower() {
 		return
@@ -408,7 +409,7 @@ func (m *member) powerFailure(when string) {
 	m.down()
 }
 
-// interrupt lets the writes that were under way have come any part of their way.
+// interrupt leaves the writes in flight partly done.
 func (m *member) interrupt() {
 	if len(m.Saves) > 0 {
 		m.w.stats.CrashedInSave++
@@ -416,7 +417,8 @@ func (m *member) interrupt() {
 	m.Interrupt(m.w.rng.IntN)
 }
 
-// down forgets the process and has it start again. Its peers may notice.
+// down discards the process and schedules a restart. Peers may notice the broken
+// connection.
 func (m *member) down() {
 	w := m.w
 	m.up = false
@@ -453,7 +455,7 @@ func (m *member) losePeerLater(id raft.ID) {
 	m.After(m.w.between(0, 5*time.Millisecond), func() { m.Lose(id) })
 }
 
-// Work does some of the works that wait.
+// Work executes a random prefix of the pending work and checks each applied entry.
 func (m *member) Work(works []replica.Work, done *replica.Done) int {
 	n := 1 + m.w.rng.IntN(len(works))
 	for i := range works[:n] {
@@ -467,7 +469,7 @@ func (m *member) Work(works []replica.Work, done *replica.Done) int {
 	return n
 }
 
-// Dumped looks at a snapshot that was written.
+// Dumped checks a newly written snapshot.
 func (m *member) Dumped(meta raft.SnapshotMeta, err error) {
 	if err == nil {
 		m.w.history.dumped(m, meta)
@@ -480,7 +482,7 @@ func (m *member) Dumped(meta raft.SnapshotMeta, err error) {
 	m.Process.Dumped(meta, err)
 }
 
-// Install looks at the machine of a snapshot that arrived.
+// Install installs a received snapshot and checks the restored state machine.
 func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	m.maybeFailOnce(0.15)
 	machine, err := m.Process.Install(meta)
@@ -495,12 +497,12 @@ func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return machine, nil
 }
 
-// noSpace tells whether an error is that of a full disk.
+// noSpace reports whether err indicates a full disk.
 func noSpace(err error) bool {
 	return errors.Is(err, persist.ErrNoSpace) || errors.Is(err, syscall.ENOSPC)
 }
 
-// Wrote follows what has come to the disk.
+// Wrote tracks which Saves are durable.
 func (m *member) Wrote(s *raft.Save, err error) {
 	switch {
 	case err == nil:
@@ -519,8 +521,8 @@ func (m *member) keptIsStored() {
 	m.kept = nil
 }
 
-// noticeSpace looks, behind a tick, what the disk allows: where it had no space and has
-// again, the driver has stored what was kept.
+// noticeSpace runs after each tick. Once a full disk has space again, the driver has stored
+// the buffered Saves, so they are recorded as durable.
 func (m *member) noticeSpace() {
 	full := m.Full() != nil
 	if !full {

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/test/mutant"
 )
 
-// mutantSeeds is within how many seeds each planted bug must be found.
+// mutantSeeds is the number of seeds within which each mutant must be detected.
 const mutantSeeds = 2000
 
 var (
@@ -22,8 +22,8 @@ var (
 	oneMutant   = flag.String("mutant", "", "plant this bug and play as asked")
 )
 
-// playMutants plays planted bugs if that is asked for, and returns whether all that
-// was to be done is done.
+// playMutants handles the -mutant and -mutants flags. done reports whether main has nothing
+// left to do.
 func playMutants(seeds uint64) (done bool, err error) {
 	names := mutant.Names()
 	switch {
@@ -55,7 +55,7 @@ func playMutants(seeds uint64) (done bool, err error) {
 	return true, findAll(names, seeds)
 }
 
-// runWithBugs runs this program with all bugs in it and the same arguments.
+// runWithBugs reruns this program with the same arguments and all mutants compiled in.
 func runWithBugs() error {
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
@@ -70,7 +70,7 @@ func runWithBugs() error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a directory for temporary files
+	defer os.RemoveAll(dir)
 	replace := map[string]string{}
 	for file, source := range sources {
 		changed := filepath.Join(dir, strings.ReplaceAll(file, "/", "-"))
@@ -95,8 +95,7 @@ func runWithBugs() error {
 	return nil
 }
 
-// findAll prints the table of planted bugs: which seed found each and which check
-// said so.
+// findAll prints a table of the seed and the check that detected each mutant.
 func findAll(names []string, seeds uint64) error {
 	found := 0
 	fmt.Printf("%-20s %6s  %s\n", "planted bug", "seed", "found by")
@@ -118,8 +117,8 @@ func findAll(names []string, seeds uint64) error {
 	return nil
 }
 
-// find returns the first seed that fails, and what it broke. Seeds before it that
-// still play on the other processors are waited for.
+// find returns the lowest failing seed and the check that it violated. It waits for lower
+// seeds that are still running on other CPUs.
 func find(seeds uint64) (seed uint64, by string) {
 	playAll(1, seeds, func(s uint64, err error) bool {
 		if seed == 0 || s < seed {

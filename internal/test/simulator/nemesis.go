@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// every makes something happen again and again while there are faults, with the
-// given mean time between; 0 is never.
+// every calls run at random intervals of about mean during the fault phase. A mean of 0
+// disables it.
 func (w *world) every(mean time.Duration, run func()) {
 	if mean == 0 {
 		return
@@ -26,7 +26,7 @@ func (w *world) every(mean time.Duration, run func()) {
 	w.After(w.between(time.Second, 2*mean+time.Second), again)
 }
 
-// nemesis starts all that goes wrong, and what an operator does.
+// nemesis schedules all faults and operator actions.
 func (w *world) nemesis() {
 	p := w.profile
 	w.every(p.CrashEvery, w.crash)
@@ -46,8 +46,8 @@ func (w *world) nemesis() {
 	w.every(2*time.Second, func() { w.anyMember().losePeerLater(w.anyMember().id) })
 }
 
-// rivals makes all lose the leader at about the same time: several will ask for
-// votes in one term.
+// rivals disconnects all members from the leader at about the same time, so that several of
+// them campaign in the same term.
 func (w *world) rivals() {
 	l := w.leader()
 	if l == nil {
@@ -58,7 +58,7 @@ func (w *world) rivals() {
 	w.allLose(l)
 }
 
-// allLose has all others notice that their connections to a member broke.
+// allLose notifies the other members that their connection to l has broken.
 func (w *world) allLose(l *member, except ...*member) {
 	for _, m := range w.members {
 		if m != l && !slices.Contains(except, m) {
@@ -103,7 +103,8 @@ func (w *world) crash() {
 	}
 }
 
-// leader is the one of the highest term, as far as members think so.
+// leader returns the running member that considers itself leader in the highest term, or
+// nil.
 func (w *world) leader() (l *member) {
 	for _, m := range w.members {
 		if m.up && m.state == raft.Leader && (l == nil || m.term > l.term) {
@@ -125,7 +126,7 @@ func (w *world) cut() {
 	case x == 2:
 		w.net.isolate([]*member{a})
 		w.log("network: %v is alone", a)
-		if w.rng.IntN(2) == 0 { // and the others notice at once, while it may have a lease
+		if w.rng.IntN(2) == 0 { // the others notice immediately, while it may still hold a lease
 			w.allLose(a)
 		}
 	case x == 3:
@@ -150,11 +151,11 @@ func (w *world) cut() {
 	})
 }
 
-// pause stops a process for a while, as SIGSTOP does, and its disk with it.
+// pause suspends a process and its disk for a while, like SIGSTOP.
 func (w *world) pause() {
 	m := w.anyMember()
 	if l := w.leader(); l != nil && w.rng.IntN(2) == 0 {
-		m = l // it wakes as one that was deposed
+		m = l // it may resume as a deposed leader
 	}
 	if m.up {
 		d := w.between(20*time.Millisecond, 3*time.Second)
@@ -172,7 +173,7 @@ func (w *world) jump() {
 	w.log("%v's clock jumps by %v", m, by)
 }
 
-// faultyDisk makes operations of a disk fail for a while.
+// faultyDisk makes a random disk fail intermittently for a while.
 func (w *world) faultyDisk() {
 	m := w.anyMember()
 	w.stats.FaultyDisks++
@@ -186,7 +187,7 @@ func (w *world) faultyDisk() {
 	})
 }
 
-// maybeFailOnce lets one of the next operations of the disk fail.
+// maybeFailOnce makes one of the next few disk operations fail, with probability p.
 func (m *member) maybeFailOnce(p float64) {
 	if m.w.chance(p) {
 		nth := 1 + m.w.rng.IntN(8)
@@ -194,7 +195,7 @@ func (m *member) maybeFailOnce(p float64) {
 	}
 }
 
-// failWhen lets those operations of the disk fail that fails says, by their number.
+// failWhen makes the n-th disk operation from now fail if fails(n) is true.
 func (m *member) failWhen(fails func(n int) bool) {
 	w := m.w
 	m.disk.SetFault(func(n int, o persist.Op, path string) (int, error) {
@@ -216,17 +217,17 @@ func (w *world) transfer() {
 }
 
 const (
-	// leaderTime is how long after the last fault there may be no leader that a
-	// majority follows: ten of the longest election timeouts.
+	// leaderTime is the time allowed after the last fault to elect a leader that a majority
+	// follows: ten of the longest election timeouts.
 	leaderTime = 12 * time.Second
-	// effectsMin and faultsMin are what a world must have at least, or it tests
-	// nothing.
+	// effectsMin and faultsMin are the minimum numbers of applied calls and injected faults
+	// for a run to be meaningful.
 	effectsMin = 20
 	faultsMin  = 5
 )
 
-// heal ends all faults. Then there must be a leader and agreement within a
-// bounded time, and every member must serve.
+// heal ends all faults and checks that the cluster recovers: it must elect a leader and
+// converge in bounded time, and every member must serve requests.
 func (w *world) heal() {
 	w.log("all faults end")
 	ended := w.Now
@@ -244,11 +245,11 @@ func (w *world) heal() {
 	w.leaderAgain()
 	w.converge()
 	w.stats.Healed += w.Now - ended
-	w.runUntil(w.Now + 4*time.Second) // what was paused or delayed for long comes back
+	w.runUntil(w.Now + 4*time.Second) // let long-delayed messages arrive
 	w.converge()
 	w.placed()
 	w.converge()
-	if !w.history.deployed { // the faults left no time for it
+	if !w.history.deployed { // faults prevented the first deploy
 		w.clients[0].ask(w.newDeploy(), w.members[0])
 		w.runUntil(w.Now + 3*time.Second)
 	}
@@ -258,9 +259,9 @@ func (w *world) heal() {
 	if w.profile.wide() {
 		effects := w.stats.Effects
 		w.underLoad()
-		w.stats.Effects = effects // these calls met no faults, and must not pass for enough
+		w.stats.Effects = effects // these calls met no faults, so they do not count towards effectsMin
 	}
-	w.runUntil(w.Now + 5*time.Second) // the last deadlines pass
+	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
 	w.converge()
 	w.timersRang()
 	w.history.finish()
@@ -268,7 +269,7 @@ func (w *world) heal() {
 	w.enough()
 }
 
-// serves makes sure that a member answers.
+// serves checks that a member serves reads and writes.
 func (w *world) serves(m *member) {
 	c := &client{w: w}
 	calls := []*op{{kind: opInc}, {kind: opAdd}, {kind: opCounter}, {kind: opLedger}, {kind: opRevision}}
@@ -285,8 +286,8 @@ func (w *world) serves(m *member) {
 	}
 }
 
-// timersRang: each timer rings once when the log clock has come to it. That may
-// take long after a member whose clock was behind has led.
+// timersRang checks that each timer that is due by the log clock has fired exactly once.
+// Some may not be due yet if a leader's clock was slow.
 func (w *world) timersRang() {
 	l := w.leader()
 	next, later := l.Applier.State().NextTimer, w.history.states[w.history.top()].later
@@ -323,8 +324,7 @@ func (w *world) leaderAgain() {
 	w.fail(agreesAfterHeal, "no leader %s after the last fault", limit)
 }
 
-// enough makes sure that the world was worth playing: calls took effect under
-// faults.
+// enough checks that the run had enough applied calls and faults to be meaningful.
 func (w *world) enough() {
 	s := &w.stats
 	if s.Effects < effectsMin {
@@ -358,7 +358,7 @@ func (w *world) converge() {
 	w.fail(agreesAfterHeal, "no agreement %s after the last fault: %s", healTime, why)
 }
 
-// disagreement says what is missing for agreement.
+// disagreement returns the reason why the members have not converged, or "" if they have.
 func (w *world) disagreement() string {
 	l := w.leader()
 	if l == nil {

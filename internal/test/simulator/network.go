@@ -8,24 +8,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// network carries the frames of peers: in any order, late, twice or not at all. In a
-// wide-area world they keep their order: see links.go.
+// network carries peer frames, and may reorder, delay, duplicate or drop them. In a
+// wide-area world it preserves their order; see links.go.
 type network struct {
 	w   *world
-	cut map[[2]raft.ID]bool // from, to
+	cut map[[2]raft.ID]bool // cut links, keyed by {from, to}
 
 	routes     map[[2]raft.ID]*route
-	checksOnce bool // all connections are healthy: see sentOnce
+	checksOnce bool // all connections are healthy, so sentOnce applies
 }
 
 func (n *network) init(w *world) {
 	n.w, n.cut, n.routes = w, map[[2]raft.ID]bool{}, map[[2]raft.ID]*route{}
 }
 
-// send takes a message of a member to another. A message of raft may arrive
-// twice. A request or an answer that was forwarded may not: it goes over a
-// connection between two processes and ends with either. send is false when that
-// connection is known to be broken.
+// send sends a peer message, and returns false if the connection is known to be broken.
+// Raft messages may be duplicated. Forwarded requests and responses are not: they use a
+// connection between two processes, and are lost if either one ends.
 func (n *network) send(from *member, to raft.ID, msg wire.PeerMessage) bool {
 	w := n.w
 	target := w.machines[to]
@@ -81,7 +80,7 @@ func (n *network) delay() time.Duration {
 	return w.between(50*time.Microsecond, w.profile.DelayMax)
 }
 
-// arrive hands a frame to a member.
+// arrive delivers a frame to a member.
 func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 	w := n.w
 	if !to.up || n.cut[[2]raft.ID{from, to.id}] {
@@ -99,7 +98,7 @@ func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 	to.Receive(msg)
 }
 
-// cutLink cuts one direction, or both.
+// cutLink cuts the link from a to b and, if both is set, the reverse link.
 func (n *network) cutLink(a, b *member, both bool) {
 	n.cut[[2]raft.ID{a.id, b.id}] = true
 	if both {
@@ -110,7 +109,7 @@ func (n *network) cutLink(a, b *member, both bool) {
 	}
 }
 
-// deafen cuts what all others send to a member; silence cuts what it sends to them.
+// deafen cuts all links to m. Its counterpart, silence, cuts all links from m.
 func (n *network) deafen(m *member) {
 	for _, x := range n.w.members {
 		if x != m {
@@ -127,7 +126,7 @@ func (n *network) silence(m *member) {
 	}
 }
 
-// isolate cuts a group off from the rest.
+// isolate partitions a group from the other members.
 func (n *network) isolate(group []*member) {
 	for _, a := range group {
 		for _, b := range n.w.members {

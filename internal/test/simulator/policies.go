@@ -14,19 +14,19 @@ import (
 
 // policies is the part of a profile that exercises the leader's policies.
 type policies struct {
-	CallTime   time.Duration // the most that the applier's stopwatch shows for a run of calls
-	Priorities int           // members draw one of so many
-	Expect     int           // of members that join
-	DeadAfter  int64         // the setting, in seconds; 0: the default, which no world lasts for
-	// Unattended: the operator leaves replacements by name to the autopilot, and under faults
-	// keeps learners as spares.
+	CallTime   time.Duration // the longest time that the applier's stopwatch reports for a run of calls
+	Priorities int           // number of distinct leader priorities
+	Expect     int           // the Expect setting of joining members
+	DeadAfter  int64         // the dead_after setting in seconds; 0 means the default, which no run reaches
+	// Unattended makes the operator leave same-name replacements to the autopilot, and keep
+	// learners as spares during the fault phase.
 	Unattended bool
-	WrongClock time.Duration // of one founder
+	WrongClock time.Duration // clock error of one initial member
 }
 
 const year = 365 * 24 * time.Hour
 
-// drawPolicies completes a profile.
+// drawPolicies chooses the profile's policies at random.
 func (p *profile) drawPolicies(r *rand.Rand) {
 	p.policies = policies{
 		CallTime:   pick[time.Duration](r, 0, 0, 1, 40) * time.Millisecond,
@@ -35,10 +35,10 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 		DeadAfter:  pick[int64](r, 0, 1, 1),
 		Unattended: r.IntN(2) == 0,
 	}
-	if p.Voters >= 3 && p.RemoveEvery == 0 { // it never becomes the only voter
+	if p.Voters >= 3 && p.RemoveEvery == 0 { // the member with the wrong clock never becomes the only voter
 		p.WrongClock = pick(r, 0, 0, year, -year)
 	}
-	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // a spare, and outages longer than DeadAfter
+	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare, and outages longer than DeadAfter
 		p.Joiners, p.Expect, p.PauseEvery = max(p.Joiners, 1), 0, 3*time.Second
 	}
 }
@@ -47,7 +47,7 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 // longest backoff, as a transfer that began under faults may fail.
 const placementTime = 10 * time.Minute
 
-// configurePolicies completes the configuration of a member that starts.
+// configurePolicies applies the profile's policies to a starting member.
 func (m *member) configurePolicies(c *replica.Config) {
 	w := m.w
 	c.Priority = m.priority
@@ -57,7 +57,7 @@ func (m *member) configurePolicies(c *replica.Config) {
 	c.Stopwatch = func(int, luafsm.Charges) int64 { return int64(w.between(0, w.profile.CallTime)) }
 }
 
-// acted logs and counts what a leader's policies have started.
+// acted traces, counts and checks the actions of a leader's policies.
 func (m *member) acted(out *replica.Output) {
 	for _, action := range out.Actions {
 		s := &m.w.stats
@@ -76,7 +76,8 @@ func (m *member) acted(out *replica.Output) {
 	}
 }
 
-// harmless checks a change that a leader's autopilot has just made.
+// harmless checks that an autopilot change neither reduces the number of voters nor changes
+// the role of an observer or a live voter.
 func (w *world) harmless(l *member, action string) {
 	was, now := l.config, l.Configuration()
 	if len(now.Voters()) < len(was.Voters()) {
@@ -91,8 +92,8 @@ func (w *world) harmless(l *member, action string) {
 	}
 }
 
-// leftToAutopilot tells whether the operator keeps away from a member. If the autopilot
-// then fails to replace a voter, the members never agree.
+// leftToAutopilot reports whether the operator should leave a member to the autopilot. If
+// the autopilot then fails to replace a voter, the members never converge.
 func (w *world) leftToAutopilot(config raft.Configuration, c raft.Member) bool {
 	if !w.profile.Unattended || w.history.version < 2 {
 		return false
@@ -109,8 +110,8 @@ func (w *world) leftToAutopilot(config raft.Configuration, c raft.Member) bool {
 	return false
 }
 
-// vouchedFor checks a leader's stamp. The clocks of all but one machine are within minutes
-// of the right time, so no majority is ever further ahead.
+// vouchedFor checks that a leader's timestamp is not far in the future. All clocks but one
+// are within minutes of the true time, so no majority can confirm a later one.
 func (w *world) vouchedFor(l *member, clock int64) {
 	if l.skew > year/2 {
 		w.stats.WrongLeaders++
@@ -120,7 +121,7 @@ func (w *world) vouchedFor(l *member, clock int64) {
 	}
 }
 
-// isAutopilots tells whether a command of the log is the autopilot's, which the model skips.
+// isAutopilots reports whether the autopilot issued a log command. The model skips those.
 func isAutopilots(cmd []byte) bool {
 	h, _, err := command.Split(cmd)
 	_, _, demoted := command.DecodeDemoted(cmd)

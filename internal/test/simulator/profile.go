@@ -8,49 +8,49 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// profile is what kind of world a seed makes: the size of the cluster, its
-// limits and how often what goes wrong. Worlds differ much from each other, as
-// a single mix of faults hides what another one shows. The story begins with it; the
-// fields are exported for fmt to print durations as such.
+// profile holds the parameters that a seed chooses for a world: cluster size, limits and
+// fault rates. Profiles vary widely, because one mix of faults can hide bugs that another
+// reveals. The trace starts with the profile; its fields are exported so that fmt formats
+// the durations.
 type profile struct {
-	Async   bool // durability async: only one member at a time may lose power
-	Memory  bool // durability memory: only one member at a time may end
-	Overlap bool // a member goes on while it writes
-	Voters  int  // at the founding
-	Joiners int  // that ask to be let in later
+	Async   bool // async durability; only one member at a time may lose power
+	Memory  bool // memory durability; only one member at a time may stop
+	Overlap bool // see virtual.Config.Overlap
+	Voters  int  // initial voters
+	Joiners int  // members that join later
 	Clients int
 
-	// The network: probabilities per message.
+	// Network fault probabilities per message, and the longest normal latency.
 	Drop, Double, Slow float64
 	DelayMax           time.Duration
 
-	// Means between faults of the whole cluster, 0 for never.
+	// Mean intervals between faults, across the cluster; 0 means never.
 	CrashEvery, CutEvery, PauseEvery, JumpEvery, TransferEvery, DiskEvery time.Duration
 	FullEvery, DamageEvery, RemoveEvery, DeployEvery, RivalEvery          time.Duration
 	TrapEvery                                                             time.Duration
 
-	VoteCrash    float64 // probability that the power goes while a vote is written
-	CutSnapshots float64 // probability per part that the transfer is cut
+	VoteCrash    float64 // probability of a power failure while a vote is being written
+	CutSnapshots float64 // probability per chunk that a snapshot transfer is interrupted
 
-	SaveMax     time.Duration // the usual longest time of a write with its sync
+	SaveMax     time.Duration // longest normal duration of a write and its sync
 	Stall       float64       // probability that a write takes much longer
-	SaveCrash   float64       // probability that the power goes while a write is under way
-	DiskErrors  float64       // probability per disk operation while a disk is faulty
-	Drift       float64       // the most that a clock runs fast or slow
+	SaveCrash   float64       // probability of a power failure during a write
+	DiskErrors  float64       // failure probability per operation while a disk is faulty
+	Drift       float64       // maximum clock drift, as a fraction
 	Segment     int64
-	Snapshots   uint64 // SnapshotEntries
-	SnapshotsMs int64  // SnapshotIntervalMs
+	Snapshots   uint64 // replica.Config.SnapshotEntries
+	SnapshotsMs int64  // replica.Config.SnapshotIntervalMs
 	Raft        raft.Config
 
-	// The settings session_ttl, in seconds, and sessions; 0: the default, which no
-	// world lasts for or reaches.
+	// The session_ttl (in seconds) and sessions settings; 0 means the default, which no run
+	// reaches.
 	SessionTTL, SessionsMost int64
 
 	policies
 	geography
 }
 
-// pick draws one of the values.
+// pick returns one of the values at random.
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 func drawProfile(r *rand.Rand) profile {
@@ -104,7 +104,7 @@ func drawProfile(r *rand.Rand) profile {
 			CompactHoldBytes:          pick[uint64](r, 500, 5000, 1<<20),
 		},
 	}
-	if r.IntN(2) == 0 { // drift keeps clocks less than a quarter apart
+	if r.IntN(2) == 0 { // leases are safe, since clock rates differ by less than 25%
 		p.Raft.PromiseMs, p.Raft.LeaseMs = replica.PromiseMs, replica.LeaseMs
 		p.TrapEvery = pick[time.Duration](r, 0, 2, 4) * time.Second
 	}
@@ -116,12 +116,12 @@ func drawProfile(r *rand.Rand) profile {
 	return p
 }
 
-// fit makes what was drawn fit together.
+// fit adjusts the randomly chosen values so that they are consistent.
 func (p *profile) fit(r *rand.Rand) {
 	p.Voters = min(p.Voters, membersMax)
 	p.Joiners = min(p.Joiners, membersMax-p.Voters)
-	// An operator who takes members out does not do so while another one is
-	// broken, and not where a restart may lose what was acknowledged.
+	// Members are never removed in a world that also corrupts disks, or in which a restart
+	// may lose acknowledged data.
 	switch every := pick[time.Duration](r, 0, 2, 4) * time.Second; {
 	case p.Async, p.Memory:
 	case r.IntN(2) == 0:
@@ -129,20 +129,20 @@ func (p *profile) fit(r *rand.Rand) {
 	default:
 		p.RemoveEvery = every
 	}
-	if p.Voters == 2 || p.Voters == 4 { // a fault stops the cluster more often: leave it time to work
+	if p.Voters == 2 || p.Voters == 4 { // faults stall these clusters more often, so leave them time to make progress
 		p.CrashEvery, p.CutEvery, p.PauseEvery = 3*p.CrashEvery, 3*p.CutEvery, 2*p.PauseEvery
 	}
 	cuts := p.CutEvery
 	if p.Voters+p.Joiners == 1 {
-		cuts = 0 // there is nobody to be cut off from
+		cuts = 0 // a single member cannot be partitioned
 	}
-	if p.CrashEvery+cuts+p.PauseEvery == 0 { // a world without faults tests little
+	if p.CrashEvery+cuts+p.PauseEvery == 0 { // ensure that there are some faults
 		p.CrashEvery = 3 * time.Second
 	}
 }
 
-// onlyMemory makes a world in which nothing is written: no disk fails, and enough
-// voters are there that one can be lost.
+// onlyMemory switches the profile to memory durability, with no disk faults and enough
+// voters to lose one.
 func (p *profile) onlyMemory(r *rand.Rand) {
 	p.Memory, p.Voters = true, max(p.Voters, 3)
 	p.CrashEvery = pick[time.Duration](r, 1, 1, 2, 3) * time.Second

@@ -6,31 +6,30 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// sessions is the model of the machine's sessions: which are open behind the last
-// index. A session ends when it was not used for session_ttl, by the log clock in
-// seconds, and the one that was used least recently when another one is opened and
-// as many as the setting sessions are there: one of the user who opens it, if there is one.
+// sessions models the state machine's open sessions. A session expires after session_ttl
+// seconds of log clock without use. When a new session would exceed the sessions setting,
+// the least recently used one is evicted, preferring one of the same user.
 type sessions struct {
-	floors map[uint64]uint64 // acknowledged serials of all that ever were, by id
-	used   map[uint64]int64  // of those that are open
-	owner  map[uint64]string // users who opened them; empty: members
-	pushed map[uint64]bool   // ended for their number
-	ttl    int64             // session_ttl; 0: the default
-	most   int               // the setting sessions; 0: the default
+	floors map[uint64]uint64 // acknowledged sequence number of every session ever opened
+	used   map[uint64]int64  // last use of each open session
+	owner  map[uint64]string // the user who opened each session, or empty for a member
+	pushed map[uint64]bool   // evicted sessions
+	ttl    int64             // the session_ttl setting; 0 means the default
+	most   int               // the sessions setting; 0 means the default
 }
 
-// sessionTTLDefault is only reached when a log clock that was far behind jumps.
+// sessionTTLDefault is reached only when a log clock that was far behind jumps forward.
 const sessionTTLDefault = 3600
 
-// sessionsOpenMax is how many sessions the machine ends at once (sessionsDropMax of
-// luafsm). Where more are open than that the model would end more than the machine.
+// sessionsOpenMax is the number of sessions that luafsm expires at once (sessionsDropMax).
+// With more open sessions, the model could expire more than the state machine does.
 const sessionsOpenMax = 32
 
 func (s *sessions) init() {
 	*s = sessions{floors: map[uint64]uint64{}, used: map[uint64]int64{}, owner: map[uint64]string{}, pushed: map[uint64]bool{}}
 }
 
-// tick ends those that were not used for long.
+// tick expires idle sessions.
 func (s *sessions) tick(now int64) {
 	for id, used := range s.used {
 		if now-used > cmp.Or(s.ttl, sessionTTLDefault) {
@@ -39,8 +38,8 @@ func (s *sessions) tick(now int64) {
 	}
 }
 
-// oldest is the session that was used least recently, of those of a user or of all; 0 if
-// there is none.
+// oldest returns the least recently used session of a user, or of anyone if user is empty.
+// It returns 0 if there is none.
 func (s *sessions) oldest(user string) (oldest uint64) {
 	for x, used := range s.used {
 		if o, ok := s.used[oldest]; (user == "" || s.owner[x] == user) && (!ok || used < o || used == o && x < oldest) {
@@ -50,7 +49,7 @@ func (s *sessions) oldest(user string) (oldest uint64) {
 	return oldest
 }
 
-// open opens a session of a user, and returns how many end for it.
+// open opens a session for a user and returns the number of sessions evicted.
 func (s *sessions) open(id uint64, user string, now int64) (pushed int) {
 	for s.most != 0 && len(s.used) >= s.most {
 		oldest := s.oldest(user)
@@ -65,13 +64,13 @@ func (s *sessions) open(id uint64, user string, now int64) (pushed int) {
 	return pushed
 }
 
-// setting is a setting that a world may have, and its value there; 0 is none.
+// setting is a cluster setting and its value.
 type setting struct {
 	name  string
 	value int64
 }
 
-// set follows a setting.
+// set applies a setting to the model.
 func (s *sessions) set(x *setting) {
 	if x.name == "session_ttl" {
 		s.ttl = x.value
@@ -80,7 +79,7 @@ func (s *sessions) set(x *setting) {
 	}
 }
 
-// unset is a setting that the world is to have and has not, nil if there is none.
+// unset returns a setting from the profile that has not been applied yet, or nil.
 func (w *world) unset() *setting {
 	p, s := &w.profile, &w.history.sessions
 	switch {
@@ -94,7 +93,7 @@ func (w *world) unset() *setting {
 	return nil
 }
 
-// opened follows the opening of a session.
+// opened records a new session.
 func (h *history) opened(id uint64, user string) {
 	s := &h.w.stats
 	s.Sessions++
@@ -104,8 +103,9 @@ func (h *history) opened(id uint64, user string) {
 	}
 }
 
-// inSession is whose command of a session takes effect at the next index, nil if
-// the session has ended, or for a further try of what has happened or was given up.
+// inSession returns the op whose session command takes effect at the next index. It returns
+// nil if the session has ended, or for a retry of a call that was already executed or
+// abandoned.
 func (h *history) inSession(c command.Head) *op {
 	s := &h.sessions
 	floor, ok := s.floors[c.Session]

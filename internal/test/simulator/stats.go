@@ -7,12 +7,15 @@ import (
 	"time"
 )
 
-// stats counts what happened. A rare state that no seed reaches is not tested: see
-// missing. The tags name the counts and say of what kind they are: done, what was done
-// and checked; maybe, the same, which may be 0; fault, a class of faults, or of what an
-// operator does in their midst; injected, a fault that the nemesis, the network or the disks
-// do to a world, each thing once. What clients and operators do, and what happens in a
-// world that nobody disturbs, as a snapshot that meets a disk error, is not injected.
+// stats counts events, so that missing can report rare states that no seed reached. Each
+// tag gives a counter's label and kind:
+//
+//   - done: something that was exercised and checked
+//   - maybe: like done, but may be 0
+//   - fault: a class of fault, or of operator action during faults
+//   - injected: a fault that counts towards faultsMin, each counted once. This excludes
+//     client and operator actions, and errors that also occur in an undisturbed world, such
+//     as a disk error during a snapshot.
 type stats struct {
 	Elections        int `done:"leaders elected"`
 	Effects          int `done:"calls that took effect"`
@@ -105,10 +108,10 @@ type stats struct {
 
 	Seeds     int
 	Simulated time.Duration
-	Healed    time.Duration // from the last fault to agreement
+	Healed    time.Duration // time from the last fault to convergence
 }
 
-// row is a count with what its tag says.
+// row is a counter with the kind and label from its tag.
 type row struct {
 	kind, name string
 	count      *int
@@ -137,7 +140,7 @@ func (s *stats) add(o *stats) {
 	s.Seeds += o.Seeds
 }
 
-// missing names what never happened.
+// missing returns the labels of required counters that are still 0.
 func (s *stats) missing() []string {
 	var out []string
 	for _, r := range s.rows() {
@@ -148,7 +151,7 @@ func (s *stats) missing() []string {
 	return out
 }
 
-// rare names the classes of faults that happened less often.
+// rare returns the fault classes with a count below than.
 func (s *stats) rare(than int) []string {
 	var out []string
 	for _, r := range s.rows() {
@@ -159,7 +162,7 @@ func (s *stats) rare(than int) []string {
 	return out
 }
 
-// faults is how often the world was disturbed.
+// faults returns the number of injected faults.
 func (s *stats) faults() (n int) {
 	for _, r := range s.rows() {
 		if r.kind == "injected" {
@@ -169,7 +172,7 @@ func (s *stats) faults() (n int) {
 	return n
 }
 
-// String is a table: what was done and checked, then the faults by class.
+// String returns a table of the counters, with the faults last.
 func (s *stats) String() string {
 	var b strings.Builder
 	line := func(name string, v any) { fmt.Fprintf(&b, "%-50s %v\n", name, v) }

@@ -7,16 +7,16 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Some clients are logged in as a user. The first one, which is a member, gives users
-// the right to call all objects or the counter only, and removes them. No node asks for
-// rights here: what users may not do reaches the log, and must have no effect there.
+// Some clients log in as a user. The first client, which has a member's permissions, lets
+// users call all objects or only the counter, and removes them. Simulated nodes do not
+// check permissions, so forbidden commands reach the log, where they must have no effect.
 
 func (w *world) anyUser() string { return pick(w.rng, "anna", "ben") }
 
-// keyOf is the public key of a user, always the same.
+// keyOf returns a fixed public key for a user.
 func keyOf(user string) []byte { return bytes.Repeat([]byte(user[:1]), 32) }
 
-// loginOf is empty for a member.
+// loginOf returns a user's login, or "" for a member.
 func loginOf(user string) string {
 	if user == "" {
 		return ""
@@ -24,8 +24,8 @@ func loginOf(user string) string {
 	return access.User{Name: user, Public: keyOf(user)}.Login()
 }
 
-// allowed is whose command takes effect at the next index, nil if it is none of a
-// client's, or the machine refuses it.
+// allowed returns the op whose command takes effect at the next index. It returns nil if no
+// op corresponds to the command, or if the state machine rejects it.
 func (h *history) allowed(user string, c command.Head) *op {
 	right := h.users[user]
 	if user != "" && right == "" {
@@ -34,7 +34,7 @@ func (h *history) allowed(user string, c command.Head) *op {
 	o := h.caller(user, c)
 	switch {
 	case o == nil:
-	case o.kind == opUser && o.right == "" && h.users[o.user] == "": // nobody to remove
+	case o.kind == opUser && o.right == "" && h.users[o.user] == "": // the user does not exist
 		return nil
 	case right == "call:counter" && o.kind != opInc:
 		o.denied = true
@@ -49,7 +49,7 @@ func (h *history) deny() *op {
 	return nil
 }
 
-// setUser follows a change of a user.
+// setUser applies a user change to the model.
 func (h *history) setUser(o *op) {
 	if o.right == "" {
 		h.w.stats.RemovedUsers++

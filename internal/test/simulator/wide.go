@@ -6,17 +6,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Under faults only safety can be checked. So once a wide-area world has healed, it is put
-// under loads that a healthy cluster must take without an election or a repeated entry.
+// Only safety can be checked during faults. So once a wide-area world has healed, it is put
+// under loads that a healthy cluster must handle without an election or a resent entry.
 
 const (
-	// saturatedTime is for how long a load keeps the leader's links busy: several election
-	// timeouts of members that are close to each other.
+	// saturatedTime is how long a load saturates the leader's links: several election
+	// timeouts on a local network.
 	saturatedTime = 1500 * time.Millisecond
 	// burstCallBytes is the size of a call in a burst.
 	burstCallBytes = 10_000
-	// failoverTime bounds the replacement of a killed leader among members close to each
-	// other: a promise, and two elections that fail.
+	// failoverTime is the time allowed to replace a killed leader on a local network: one
+	// lease promise and two failed elections.
 	failoverTime = 4 * time.Second
 )
 
@@ -53,7 +53,7 @@ func (w *world) underLoad() {
 	}
 }
 
-// calls sends calls of a size to a member.
+// calls sends n calls of the given size to a member.
 func (w *world) calls(to *member, n, bytes int) (ops []*op) {
 	c := &client{w: w, once: true}
 	for range n {
@@ -64,7 +64,7 @@ func (w *world) calls(to *member, n, bytes int) (ops []*op) {
 	return ops
 }
 
-// succeed waits for calls. Each may be rejected, but not all, and none may time out.
+// succeed waits for calls. At least one must succeed, and none may time out.
 func (w *world) succeed(ops []*op) {
 	some := false
 	for _, o := range ops {
@@ -80,7 +80,7 @@ func (w *world) succeed(ops []*op) {
 	}
 }
 
-// readsPromptly checks that a linearizable read takes two round trips at most.
+// readsPromptly checks that a linearizable read takes at most two round trips.
 func (w *world) readsPromptly(m *member) {
 	o := &op{kind: opCounter}
 	(&client{w: w, once: true}).ask(o, m)
@@ -90,10 +90,11 @@ func (w *world) readsPromptly(m *member) {
 	}
 }
 
-// catchesUp has a follower miss a load, and get it afterwards: as entries or as a snapshot.
+// catchesUp keeps a follower down during a load, and checks that it then catches up from
+// entries or a snapshot.
 func (w *world) catchesUp(l, m *member, bytes int) {
 	w.log("%v misses a large call", m)
-	w.net.checksOnce = false // the connection is not healthy
+	w.net.checksOnce = false // entries may be resent on a broken connection
 	w.keepDown(m)
 	w.succeed(w.calls(l, 1, bytes/2))
 	w.succeed(w.calls(l, 30, 0))
@@ -105,7 +106,8 @@ func (w *world) catchesUp(l, m *member, bytes int) {
 	w.converge()
 }
 
-// keepDown kills a member and has all others notice, as they do when only the process ends.
+// keepDown kills a member and prevents its restart. The others see their connections close,
+// as when only the process dies.
 func (w *world) keepDown(m *member) {
 	m.gone = true
 	m.kill()
@@ -116,7 +118,7 @@ func (w *world) keepDown(m *member) {
 	}
 }
 
-// failsOver kills the leader.
+// failsOver kills the leader and checks that a new one commits an entry in time.
 func (w *world) failsOver(l *member) {
 	w.keepDown(l)
 	limit := w.profile.patience(failoverTime)

@@ -12,52 +12,51 @@ import (
 )
 
 const (
-	// faultTime is how long a world runs under faults.
+	// faultTime is the length of the fault phase.
 	faultTime = 20 * time.Second
-	// calmerTimes is how often a world in which hardly a call took effect, or hardly
-	// anything went wrong, goes on for as long again; the former with fewer faults.
+	// calmerTimes is how many times the fault phase may be extended if too few calls took
+	// effect or too few faults occurred. In the first case, faults also become rarer.
 	calmerTimes = 2
-	// healTime is how long after the last fault the members may take to agree:
-	// ten of the longest election timeouts, and what a snapshot in small parts
-	// needs.
+	// healTime is the time allowed for the members to converge after the last fault: ten of
+	// the longest election timeouts, plus a snapshot transfer in small chunks.
 	healTime = 30 * time.Second
-	// storyLines is how many of the last events a failure shows.
+	// storyLines is the number of trace lines shown for a failure.
 	storyLines = 120
-	// eventsMax ends a world that makes events without letting time pass.
+	// eventsMax stops a world that generates events without advancing time.
 	eventsMax = 5_000_000
 )
 
-// world is one cluster, all that can happen to it, and what is known to be true
-// of it. Everything in it follows from the seed.
+// world is a simulated cluster with its faults and its reference model. The seed determines
+// all of it.
 type world struct {
 	virtual.Time
 	seed    uint64
 	rng     *rand.Rand
 	profile profile
-	faults  bool          // false once the world has healed
-	calm    time.Duration // how much rarer faults are than the profile says
-	// atRisk is the one member whose disk may lack what it acknowledged, until it
-	// is trusted again or was removed: of an async world one that lost power, or is
-	// about to, of a memory world one that ended, else one whose disk is damaged. No
-	// other one may be at risk then, as no cluster survives the loss of a majority.
+	faults  bool          // true during the fault phase
+	calm    time.Duration // multiplier for the intervals between faults
+	// atRisk is the member whose disk may lack acknowledged data, until it is trusted again
+	// or removed. It has lost power (or is about to) under async durability, stopped under
+	// memory durability, or has a corrupt disk. Only one member may be at risk at a time,
+	// since no cluster survives the loss of a majority.
 	atRisk *member
 
-	members  []*member           // in service
-	machines map[raft.ID]*member // all that ever were
+	members  []*member           // members in service
+	machines map[raft.ID]*member // all members, including retired ones
 	founding raft.Configuration
-	revision int64 // of the newest deploy
+	revision int64 // revision of the latest deploy
 	net      network
 	clients  []*client
 	history  history
 	stats    stats
 
 	telling bool
-	print   func(line string) // every line of the story, if not nil
-	story   []string          // its end
-	hash    uint64            // of the whole story: equal seeds tell equal stories
+	print   func(line string) // if not nil, receives every trace line
+	story   []string          // the most recent trace lines
+	hash    uint64            // hash of the whole trace, for checking determinism
 }
 
-// newWorld makes the world of a seed. print, if not nil, takes the whole story.
+// newWorld creates the world for a seed. If telling is set, it records a trace.
 func newWorld(seed uint64, telling bool, print func(string)) *world {
 	w := &world{seed: seed, machines: map[raft.ID]*member{}, rng: rand.New(rand.NewPCG(seed, 0x73796e637368)), faults: true, calm: 1, telling: telling, print: print}
 	w.profile = drawProfile(w.rng)
@@ -72,7 +71,7 @@ func newWorld(seed uint64, telling bool, print func(string)) *world {
 	return w
 }
 
-// run plays the world to its end and returns what was broken.
+// run runs the simulation to its end and returns the first failure.
 func (w *world) run() (err error) {
 	defer func() {
 		switch x := recover().(type) {
@@ -105,7 +104,7 @@ func (w *world) run() (err error) {
 	return nil
 }
 
-// runUntil lets everything happen that is due by t.
+// runUntil runs all events that are due by t.
 func (w *world) runUntil(t time.Duration) {
 	over := false
 	w.After(t-w.Now, func() { over = true })
@@ -117,16 +116,16 @@ func (w *world) runUntil(t time.Duration) {
 	}
 }
 
-// between draws a duration.
+// between returns a random duration in [low, high).
 func (w *world) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(w.rng.Int64N(int64(max(high-low, 1))))
 }
 
-// chance is true with probability p while there are faults.
+// chance returns true with probability p during the fault phase.
 func (w *world) chance(p float64) bool { return w.faults && w.rng.Float64() < p }
 
-// log adds a line to the story. Nobody listens when many seeds are played: one
-// that fails is played again for it.
+// log adds a line to the trace. Tracing is off when many seeds are run; a failing seed is
+// rerun with it on.
 func (w *world) log(format string, args ...any) {
 	if !w.telling {
 		return
@@ -143,10 +142,10 @@ func (w *world) log(format string, args ...any) {
 	}
 }
 
-// lastEvents is the end of the story.
+// lastEvents returns the end of the trace.
 func (w *world) lastEvents() string {
 	return strings.Join(w.story[max(len(w.story)-storyLines, 0):], "\n")
 }
 
-// anyMember draws a member, up or down.
+// anyMember returns a random member, up or down.
 func (w *world) anyMember() *member { return w.members[w.rng.IntN(len(w.members))] }
