@@ -11,21 +11,22 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 )
 
-// idleAccount is how long the client of a user who asks for nothing is kept.
+// idleAccount is how long an idle user's client is kept.
 const idleAccount = 10 * time.Minute
 
-// account is what is kept of a user: one client for all requests but long batches.
+// An account holds the per-user state. All of the user's requests share one client, except
+// long batches.
 type account struct {
 	server *Server
 	user   access.User
 	client *client.Client
 
 	// Guarded by server.mu:
-	open int // requests
+	open int // requests in flight
 	idle *time.Timer
 	bulk *client.Client // see bulkClient
 
-	mu       sync.Mutex // of what follows
+	mu       sync.Mutex // guards deployed
 	deployed *deployed
 }
 
@@ -33,12 +34,13 @@ func newAccount(s *Server, c *client.Client) *account {
 	return &account{server: s, client: c}
 }
 
-// use finds or makes the account of a user, for one request.
+// use returns the user's account, creating it if necessary. The caller must call release
+// when the request ends.
 func (s *Server) use(u access.User) (*account, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.users[u.Name]
-	if a != nil && s.node != nil && u.Name != "" && !s.node.LoggedIn(a.user) { // another login of that name
+	if a != nil && s.node != nil && u.Name != "" && !s.node.LoggedIn(a.user) { // the user was replaced since the account was created
 		s.forget(a)
 		a = nil
 	}
@@ -58,24 +60,25 @@ func (s *Server) use(u access.User) (*account, error) {
 	return a, nil
 }
 
-// dialAs connects a user within the process, which takes no longer than a few messages.
+// dialAs opens an in-process connection as u. That takes only a few messages, so callers
+// may hold s.mu.
 func (s *Server) dialAs(u access.User) (*client.Client, error) {
 	return client.Dial(s.ctx, client.Config{Addrs: []string{s.node.Name()}, Name: "http " + u.Name, Dial: s.node.DialAs(u)})
 }
 
-// bulkClient returns the client for long batches. A session's calls run in order, so they
-// get their own: the user's other requests do not wait for them.
+// bulkClient returns the client for long batches. A session's calls run in order, so a long
+// batch on the shared client would delay the user's other requests.
 func (a *account) bulkClient() *client.Client {
 	s := a.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.bulk == nil && s.node != nil && s.users[a.user.Name] == a {
-		a.bulk, _ = s.dialAs(a.user) // the shared client will do
+		a.bulk, _ = s.dialAs(a.user) // on failure, fall back to the shared client
 	}
 	return cmp.Or(a.bulk, a.client)
 }
 
-// release ends what use began.
+// release undoes one call to use. The last release starts the idle timer.
 func (a *account) release() {
 	s := a.server
 	s.mu.Lock()
@@ -91,26 +94,27 @@ func (a *account) release() {
 	}
 }
 
-// forget drops an account; s.mu is held.
+// forget removes an account and closes its clients. The caller must hold s.mu.
 func (s *Server) forget(a *account) {
 	delete(s.users, a.user.Name)
-	go a.client.Close() //nolint:errcheck // always nil; it waits for open calls
+	go a.client.Close() // Close waits for calls in flight
 	if a.bulk != nil {
-		go a.bulk.Close() //nolint:errcheck // as above
+		go a.bulk.Close()
 	}
 }
 
-// memberClient asks for the status of all members, as one of them.
+// memberClient returns a client that authenticates as a member, and so can query the status
+// of every node.
 func (s *Server) memberClient() (*client.Client, error) {
 	return s.asMember(&s.members, "http status", s.node.DialMember)
 }
 
-// selfClient asks the local node and no other one, also when it does not answer.
+// selfClient returns a client that connects only to the local node and never fails over.
 func (s *Server) selfClient() (*client.Client, error) {
 	return s.asMember(&s.self, "http self", func(ctx context.Context, _ string) (net.Conn, error) { return s.node.Dial(ctx) })
 }
 
-// asMember returns what is at c, or connects it.
+// asMember returns *c, dialling it on first use.
 func (s *Server) asMember(c **client.Client, name string, dial func(context.Context, string) (net.Conn, error)) (*client.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

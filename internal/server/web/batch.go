@@ -13,29 +13,32 @@ import (
 )
 
 const (
-	// linesMax is how many lines of a batch are under way at once, and the most that one
-	// with a key may have: a session has no more calls without an answer.
+	// linesMax is the maximum number of lines in flight per batch. It also limits the
+	// length of a batch with an idempotency key, because a session can have no more
+	// unacknowledged calls.
 	linesMax = command.SessionWindow
-	// bulkLines is the length from which a batch runs apart from its user's other requests.
+	// bulkLines is the number of lines from which a batch uses the account's bulk client.
 	bulkLines = 16
-	// aheadBytesMax bounds the answers that wait for one before them: no further line
-	// begins then.
+	// aheadBytesMax limits the responses buffered while an earlier line is still running.
+	// No new line starts while it is exceeded.
 	aheadBytesMax = 16 << 20
-	// flushAfter is how long finished lines wait for the others with "Prefer: order=any".
+	// flushAfter is how long finished lines wait for the rest of the batch before they are
+	// flushed, with "Prefer: order=any".
 	flushAfter = 20 * time.Millisecond
 )
 
-// line is one call of a batch and how it ended.
+// A line is one call of a batch and its outcome.
 type line struct {
-	job  *job // nil: the line is none
+	job  *job // nil if the line is invalid
 	res  client.Result
 	err  error
 	done bool
-	text []byte // in the body
-	n    int    // its number, from 0
+	text []byte // slice of the request body
+	n    int    // position in the batch, from 0
 }
 
-// postCalls is POST /v1/calls: a call a line, and an answer a line, in the same order.
+// postCalls handles POST /v1/calls. The body has one call per line, and the response one
+// result per line, by default in the same order.
 func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -59,7 +62,7 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) e
 	}
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
-	if _, err := a.describe(ctx, o, "", false); err != nil { // without any, no line can run
+	if _, err := a.describe(ctx, o, "", false); err != nil { // no line can run without the catalog
 		leave()
 		return err
 	}
@@ -75,7 +78,7 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) e
 		return nil
 	}
 	b.rest = nil
-	go func() { // the client has left: its calls go on, and count
+	go func() { // the client is gone, but its calls count towards callsMax until they finish
 		for range b.open {
 			<-b.ended
 		}
@@ -84,29 +87,29 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) e
 	return nil
 }
 
-// batch is one that is carried out.
+// A batch is the state of one POST /v1/calls request.
 type batch struct {
-	request context.Context // ends when the client leaves
-	ctx     context.Context // also ends with the request's timeout
+	request context.Context // cancelled when the client disconnects
+	ctx     context.Context // like request, plus the request's timeout
 
 	a     *account
-	via   *client.Client // see job
+	via   *client.Client // see job.via
 	o     *options
 	by    time.Time
-	rest  []byte     // the lines that have not begun
-	n     int        // of all lines
-	lines []line     // those under way: line i is at i % len(lines)
-	ended chan *line // as they end
+	rest  []byte     // lines not yet started
+	n     int        // total number of lines
+	lines []line     // ring of lines in flight: line i is at i % len(lines)
+	ended chan *line // receives each line when it finishes
 
 	begun, written int
-	next           int // the position after that of the line written last
+	next           int // position after the last line written
 	open           int
-	waiting        int // bytes of answers that are not written
+	waiting        int // response bytes not yet written
 
-	refreshed   map[string]*description // the objects that were read for this batch
+	refreshed   map[string]*description // descriptions fetched for this batch, by object
 	refreshErr  error
-	served      bool  // the cluster has answered a line
-	unavailable error // why it has answered none
+	served      bool  // at least one line has reached the cluster
+	unavailable error // why no line has reached the cluster
 }
 
 func (b *batch) run(w http.ResponseWriter, r *http.Request) {
@@ -135,7 +138,7 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 		case <-late:
 			slow = true
 		case <-r.Context().Done():
-			return // what was begun goes on
+			return // calls in flight continue
 		}
 		for !anyOrder && b.written < b.begun && b.line(b.written).done {
 			out = b.write(out, b.line(b.written))
@@ -144,9 +147,9 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 		case b.unavailable != nil && b.written == b.n:
 			writeProblem(w, b.unavailable)
 			return
-		case b.unavailable != nil && b.written <= linesMax: // the status is still open
+		case b.unavailable != nil && b.written <= linesMax: // hold the output: the status code is undecided
 		case b.written == b.n:
-			answers.send(w, out) //nolint:errcheck // the client is gone
+			answers.send(w, out)
 		case len(out) >= chunkBytes, slow && len(out) > 0 && len(b.ended) == 0:
 			if answers.sendNow(w, out) != nil {
 				return
@@ -156,7 +159,8 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// write appends the response to a line. It has a position unless it follows the previous one.
+// write appends the response for l to out. The response includes its position unless it
+// directly follows the previous one.
 func (b *batch) write(out []byte, l *line) []byte {
 	b.note(l)
 	if l.err == nil && !b.a.server.answers.room(len(l.res.Values)) {
@@ -177,8 +181,8 @@ func (b *batch) write(out []byte, l *line) []byte {
 
 func (b *batch) line(i int) *line { return &b.lines[i%len(b.lines)] }
 
-// note tracks whether this node has failed to reach the cluster for every line. The request
-// then fails as a whole, which is what makes clients and proxies try another node.
+// note tracks whether every line so far has failed to reach the cluster. If all do, the
+// whole request fails, so that clients and proxies try another node.
 func (b *batch) note(l *line) {
 	switch code := client.CodeOf(l.err); {
 	case b.served:
@@ -191,8 +195,9 @@ func (b *batch) note(l *line) {
 	}
 }
 
-// refresh reads the description of an object, once per batch. After the first read the node
-// is as current as the batch's mode requires, so further ones need no quorum.
+// refresh fetches an object's description, at most once per batch. After the first fetch
+// the node is as current as the batch's read mode requires, so later ones can be stale
+// reads.
 func (b *batch) refresh(object string) (*description, error) {
 	if d := b.refreshed[object]; d != nil || b.refreshErr != nil {
 		return d, b.refreshErr
@@ -211,7 +216,7 @@ func (b *batch) replaced(j *job) bool {
 	return err == nil && d != j.d
 }
 
-// begin starts the call of the next line.
+// begin starts the next line.
 func (b *batch) begin() {
 	l := b.line(b.begun)
 	l.n = b.begun
@@ -220,12 +225,12 @@ func (b *batch) begin() {
 	b.start(l)
 }
 
-// start prepares a line and sends it.
+// start parses a line and submits its job.
 func (b *batch) start(l *line) {
 	b.open++
 	end := func(res client.Result, err error) {
 		l.res, l.err = res, err
-		b.ended <- l // there is room for all that are open
+		b.ended <- l // never blocks: there is capacity for every line in flight
 	}
 	v, release, err := b.a.server.bodies.parse(l.text, b.o)
 	defer release()
@@ -242,7 +247,8 @@ func (b *batch) start(l *line) {
 	b.a.run(b.request, l.job, end)
 }
 
-// jobOf makes the job of a line: a call, {"create":"hits","prototype":"counter"} or {"drop":"hits"}.
+// jobOf returns the job for a line, which is a call,
+// {"create":"hits","prototype":"counter"} or {"drop":"hits"}.
 func (b *batch) jobOf(line any) (*job, error) {
 	fields, isObject := line.(map[string]any)
 	if !isObject {
@@ -277,7 +283,7 @@ func (b *batch) jobOf(line any) (*job, error) {
 	return nil, badArgument(`want a list of object, method and arguments, {"create":"hits","prototype":"counter"} or {"drop":"hits"}`)
 }
 
-// callOf is the call that a line stands for, such as ["counter","inc",5].
+// callOf converts a line such as ["counter","inc",5] to a call.
 func callOf(line any) (*call, error) {
 	list, _ := line.([]any)
 	if len(list) >= 2 {

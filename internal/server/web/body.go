@@ -14,35 +14,40 @@ import (
 )
 
 const (
-	// bodyBytesMax bounds a request's body, as the native protocol does its frames.
+	// bodyBytesMax is the maximum size of a request body. It matches the native protocol's
+	// frame limit.
 	bodyBytesMax = 64 << 20
-	// ownBytesMax bounds all bodies, and all responses, of a server that has no node.
+	// ownBytesMax limits the total size of request bodies, and separately of responses, on
+	// a server without a node.
 	ownBytesMax = 256 << 20
-	// valueBytes is about what a value of JSON takes in memory beside its text.
+	// valueBytes is the approximate memory overhead of one parsed JSON value.
 	valueBytes = 64
-	// chunkBytes are read before their memory counts; what follows doubles.
+	// chunkBytes is the initial size of a body's buffer, which is not charged to the memory
+	// budget. The buffer then grows by doubling.
 	chunkBytes = 16 << 10
-	// sendBytes of an answer have to be taken within writeTimeout.
+	// sendBytes is how much of a response the client must read within each writeTimeout.
 	sendBytes = 64 << 10
 	// largeBytes is the size above which a response needs room in the budget.
 	largeBytes = 64 << 10
-	// arrivingTimeout is how long as many bytes as have come may take to come again.
+	// arrivingTimeout is the time allowed for the received part of a body to double in
+	// size.
 	arrivingTimeout = time.Minute
 )
 
-// bodies counts the memory of all bodies that are being read or carried out.
+// bodies accounts for the memory of request bodies that are being read or processed.
 type bodies struct{ held *node.Holder }
 
-// answers counts the memory of all answers that are being written.
+// answers accounts for the memory of responses that are being written.
 type answers struct{ held *node.Holder }
 
-// errTooManyBodies refuses a request when all bodies, with its own, would exceed their limit.
+// errTooManyBodies is returned when a request body would exceed the shared memory budget.
 var errTooManyBodies = &client.Error{Code: client.CodeOverloaded, Message: "the node is receiving too many large requests"}
 
-// errNotTaken is what becomes of a large answer when there is no room for it.
+// errNotTaken replaces a large response that does not fit in the memory budget.
 var errNotTaken = &client.Error{Code: client.CodeOverloaded, Message: "the response was dropped: too many responses are waiting for clients to read them"}
 
-// dropped is what becomes of the answer to a job then.
+// dropped returns the error to report when the job's response does not fit in the memory
+// budget.
 func (j *job) dropped() error {
 	if j.op == wire.OpQuery {
 		return errNotTaken
@@ -50,14 +55,15 @@ func (j *job) dropped() error {
 	return &client.Error{Code: client.CodeHappened, Message: "the call happened; " + errNotTaken.Message}
 }
 
-// room tells whether another answer may wait to be taken. Small ones always may: a client
-// that takes nothing is not in the way of the others.
+// room reports whether a response of n bytes may be buffered. Small responses are always
+// admitted, so that a client that stops reading cannot block the others.
 func (a *answers) room(n int) bool {
 	return n <= largeBytes || a.held.Admits(n)
 }
 
-// read reads a body. Its memory grows with what has come, not with what was announced.
-// The caller calls release when it needs the body no more, also after an error.
+// read reads the request body. The buffer grows with the bytes received, not with the
+// declared Content-Length. The caller must call release when it is done with the body, even
+// after an error.
 func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, release func(), err error) {
 	held := int64(0)
 	release = func() { b.held.Add(-held) }
@@ -68,7 +74,7 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 	control := http.NewResponseController(w)
 	size := chunkBytes
 	if r.ContentLength >= 0 {
-		size = int(min(r.ContentLength+1, chunkBytes)) // one more, so that the end is seen
+		size = int(min(r.ContentLength+1, chunkBytes)) // one extra byte to detect EOF
 	}
 	for body = make([]byte, 0, size); ; {
 		if len(body) == cap(body) {
@@ -83,14 +89,14 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 			held += more
 			body = append(make([]byte, 0, len(body)+int(more)), body...)
 		}
-		control.SetReadDeadline(time.Now().Add(arrivingTimeout)) //nolint:errcheck // reading reports it
+		control.SetReadDeadline(time.Now().Add(arrivingTimeout))
 		for from := len(body); len(body) < cap(body) && len(body) < max(2*from, chunkBytes); {
 			n, err := r.Body.Read(body[len(body):cap(body)])
-			if body = body[:len(body)+n]; int64(len(body)) > most { // its length was not announced
+			if body = body[:len(body)+n]; int64(len(body)) > most { // possible only without Content-Length
 				return nil, release, tooLarge(most)
 			}
 			if errors.Is(err, io.EOF) {
-				control.SetReadDeadline(time.Time{}) //nolint:errcheck // as above
+				control.SetReadDeadline(time.Time{})
 				if body, err = textfile.Clean(body); err != nil {
 					err = badArgument("request body: %v", err)
 				}
@@ -103,7 +109,8 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 	}
 }
 
-// parse reads JSON. A short text may have many values: they count until release is called.
+// parse parses JSON. Short input can contain many values, so their memory is charged to the
+// budget until release is called.
 func (b *bodies) parse(text []byte, o *options) (v any, release func(), err error) {
 	held, quoted := int64(0), false
 	for i := 0; i < len(text); i++ {
@@ -137,42 +144,43 @@ func tooLarge(most int64) error {
 	return p
 }
 
-// reply answers with a body. Its error says that there was no room, and nothing is written.
+// reply writes a complete response. If b does not fit in the memory budget, it writes
+// nothing and returns an error.
 func (a *answers) reply(w http.ResponseWriter, status int, kind string, b []byte) error {
 	if !a.room(len(b)) {
 		return errNotTaken
 	}
 	w.Header().Set("Content-Type", kind)
 	w.WriteHeader(status)
-	a.send(w, b) //nolint:errcheck // the client is gone
+	a.send(w, b) // a write error means that the client is gone
 	return nil
 }
 
-// send writes a part of an answer, while it counts.
+// send writes part of a response, charging it to the budget during the write.
 func (a *answers) send(w http.ResponseWriter, b []byte) error {
 	a.held.Add(int64(len(b)))
 	defer a.held.Add(-int64(len(b)))
 	return send(w, b)
 }
 
-// sendNow is send for what the client has to get although more follows, whenever that is.
+// sendNow is like send but also flushes, for when the rest of the response may be delayed.
 func (a *answers) sendNow(w http.ResponseWriter, b []byte) error {
 	control := http.NewResponseController(w)
 	err := a.send(w, b)
 	if err == nil {
 		err = control.Flush()
 	}
-	control.SetWriteDeadline(time.Time{}) //nolint:errcheck // HTTP/2 would end the stream then, with nothing to write
+	control.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 resets the idle stream at the deadline
 	return err
 }
 
-// send writes an answer to a client that has to take some of it again and again: one that
-// takes nothing would hold its memory for ever.
+// send writes b in chunks, each with its own deadline, so that a client that stops reading
+// cannot hold the memory forever.
 func send(w http.ResponseWriter, b []byte) error {
 	control := http.NewResponseController(w)
 	for {
 		n := min(len(b), sendBytes)
-		control.SetWriteDeadline(time.Now().Add(writeTimeout)) //nolint:errcheck // writing reports it
+		control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if _, err := w.Write(b[:n]); err != nil {
 			return err
 		}

@@ -20,15 +20,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// call is a method that somebody wants to be called.
+// A call is a method invocation parsed from a request.
 type call struct {
 	object, method string
 	args           []any
-	named          map[string]any // by the names of the parameters, instead of args
-	segments       []string       // of a URL path, instead of args
+	named          map[string]any // arguments by parameter name, instead of args
+	segments       []string       // URL path segments, instead of args
 }
 
-// take takes the body of a call: a list of arguments, or an object with their names.
+// take sets the arguments from a request body, which is a JSON array of positional
+// arguments or an object of named ones.
 func (c *call) take(body any) error {
 	switch v := body.(type) {
 	case []any:
@@ -41,7 +42,7 @@ func (c *call) take(body any) error {
 	return nil
 }
 
-// order puts named arguments where the method expects them.
+// order converts named arguments to positional ones.
 func (c *call) order(m command.Method) error {
 	if c.named == nil {
 		return nil
@@ -55,7 +56,7 @@ func (c *call) order(m command.Method) error {
 		}
 		c.args = append(c.args, v)
 	}
-	for left == 0 && len(c.args) > 0 && c.args[len(c.args)-1] == nil { // what was not given at the end
+	for left == 0 && len(c.args) > 0 && c.args[len(c.args)-1] == nil { // trim omitted trailing arguments
 		c.args = c.args[:len(c.args)-1]
 	}
 	if left > 0 {
@@ -64,8 +65,8 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
-// prepare makes the request that carries out a call. Its error says that there is no
-// such method as of d.
+// prepare builds the job that executes the call. It fails if the method or its arguments
+// don't match d, which may be outdated.
 func (c *call) prepare(d *description, o *options) (*job, error) {
 	m, err := api.FindMethod(d.Description, c.object, c.method)
 	if err != nil {
@@ -93,7 +94,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		j.op, j.mode, j.payload = wire.OpQuery, o.mode, command.AppendQuery(nil, c.object, c.method, args)
 		return j, nil
 	case command.Replicated:
-		if o.read != "" { // a client that sets it relies on a query, which may be tried again
+		if o.read != "" { // a client that sets a read mode expects a query, which is safe to retry
 			return nil, badArgument("%s:%s changes the state: it takes no read=%s", c.object, c.method, o.read)
 		}
 		j.op, j.payload = wire.OpPropose, command.AppendCall(nil, 0, 0, c.object, c.method, args)
@@ -102,26 +103,25 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	return nil, badArgument("%s:%s runs where it is called, with syncsh or in a Lua script: it can't be called from here", c.object, c.method)
 }
 
-// job is a request to the cluster, with further tries.
+// A job is a request to the cluster and its retry state.
 type job struct {
 	op      client.Op
 	mode    client.Mode
 	payload []byte
 	returns returned
-	keyed   bool // of a session of the client's: it may be tried again whatever happened
-	maybe   bool // an earlier try may have happened
+	keyed   bool // deduplicated by a session, so always safe to retry
+	maybe   bool // an earlier attempt may have taken effect
 	by      time.Time
 	backoff client.Backoff
-	via     *client.Client // nil: the account's own
+	via     *client.Client // nil means the account's shared client
 
-	// Of a call: the description that it was prepared with, and the method.
+	// For calls only: the description used to prepare the job, and the method called.
 	d              *description
 	object, method string
 }
 
-// run carries a job out and calls done, which must not wait for anything. It tries again
-// while there is no leader. A node that has too much to do says so at once. A long
-// query stops when ctx ends; a call goes on.
+// run executes a job and calls done, which must not block. It retries while there is no
+// leader, but reports overload immediately. Cancelling ctx stops a query but not a call.
 func (a *account) run(ctx context.Context, j *job, done func(client.Result, error)) {
 	cmp.Or(j.via, a.client).DoContext(ctx, j.op, j.mode, time.Until(j.by), j.payload, func(res client.Result, err error) {
 		code := client.CodeOf(err)
@@ -139,13 +139,12 @@ func (a *account) run(ctx context.Context, j *job, done func(client.Result, erro
 	})
 }
 
-// callsMax bounds the calls that are under way: a node answers them within a few tens of
-// milliseconds, and a client that sends more is told so at once instead of waiting in a
-// queue.
+// callsMax limits the calls in flight. A node completes this many within tens of
+// milliseconds; further calls are rejected immediately instead of queued.
 const callsMax = 4 * linesMax
 
-// admit lets n calls in, until leave is called. Any number is let in while there are no
-// others.
+// admit reserves capacity for n calls until leave is called. If no other calls are in
+// flight, it admits any number.
 func (s *Server) admit(n int) (leave func(), err error) {
 	if all := s.calls.Add(int64(n)); all > callsMax && all > int64(n) {
 		s.calls.Add(-int64(n))
@@ -154,7 +153,7 @@ func (s *Server) admit(n int) (leave func(), err error) {
 	return func() { s.calls.Add(-int64(n)) }, nil
 }
 
-// wait runs a job and waits for its end.
+// wait runs a job and waits for its result.
 func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	leave, err := a.server.admit(1)
 	if err != nil {
@@ -166,18 +165,18 @@ func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	}
 	ended := make(chan outcome, 1)
 	a.run(ctx, j, func(res client.Result, err error) {
-		leave() // also if the client has left before
+		leave() // runs even if the client has disconnected
 		ended <- outcome{res, err}
 	})
 	select {
 	case o := <-ended:
 		return o.res, o.err
-	case <-ctx.Done(): // the client has left, or the server stops
+	case <-ctx.Done(): // the client disconnected or the server is stopping
 		return client.Result{}, &client.Error{Code: client.CodeTimeout, Message: "the call was not waited for; outcome unknown"}
 	}
 }
 
-// postCall is POST /v1/call/counter/inc.
+// postCall handles POST /v1/call/OBJECT/METHOD.
 func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -202,7 +201,7 @@ func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account) er
 	return a.answer(w, r, &c, o)
 }
 
-// getCall is GET /v1/call/kv/get/colour, for methods that change nothing.
+// getCall handles GET /v1/call/OBJECT/METHOD/ARG..., which only accepts queries.
 func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -216,7 +215,8 @@ func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account) err
 	return a.answer(w, r, &c, o)
 }
 
-// answer carries out one call. What is known of methods may be out of date: see outdated.go.
+// answer executes one call and writes the response. It retries once if the cached
+// description may be outdated; see outdated.go.
 func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *options) error {
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
@@ -251,7 +251,7 @@ func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *opt
 	}
 }
 
-// problemCode is the code of an error of this package or of the client.
+// problemCode returns the error code of a *problem or a *client.Error.
 func problemCode(err error) client.Code {
 	if err == nil {
 		return client.CodeOK
@@ -260,7 +260,7 @@ func problemCode(err error) client.Code {
 	return code
 }
 
-// getState is GET /v1/state/kv/data/colour.
+// getState handles GET /v1/state/OBJECT/FIELD/KEY...
 func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -282,7 +282,7 @@ func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account) er
 	return s.writeResult(w, res, j)
 }
 
-// returned is what is declared of the values of a method.
+// returned holds the declared types of a method's results.
 type returned struct {
 	fields []signature.Field
 	types  signature.Types
@@ -293,7 +293,7 @@ func (r returned) shape(i int) jsonvalue.Shape {
 	return shapeOf(signature.Signature{Params: r.fields}.Param(i).Type, r.types)
 }
 
-// writeResult answers with the values of a job's result.
+// writeResult writes a job's result as the response.
 func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) error {
 	b, err := appendResult(nil, res, j.returns)
 	if err != nil {
@@ -305,7 +305,7 @@ func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) e
 	return nil
 }
 
-// appendResult appends {"values":[5],"index":6}.
+// appendResult appends res as JSON, such as {"values":[5],"index":6}.
 func appendResult(b []byte, res client.Result, as returned) ([]byte, error) {
 	b = append(b, `{"values":[`...)
 	r := codec.NewReader(res.Values)

@@ -11,31 +11,33 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// describedMax bounds the descriptions that an account caches; then it starts over.
+// describedMax limits the descriptions cached per account. The cache is cleared when full.
 const describedMax = 1 << 17
 
-// deployed is what an account knows under one set of scripts.
+// deployed is an account's cache of descriptions for one set of deployed scripts.
 type deployed struct {
 	catalog    *api.Catalog
 	signatures *signature.Signatures
-	described  map[string]*description // of objects that exist; guarded by account.mu
+	described  map[string]*description // existing objects only; guarded by account.mu
 }
 
-// description is what is known of one object. It is replaced when that changes.
+// A description holds one object's methods and signatures. When they change, it is replaced
+// rather than modified.
 type description struct {
-	*command.Description // has the object, if it exists
+	*command.Description // includes the object, if it exists
 	object               command.Object
 	signatures           *signature.Signatures
 	confirmed            atomic.Uint64 // highest index at which it is known to be current
 }
 
-// signature is that of a method of the object. Instances share it.
+// signature returns the signature of method m. Instances share their prototype's
+// signatures.
 func (d *description) signature(m command.Method) signature.Signature {
 	return d.signatures.Of(cmp.Or(d.object.Prototype, d.object.Name), m)
 }
 
-// describe returns the description of an object. fresh: as of now, not as of the last time
-// that somebody asked. ctx ends with the time of the request.
+// describe returns the description of an object. If fresh is set, it queries the cluster
+// instead of relying on the cache. ctx must carry the request's deadline.
 func (a *account) describe(ctx context.Context, o *options, object string, fresh bool) (*description, error) {
 	a.mu.Lock()
 	known := a.deployed
@@ -44,7 +46,7 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 		if d := known.described[object]; d != nil {
 			return d, nil
 		}
-		if _, listed := known.catalog.Object(object); !listed { // the caller tries again, so spare it the search for a suggestion
+		if _, listed := known.catalog.Object(object); !listed { // the caller will retry, so skip the search for a suggestion
 			return &description{Description: new(command.Description), signatures: known.signatures}, nil
 		}
 		return known.describe(object), nil

@@ -1,11 +1,11 @@
-// Package web lets programs in that speak HTTP and JSON: calls, queries, live state,
-// scripts, status, metrics. docs/HTTP.md is the reference.
+// Package web implements the HTTP API: calls, queries, watches, scripts, status and
+// metrics. docs/HTTP.md is the reference.
 //
-// A Server talks to the cluster as any other client does, through one client.Client for
-// each user: forwarding, sessions, further tries and rights are those that there are.
-// It is handed connections by a node, or listens on loopback for `syncsh web`.
+// A Server reaches the cluster through one client.Client per user, so forwarding, sessions,
+// retries and permissions work as for any other client. It either receives its connections
+// from a node or, for `syncsh web`, listens on loopback.
 //
-// Start with server.go, which has the requests; account.go is what is kept of a user,
-// call.go how a call is carried out, watch.go how changes are streamed. Streams alone bypass the
-// client on a node: they read its watches directly, which spares each a connection.
+// Start with server.go, which defines the routes. account.go holds the per-user state,
+// call.go executes calls, and watch.go streams changes. On a node, streams bypass the
+// client and read the node's watches directly, which saves a connection per stream.
 package web

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// The histogram of latencies has a bucket for each power of two from 64 us to 17 s.
+	// The latency histogram has a bucket for each power of two from 64 us to 17 s.
 	durationBitsMin = 6
 	durationBitsMax = 24
 )
 
-// getMetrics is GET /metrics, for Prometheus: what the node that is connected says of
-// itself, and what it counts for `syncsh top`. No other node is asked.
+// getMetrics handles GET /metrics. It exports the connected node's status and the call
+// counts behind `syncsh top`, without contacting any other node.
 func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account) error {
 	if _, err := optionsOf(r); err != nil {
 		return err
@@ -43,21 +43,21 @@ func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account) 
 			return err
 		}
 	}
-	if s.node != nil { // else this is another process
+	if s.node != nil { // without a node, this process is only a proxy
 		m.process()
 	}
 	return s.answers.reply(w, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", m.text)
 }
 
-// metrics is a text as Prometheus reads it.
+// metrics builds a response in the Prometheus text format.
 type metrics struct{ text []byte }
 
-// begin begins a metric, whose values follow. kind is gauge, counter or histogram.
+// begin writes a metric's HELP and TYPE lines. kind is gauge, counter or histogram.
 func (m *metrics) begin(name, kind, help string) {
 	m.text = append(m.text, "# HELP "+name+" "+help+"\n# TYPE "+name+" "+kind+"\n"...)
 }
 
-// labels are written as {object="kv",method="get"}, from pairs.
+// labels formats name/value pairs as {object="kv",method="get"}.
 func labels(pairs ...string) string {
 	var b strings.Builder
 	for i := 0; i < len(pairs); i += 2 {
@@ -78,7 +78,7 @@ func (m *metrics) gauge(name, help string, v float64) {
 	m.value(name, "", v)
 }
 
-// values writes one value for each set of labels: Prometheus refuses two.
+// values writes a metric with one sample per label set. Prometheus rejects duplicates.
 func (m *metrics) values(name, kind, help string, values map[string]float64) {
 	m.begin(name, kind, help)
 	for _, labels := range slices.Sorted(maps.Keys(values)) {
@@ -93,7 +93,7 @@ func truth(is bool) float64 {
 	return 0
 }
 
-// node is what a node says of itself and of the members.
+// node writes the metrics for the node's status and its view of the members.
 func (m *metrics) node(s *client.NodeStatus) {
 	m.values("syncsh_build_info", "gauge", "The node's name and version.", map[string]float64{labels("node", s.Name, "version", s.Version): 1})
 	m.gauge("syncsh_has_leader", "1: the node has a leader, or is the leader.", truth(s.Leader != ""))
@@ -120,7 +120,7 @@ func (m *metrics) node(s *client.NodeStatus) {
 	up := map[string]float64{}
 	for _, member := range s.Members {
 		of := labels("member", member.Name, "role", member.Role)
-		if other, twice := up[of]; !twice || other == 1 { // one that was replaced counts until it is removed
+		if other, twice := up[of]; !twice || other == 1 { // a replaced member counts as down until it is removed
 			up[of] = truth(member.Alive)
 		}
 	}
@@ -132,7 +132,7 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.values("syncsh_alarms", "gauge", "How often there was an alarm that syncsh status shows.", alarms)
 }
 
-// usage is the size of the state.
+// usage writes the metrics for the size of the state.
 func (m *metrics) usage(u *client.Usage) {
 	m.gauge("syncsh_state_bytes", "Size of objects and timers, as the quota counts it.", float64(u.Bytes))
 	m.gauge("syncsh_state_quota_bytes", "The setting state_bytes; 0: no quota.", float64(u.Quota))
@@ -143,7 +143,7 @@ func (m *metrics) usage(u *client.Usage) {
 	m.values("syncsh_object_bytes", "gauge", "Size of each of the largest objects.", objects)
 }
 
-// memory is the use of the node's memory budget.
+// memory writes the metrics for the node's memory budget.
 func (m *metrics) memory(holders []client.HolderUsage) {
 	used, limits, shed := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, h := range holders {
@@ -155,14 +155,14 @@ func (m *metrics) memory(holders []client.HolderUsage) {
 	m.values("syncsh_memory_shed_total", "counter", "What each holder has refused or evicted.", shed)
 }
 
-// calls is what the node has counted.
+// calls writes the call counters and the latency histogram.
 func (m *metrics) calls(c *wire.Calls) error {
 	calls, failed := map[string]float64{}, map[string]float64{}
 	var buckets [wire.LatencyBuckets]uint64
 	err := wire.AddLatency(&buckets, c.Dropped)
 	for _, n := range c.Counts {
 		object, method := n.Object, n.Method
-		switch { // as syncsh top calls them
+		switch { // same labels as in syncsh top
 		case object == "":
 			object = "(others)"
 		case method == "":
@@ -197,7 +197,7 @@ func (m *metrics) calls(c *wire.Calls) error {
 	return err
 }
 
-// process is what the system knows of this process, where it tells.
+// process writes the process metrics that are available on this operating system.
 func (m *metrics) process() {
 	m.gauge("go_goroutines", "Number of goroutines.", float64(runtime.NumGoroutine()))
 	if text, err := os.ReadFile("/proc/self/statm"); err == nil {
@@ -209,7 +209,7 @@ func (m *metrics) process() {
 	if dir, err := os.Open("/proc/self/fd"); err == nil {
 		defer dir.Close()
 		if names, err := dir.Readdirnames(-1); err == nil {
-			m.gauge("process_open_fds", "Open files and connections of the process.", float64(len(names)-1)) // without dir
+			m.gauge("process_open_fds", "Open files and connections of the process.", float64(len(names)-1)) // excluding dir itself
 		}
 	}
 }

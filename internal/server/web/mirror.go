@@ -12,15 +12,15 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// heartbeatMin is the shortest interval at which a mirror can ask for progress.
+// heartbeatMin is the shortest progress interval that a mirror may request.
 const heartbeatMin = 100 * time.Millisecond
 
-// mirror is what the stream of a mirror has beyond that of a watch.
+// mirror is the additional state of a stream that serves a mirror.
 type mirror struct {
-	cluster string // that the client's value is from; empty if unknown
-	index   uint64 // that it has reached
-	stream  string // names the present watch for postSync
-	elapsed int64  // in the last progress
+	cluster string // cluster that the client's value came from; empty if unknown
+	index   uint64 // log index that the client has reached
+	stream  string // identifies the current watch in postSync
+	elapsed int64  // milliseconds reported in the last progress record
 }
 
 // syncer is a stream's entry in Server.streams.
@@ -29,7 +29,7 @@ type syncer struct {
 	sync func(index uint64)
 }
 
-// getMirror is GET /v1/mirror/game/config.
+// getMirror handles GET /v1/mirror/OBJECT/FIELD/KEY...
 func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r, "heartbeat")
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) e
 	return st.serve(r.Context())
 }
 
-// postSync is POST /v1/sync/STREAM?index=120.
+// postSync handles POST /v1/sync/STREAM?index=N.
 func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account) error {
 	if _, err := optionsOf(r, "index"); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account) er
 	return nil
 }
 
-// syncWith routes a mirror's sync requests to a function, until the returned one is called.
+// syncWith routes the mirror's sync requests to sync until stop is called.
 func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	if st.mirror == nil {
 		return func() {}
@@ -86,8 +86,8 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	return func() { streams.Delete(name) }
 }
 
-// loadMirror is load for a mirror. The value is from a linearizable read, so it can be older
-// than the client's only in another history.
+// loadMirror implements load for a mirror. The value comes from a linearizable read, so it
+// can be older than the client's only if the cluster was restored or replaced.
 func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
 	m, cluster := st.mirror, ""
 	if n := st.a.server.node; n != nil {
@@ -98,17 +98,18 @@ func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]
 	}
 	m.cluster = cluster
 	err := pages(st.pages(index, m.stream))
-	st.open = false // every page is a message; after a failed write, so do all others fail
+	st.open = false // each page is a complete message, and after a failed write all later writes fail too
 	return err
 }
 
-// progress returns the record for an update that is neither changes nor an event.
+// progress returns the record for an update that carries neither changes nor an event.
 func (st *stream) progress(u *node.Update) []byte {
 	st.mirror.elapsed = max(st.mirror.elapsed, u.Current.Sub(st.arrived).Milliseconds())
 	return fmt.Appendf(nil, `{"kind":"progress","index":%d,"elapsed":%d}`, u.Index, st.mirror.elapsed)
 }
 
-// id returns the id of a message that ends at an index or an event number.
+// id returns the id of a message that ends at log index or event number n. For a mirror it
+// also records n as reached.
 func (st *stream) id(n uint64) string {
 	if st.mirror == nil {
 		return strconv.FormatUint(n, 10)

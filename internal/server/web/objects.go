@@ -19,7 +19,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// writeJSON answers with a value, on one line.
+// writeJSON writes v as a single-line JSON response.
 func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) error {
 	var b bytes.Buffer
 	if err := api.WriteJSON(&b, v); err != nil {
@@ -28,7 +28,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) error {
 	return s.answers.reply(w, status, "application/json", b.Bytes())
 }
 
-// postSession is POST /v1/session.
+// postSession handles POST /v1/session.
 func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -47,14 +47,14 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account)
 	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
 }
 
-// putScript is PUT /v1/scripts/counter.lua.
+// putScript handles PUT /v1/scripts/NAME.
 func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account) error {
 	return s.deploy(w, r, a, func(body []byte) ([]client.Script, error) {
 		return []client.Script{{Name: r.PathValue("name"), Source: string(body)}}, nil
 	})
 }
 
-// postScripts is POST /v1/scripts: all or none.
+// postScripts handles POST /v1/scripts, which deploys several scripts atomically.
 func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account) error {
 	return s.deploy(w, r, a, func(body []byte) ([]client.Script, error) {
 		v, release, err := s.bodies.parse(body, &options{})
@@ -103,14 +103,14 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, read
 		return err
 	}
 	list := codec.NewReader(res.Values)
-	report := append([]string{}, codec.List(&list, (*codec.Reader).String)...) // none are a list too
+	report := append([]string{}, codec.List(&list, (*codec.Reader).String)...) // non-nil, so that it encodes as []
 	return s.writeJSON(w, http.StatusOK, struct {
 		Report []string `json:"report"`
 		Index  uint64   `json:"index"`
 	}{report, res.Index})
 }
 
-// getObjects is GET /v1/objects.
+// getObjects handles GET /v1/objects.
 func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) 
 	return s.writeJSON(w, http.StatusOK, api.ScriptList(d))
 }
 
-// getOpenAPI is GET /v1/openapi.json.
+// getOpenAPI handles GET /v1/openapi.json.
 func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account) 
 	return s.answers.reply(w, http.StatusOK, "application/json", append(text, '\n'))
 }
 
-// putObject is PUT /v1/objects/hits with {"prototype":"counter"}.
+// putObject handles PUT /v1/objects/OBJECT with a body such as {"prototype":"counter"}.
 func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
@@ -165,7 +165,7 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) e
 	return a.manage(w, r, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
 }
 
-// deleteObject is DELETE /v1/objects/hits.
+// deleteObject handles DELETE /v1/objects/OBJECT.
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account) error {
 	return a.manage(w, r, command.AppendDrop(nil, 0, 0, r.PathValue("object")))
 }
@@ -182,11 +182,11 @@ func (a *account) manage(w http.ResponseWriter, r *http.Request, payload []byte)
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
-	send(w, nil) //nolint:errcheck // there is nothing, but a deadline
+	send(w, nil) // only sets the write deadline
 	return nil
 }
 
-// getStatus is GET /v1/status, as `syncsh status --json`.
+// getStatus handles GET /v1/status. The response matches `syncsh status --json`.
 func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -202,13 +202,13 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account) e
 	if err != nil {
 		return err
 	}
-	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // it was requested as a member
+	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // fetched as a member, so hide what the user may not read
 		status.State, status.UpgradeHeldBy = wire.VisibleUsage(status.State, rights.Reads), nil
 	}
 	return s.writeJSON(w, http.StatusOK, status)
 }
 
-// getMembers is GET /v1/members, as `syncsh members --json`.
+// getMembers handles GET /v1/members. The response matches `syncsh members --json`.
 func (s *Server) getMembers(w http.ResponseWriter, r *http.Request, _ *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -227,12 +227,12 @@ func (s *Server) getMembers(w http.ResponseWriter, r *http.Request, _ *account) 
 	return s.writeJSON(w, http.StatusOK, members)
 }
 
-// getLive is GET /livez: the process answers.
+// getLive handles GET /livez, which succeeds whenever the process is running.
 func (s *Server) getLive(w http.ResponseWriter, _ *http.Request) {
-	send(w, []byte("ok\n")) //nolint:errcheck // the client is gone
+	send(w, []byte("ok\n"))
 }
 
-// getReady is GET /readyz: the node can carry out calls, or pass them on.
+// getReady handles GET /readyz, which succeeds if the node can execute or forward calls.
 func (s *Server) getReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), selfTimeout)
 	defer cancel()
@@ -240,13 +240,13 @@ func (s *Server) getReady(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		var status *client.NodeStatus
 		if status, err = c.NodeStatus(ctx); err == nil && !status.Ready() {
-			err = http.ErrServerClosed // any will do: strangers are told no more
+			err = http.ErrServerClosed // any error will do: unauthenticated callers get no details
 		}
 	}
 	if err != nil {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		send(w, []byte("not ready\n")) //nolint:errcheck // the client is gone
+		send(w, []byte("not ready\n"))
 		return
 	}
-	send(w, []byte("ok\n")) //nolint:errcheck // as above
+	send(w, []byte("ok\n"))
 }

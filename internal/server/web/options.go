@@ -14,25 +14,26 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// options of a request stand behind its path, and are called as the flags of the
-// commands.
+// options holds a request's query parameters and preferences. The parameters are named
+// after the command-line flags.
 type options struct {
-	mode    client.Mode // of reads
-	read    string      // as it was given; only what changes nothing takes it
+	mode    client.Mode // consistency of reads
+	read    string      // raw read parameter; valid only for queries
 	timeout time.Duration
-	key     *key // nil: the request has none
-	queries bool // the request may change nothing
+	key     *key // idempotency key, or nil
+	queries bool // only queries are allowed
 
 	exact     bool          // values are exchanged in the exact form
-	rounds    bool          // the sender's integers are 64-bit floats
-	heartbeat time.Duration // of a watch
+	rounds    bool          // the client's integers are 64-bit floats
+	heartbeat time.Duration // keepalive interval of a watch
 	anyOrder  bool          // the lines of a batch may be returned as they finish
 }
 
-// timeoutMax is longer than any proxy waits.
+// timeoutMax is the longest timeout that a request may set. No proxy waits longer.
 const timeoutMax = time.Hour
 
-// optionsOf reads ?read=bounded&max-staleness=1s&timeout=2s, and the key of a request.
+// optionsOf parses a request's query parameters, such as ?read=bounded&timeout=2s, and its
+// Prefer and Idempotency-Key headers. others lists additional parameters to accept.
 func optionsOf(r *http.Request, others ...string) (*options, error) {
 	o := &options{timeout: client.DefaultTimeout, heartbeat: pulse}
 	o.prefer(r.Header.Values("Prefer"))
@@ -40,8 +41,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	if err != nil {
 		return nil, badArgument("malformed query string: %v", err)
 	}
-	// The TypeScript clients of the first release write 2^60 as JavaScript does and can't
-	// say so. They are recognized by how they spell their timeout.
+	// TypeScript clients from release 0.1 write large integers such as 2^60 with
+	// JavaScript's rounded digits, and don't announce it. They are recognised by the
+	// spelling of their timeout.
 	o.rounds = !o.exact && q.Get("timeout") == "3000ms" && (r.URL.Path == "/v1/calls" || strings.HasPrefix(r.URL.Path, "/v1/watch/"))
 	read, within := q.Get("read"), time.Second
 	for name, given := range q {
@@ -109,7 +111,7 @@ func (o *options) prefer(headers []string) {
 	}
 }
 
-// parse reads JSON as the sender means it.
+// parse parses JSON, interpreting numbers as this client writes them.
 func (o *options) parse(text []byte) (any, error) {
 	if o.rounds {
 		return jsonvalue.ParseJavaScript(text)
@@ -117,7 +119,7 @@ func (o *options) parse(text []byte) (any, error) {
 	return jsonvalue.Parse(text)
 }
 
-// within is a context that ends with the time of the request.
+// within returns a context that expires with the request's timeout.
 func (o *options) within(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, o.timeout)
 }
@@ -130,10 +132,11 @@ func duration(text string, most time.Duration) (time.Duration, error) {
 	return d, nil
 }
 
-// key is a place in a session: a request that is sent again with it happens once.
+// A key is an idempotency key: a session and a sequence number. A request that is retried
+// with the same key executes at most once.
 type key struct{ session, serial uint64 }
 
-// parseKey reads 812.1, which RFC 8941 would have in quotes.
+// parseKey parses a key such as 812.1. The quotes that RFC 8941 requires are optional.
 func parseKey(text string) (*key, error) {
 	session, serial, both := strings.Cut(strings.Trim(text, `"`), ".")
 	k := &key{}
@@ -147,7 +150,8 @@ func parseKey(text string) (*key, error) {
 	return k, nil
 }
 
-// stamp makes a job the nth of the request with this key.
+// stamp assigns j the session and the nth sequence number from k. It does nothing for a nil
+// key or a query.
 func (k *key) stamp(j *job, n int) {
 	if k != nil && j.op != wire.OpQuery {
 		j.payload = command.AppendIn(nil, j.payload, k.session, k.serial+uint64(n), k.serial-1)

@@ -24,8 +24,8 @@ func maybeOutdated(err error) bool {
 	return code == client.CodeNotFound || code == client.CodeBadArgument || code == client.CodeDenied
 }
 
-// describeAt returns a description that is no older than index, or else d. Usually the local
-// replica has it, and no quorum is asked.
+// describeAt returns a description that is current as of index or later, falling back to d
+// on errors. The local replica is usually recent enough, which avoids a quorum read.
 func (a *account) describeAt(ctx context.Context, d *description, index uint64) *description {
 	for _, mode := range []client.Mode{client.Stale, client.Linearizable} {
 		if d.confirmed.Load() >= index {

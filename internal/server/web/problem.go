@@ -11,21 +11,21 @@ import (
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// problem is an error as RFC 9457 has it.
+// A problem is an error response in the format of RFC 9457.
 type problem struct {
 	Type     string          `json:"type"`
 	Status   int             `json:"status"`
 	Code     string          `json:"code"`
 	Detail   string          `json:"detail"`
-	Happened *bool           `json:"happened"`            // null: not known
-	Value    json.RawMessage `json:"value,omitempty"`     // given to error() by the method
-	Trace    string          `json:"traceback,omitempty"` // lines of scripts
-	Index    uint64          `json:"index,omitempty"`     // of the call in the log, or of the state that a query read
+	Happened *bool           `json:"happened"`            // null if the outcome is unknown
+	Value    json.RawMessage `json:"value,omitempty"`     // value that the method passed to error()
+	Trace    string          `json:"traceback,omitempty"` // Lua stack trace
+	Index    uint64          `json:"index,omitempty"`     // log index of the call, or of the state that a query read
 }
 
 func (p *problem) Error() string { return p.Detail }
 
-// page explains each code.
+// page is the URL prefix of the documentation for each error code.
 const page = "https://github.com/syncsh/syncsh/blob/main/docs/HTTP.md#"
 
 func refuse(status int, code, format string, args ...any) *problem {
@@ -48,13 +48,13 @@ func noLogin(format string, args ...any) *problem {
 	return refuse(http.StatusUnauthorized, "login", format, args...)
 }
 
-// notAllowed is for a method that a resource has not.
+// notAllowed returns a 405 problem and sets the Allow header.
 func notAllowed(w http.ResponseWriter, allow, format string, args ...any) *problem {
 	w.Header().Set("Allow", allow)
 	return refuse(http.StatusMethodNotAllowed, client.CodeBadArgument.String(), format, args...)
 }
 
-// statuses by how a call ended.
+// statuses maps error codes to HTTP status codes.
 var statuses = map[client.Code]int{
 	client.CodeBadArgument: http.StatusBadRequest, client.CodeDenied: http.StatusForbidden, client.CodeNotFound: http.StatusNotFound,
 	client.CodeScript: http.StatusUnprocessableEntity, client.CodeBudget: http.StatusUnprocessableEntity, client.CodeMismatch: http.StatusUnprocessableEntity,
@@ -64,7 +64,7 @@ var statuses = map[client.Code]int{
 	client.CodeSession: http.StatusConflict, client.CodeHappened: http.StatusConflict, client.CodeForgotten: http.StatusConflict,
 }
 
-// problemOf is an error as a client is told it.
+// problemOf converts err to the problem that is sent to the client.
 func problemOf(err error) *problem {
 	if p := (*problem)(nil); errors.As(err, &p) {
 		return p
@@ -74,7 +74,7 @@ func problemOf(err error) *problem {
 		return badArgument("%v", err)
 	}
 	status := statuses[e.Code]
-	if status == 0 { // of a newer node
+	if status == 0 { // unknown code from a newer node
 		status = http.StatusInternalServerError
 	}
 	p := refuse(status, e.Code.String(), "%s", e.Message)
@@ -82,10 +82,10 @@ func problemOf(err error) *problem {
 		p.Index = e.Index
 	}
 	if e.Value != nil {
-		p.Value, _ = jsonvalue.Append(nil, e.Value) // without it the message is there
+		p.Value, _ = jsonvalue.Append(nil, e.Value) // on failure, the message alone will do
 	}
 	switch {
-	case e.Code.Outcome() == command.Unknown, e.Code == client.CodeSession: // an earlier request may have done it
+	case e.Code.Outcome() == command.Unknown, e.Code == client.CodeSession: // an earlier attempt may have taken effect
 		p.Happened = nil
 	case e.Code.Outcome() == command.Happened:
 		*p.Happened = true
@@ -93,7 +93,7 @@ func problemOf(err error) *problem {
 	return p
 }
 
-// writeProblem answers with an error.
+// writeProblem writes err as the response.
 func writeProblem(w http.ResponseWriter, err error) {
 	p := problemOf(err)
 	h := w.Header()
@@ -105,13 +105,13 @@ func writeProblem(w http.ResponseWriter, err error) {
 		h.Set("WWW-Authenticate", `Basic realm="syncsh", charset="UTF-8"`)
 	}
 	w.WriteHeader(p.Status)
-	send(w, append(p.json(), '\n')) //nolint:errcheck // the client is gone
+	send(w, append(p.json(), '\n'))
 }
 
 func (p *problem) json() []byte {
 	b, err := json.Marshal(p)
 	if err != nil {
-		panic("web: " + err.Error()) // of texts and numbers
+		panic("web: " + err.Error()) // unreachable: every field is valid JSON
 	}
 	return b
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// record builds the JSON of a stream's records from msgpack. Their fields are those of
-// api.WatchLine. It keeps the first error.
+// A record builds the JSON records of a stream from msgpack values, and keeps the first
+// error. The JSON fields match api.WatchLine.
 type record struct {
 	b     []byte
 	exact bool
@@ -58,8 +58,9 @@ func elements(array []byte) [][]byte {
 	return codec.List(&r, (*codec.Reader).Raw)
 }
 
-// text returns the records of an event or of a call's changes, separated by commas. All streams
-// that get an update have the same path.
+// text returns the comma-separated records for an event or for one call's changes. The
+// result is cached in u, which is safe because all streams that share an update watch the
+// same path.
 func (st *stream) text(u *node.Update) ([]byte, error) {
 	encoding := 0
 	if st.o.exact {
@@ -92,7 +93,7 @@ func (st *stream) text(u *node.Update) ([]byte, error) {
 
 // picture returns an encoder that turns the pages of an initial value into one message.
 func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
-	var tables []*jsonvalue.Table // that are open, the outermost first
+	var tables []*jsonvalue.Table // stack of open tables, outermost first
 	r := &record{exact: st.o.exact}
 	return func(p node.Page) ([]byte, error) {
 		if r.b = r.b[:0]; p.First && len(tables) == 0 {
@@ -122,7 +123,7 @@ func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
 	}
 }
 
-// whole returns the encoded value if a page has all of it, and otherwise nil.
+// whole returns the encoded value if it fits entirely in page p, and nil otherwise.
 func whole(p node.Page) []byte {
 	if p.Scalar != nil || !p.First || p.More {
 		return p.Scalar
@@ -142,7 +143,7 @@ func whole(p node.Page) []byte {
 
 // pages returns an encoder that turns each page of a mirror's initial value into a message.
 func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, error) {
-	r, inList := &record{exact: st.o.exact}, false // of the previous page
+	r, inList := &record{exact: st.o.exact}, false // inList: the previous page belonged to an array
 	return func(p node.Page) ([]byte, error) {
 		r.b = append(r.b[:0], "data: ["...)
 		empty := "{}"
@@ -156,7 +157,7 @@ func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, er
 				return r.b, r.err
 			}
 			r.raw(empty).raw("},")
-		} else if p.First { // the last entry of its parent's page was left for now, when its form is known
+		} else if p.First { // emit this table's entry in its parent, deferred until it was known to be an array or a map
 			path := slices.Concat(st.path, p.Path)
 			if r.raw(`{"kind":"page","path":`).list(path[:len(path)-1]); !inList {
 				r.raw(`,"keys":`).list(path[len(path)-1:])

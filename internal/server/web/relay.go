@@ -11,11 +11,11 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// relay is follow for a server without a node. It watches through its client, which moves
-// between nodes by itself.
+// relay is the counterpart of follow for a server without a node. It watches through the
+// account's client, which handles failover.
 func (st *stream) relay(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
-	var mu sync.Mutex // of st
+	var mu sync.Mutex // guards st
 	do := func(send func() error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -44,7 +44,7 @@ func (st *stream) relay(ctx context.Context) error {
 		Object: spec.Object, Topic: spec.Topic, Timeout: st.o.timeout, UntilDropped: spec.UntilDropped, Sync: syncs,
 		Resume: spec.Start != wire.WatchNow, Heartbeat: time.Duration(spec.HeartbeatMs) * time.Millisecond,
 	}
-	o.Path, _ = client.DecodeValues(spec.Keys) // setPath has encoded them
+	o.Path, _ = client.DecodeValues(spec.Keys) // cannot fail: setPath encoded them
 	if o.From = spec.After; spec.Start == wire.WatchAfterNumber {
 		o.From, o.AfterEvent = 0, spec.After
 	}
@@ -60,7 +60,7 @@ func (st *stream) relay(ctx context.Context) error {
 			return err
 		case e.Kind == client.WatchValue:
 			do(func() error { return st.relayValue(e) })
-		case e.Kind != client.WatchLagged: // what was left out follows
+		case e.Kind != client.WatchLagged: // the client sends what was missed next
 			send(updateOf(e))
 		}
 	}
@@ -97,8 +97,8 @@ func updateOf(e client.WatchEvent) *node.Update {
 	return u
 }
 
-// encoded returns the msgpack array of values that the client has decoded, and so can encode.
-// That of one value has a header of one byte.
+// encoded returns values as a msgpack array. It cannot fail, because the client has just
+// decoded them. The header of a one-element array is one byte, which callers may strip.
 func encoded(values ...any) []byte {
 	b, _ := client.EncodeArgs(values...)
 	return b

@@ -24,56 +24,56 @@ import (
 )
 
 const (
-	// headTimeout bounds how long the head of a request may take, headBytesMax its size.
+	// headTimeout and headBytesMax limit the read time and size of a request's headers.
 	headTimeout  = 5 * time.Second
 	headBytesMax = 32 << 10
-	// streamsMax bounds the requests under way on one connection of HTTP/2.
+	// streamsMax limits the concurrent requests on one HTTP/2 connection.
 	streamsMax = 100
 	// idleTimeout is how long a connection may wait for its next request.
 	idleTimeout = 3 * time.Minute
-	// writeTimeout bounds a write to a client that does not read.
+	// writeTimeout limits how long a write may block on a client that is not reading.
 	writeTimeout = 30 * time.Second
-	// selfTimeout is how long a node that does not answer may hold up a client that asks
-	// whether it is ready, or for its metrics.
+	// selfTimeout limits how long /readyz and /metrics wait for an unresponsive node.
 	selfTimeout = 3 * time.Second
 )
 
-// Server answers HTTP.
+// A Server serves the HTTP API.
 type Server struct {
-	// To be set before Serve:
-	Build  string       // version of the program, for OpenAPI
-	Page   http.Handler // of / and /ask; nil: nothing is there
-	Secret string       // password that lets a request use the client of OfClient
+	// These fields must be set before Serve is called.
+	Build  string       // program version, for the OpenAPI document
+	Page   http.Handler // serves / and /ask; may be nil
+	Secret string       // password required by a server from OfClient
 
 	log   *slog.Logger
 	http  http.Server
-	hosts []string // under which it is reached, beside addresses
+	hosts []string // host names accepted in addition to IP addresses
 	ctx   context.Context
 	stop  context.CancelFunc
 
-	// Of a node; nil for OfClient, where everybody is the one user of the client.
+	// node is nil for a server from OfClient, where all requests act as the client's user.
 	node *node.Node
 
-	members *client.Client // asks all for the status, as a member
-	self    *client.Client // asks the local node only
+	members *client.Client // see memberClient
+	self    *client.Client // see selfClient
 	mu      sync.Mutex
 	users   map[string]*account
-	logins  map[string]access.User // by the head Authorization
+	logins  map[string]access.User // by Authorization header
 	bodies  bodies
 	answers answers
-	calls   atomic.Int64 // under way
+	calls   atomic.Int64 // calls in flight
 	pacer   pacer
-	streams sync.Map // of mirrors: a syncer by name
+	streams sync.Map // syncer of each mirror, by stream name
 }
 
-// OfNode returns the Server of a node's port.
+// OfNode returns a Server for the HTTP connections on a node's port.
 func OfNode(n *node.Node, log *slog.Logger) *Server {
 	s := newServer(log, n.Hosts())
 	s.node, s.bodies.held, s.answers.held = n, n.Requests(), n.Responses()
 	return s
 }
 
-// OfClient returns a Server that speaks for one client, to whoever knows its Secret.
+// OfClient returns a Server that forwards requests through c. Requests must present the
+// server's Secret.
 func OfClient(c *client.Client, log *slog.Logger) *Server {
 	s := newServer(log, nil)
 	s.members, s.self = c, c
@@ -97,16 +97,16 @@ func newServer(log *slog.Logger, hosts []string) *Server {
 	return s
 }
 
-// Serve answers the connections of a listener until that is closed.
+// Serve serves connections from l until l is closed.
 func (s *Server) Serve(l net.Listener) error {
 	defer s.Close()
 	return s.http.Serve(l)
 }
 
-// Close ends all connections.
+// Close closes all connections and the clients that the server opened.
 func (s *Server) Close() {
-	s.http.Close() //nolint:errcheck // nothing is left to do about it
-	s.stop()       // after it, so that nobody takes half a batch for an answer
+	s.http.Close()
+	s.stop() // after closing, so that no client mistakes a partial batch for a complete response
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, a := range s.users {
@@ -117,14 +117,14 @@ func (s *Server) Close() {
 	}
 	for _, c := range []*client.Client{s.members, s.self} {
 		if s.node != nil && c != nil {
-			go c.Close() //nolint:errcheck // always nil; it waits for open calls
+			go c.Close() // Close waits for calls in flight
 		}
 	}
 }
 
 type connKey struct{}
 
-// webConn is what the node knows of a connection; nil without a node.
+// webConn returns the node's information about c, or nil if there is no node.
 func webConn(c net.Conn) *node.WebConn {
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
@@ -133,7 +133,7 @@ func webConn(c net.Conn) *node.WebConn {
 	return w
 }
 
-// routes are all requests that there are.
+// routes returns the handler for all API routes.
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for pattern, serve := range map[string]handler{
@@ -189,10 +189,11 @@ func (s *Server) routes() http.Handler {
 	return mux
 }
 
-// handler answers a request of a user. Its error is one that nothing was written for.
+// A handler serves an authenticated request. If it returns an error, it must not have
+// written a response.
 type handler func(w http.ResponseWriter, r *http.Request, a *account) error
 
-// asUser finds out who sends a request.
+// asUser wraps serve with authentication, the connection limit and error reporting.
 func (s *Server) asUser(serve handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a, err := s.account(r)
@@ -219,24 +220,25 @@ func surplus(r *http.Request) bool {
 	return conn != nil && conn.Surplus
 }
 
-// getsIn reports whether a request is served even then: monitoring, and what an administrator
-// asks for, unless that is a stream.
+// getsIn reports whether a request is served even on a surplus connection. That holds for
+// monitoring, and for an administrator's requests other than streams.
 func (a *account) getsIn(r *http.Request) bool {
 	return slices.Contains([]string{"/metrics", "/v1/status", "/v1/members"}, r.URL.Path) ||
 		a.user.Rights.Allow(access.Need{Right: access.Admin}) && !isStream(r)
 }
 
-// guarded keeps out what other sites have a person's browser ask for.
+// guarded wraps next with protection against cross-site requests and DNS rebinding, and
+// rejects unclean paths.
 func (s *Server) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		// Some proxies keep an answer that says nothing of it.
+		// Some proxies cache responses that have no Cache-Control header.
 		w.Header().Set("Cache-Control", "no-store")
 		if surplus(r) {
 			w.Header().Set("Connection", "close")
 		}
-		if r.ContentLength != 0 { // also of a body that nobody reads: an answer comes behind it
-			http.NewResponseController(w).SetReadDeadline(time.Now().Add(arrivingTimeout)) //nolint:errcheck // reading reports it
+		if r.ContentLength != 0 { // net/http drains even an unread body before it responds
+			http.NewResponseController(w).SetReadDeadline(time.Now().Add(arrivingTimeout))
 		}
 		switch site := r.Header.Get("Sec-Fetch-Site"); {
 		case site != "" && site != "same-origin" && site != "none",
@@ -246,7 +248,7 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 			p := denied("the Host header %s is not allowed: use its IP address or a name without a dot", r.Host)
 			p.Status = http.StatusMisdirectedRequest
 			writeProblem(w, p)
-		case !isClean(r.URL.EscapedPath()): // ServeMux would send the client to another place
+		case !isClean(r.URL.EscapedPath()): // ServeMux would redirect to a different path
 			writeProblem(w, badArgument("%s: a part of a path that is empty, . or .. is written as JSON: %%22%%22, %%22.%%22 or %%22..%%22", r.URL.Path))
 		default:
 			next.ServeHTTP(w, r)
@@ -254,7 +256,8 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 	})
 }
 
-// isClean tells whether all parts of a path but the last have a text, and none is . or ..
+// isClean reports whether p has no "." or ".." segment, and no empty segment except the
+// last.
 func isClean(p string) bool {
 	return p == "/" || !strings.HasPrefix(p, "/") || path.Clean(p) == strings.TrimSuffix(p, "/")
 }
@@ -264,8 +267,8 @@ func sameHost(origin, host string) bool {
 	return of == host
 }
 
-// hostIsOurs refuses names that another site may have pointed at this machine, so that
-// a browser takes our answers for that site's.
+// hostIsOurs reports whether a Host header is acceptable. It rejects domain names that
+// another site could point at this host (DNS rebinding) to read our responses in a browser.
 func (s *Server) hostIsOurs(hostPort string) bool {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
@@ -275,7 +278,7 @@ func (s *Server) hostIsOurs(hostPort string) bool {
 	return err == nil || !strings.Contains(host, ".") || slices.ContainsFunc(s.hosts, func(ours string) bool { return strings.EqualFold(host, ours) })
 }
 
-// account finds the account of a request's sender.
+// account authenticates a request and returns the user's account.
 func (s *Server) account(r *http.Request) (*account, error) {
 	if s.node == nil {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(s.Secret)) != 1 {
@@ -298,10 +301,10 @@ func (s *Server) account(r *http.Request) (*account, error) {
 	return s.use(user)
 }
 
-// loginsMax bounds the logins that are kept, to spare a check for each request.
+// loginsMax limits the cache of verified credentials, which saves a check per request.
 const loginsMax = 10_000
 
-// login checks the name and the secret of a request.
+// login verifies a request's Basic credentials.
 func (s *Server) login(r *http.Request) (access.User, error) {
 	head := r.Header.Get("Authorization")
 	s.mu.Lock()

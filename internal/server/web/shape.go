@@ -5,22 +5,22 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// declared is a jsonvalue.Shape made of an annotation.
+// declared is a jsonvalue.Shape backed by a type annotation.
 type declared struct {
 	signature.Type
 	types signature.Types
 }
 
-// shapeOf is nil for a type that has no tables: nothing is to be known of its values.
+// shapeOf returns the shape of t, or nil if t cannot be a table.
 func shapeOf(t signature.Type, types signature.Types) jsonvalue.Shape {
 	steps := stepsMax
 	return firstTable(t, types, &steps)
 }
 
-// stepsMax bounds what is looked at in one type: aliases may name one another in circles.
+// stepsMax limits the traversal of one type, because aliases may be cyclic.
 const stepsMax = 100
 
-// firstTable is the first type with tables that t may be.
+// firstTable returns the shape of the first table type among t's alternatives, or nil.
 func firstTable(t signature.Type, types signature.Types, steps *int) jsonvalue.Shape {
 	if *steps--; *steps < 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// getUsers is GET /v1/users, as `syncsh user list --json`.
+// getUsers handles GET /v1/users. The response matches `syncsh user list --json`.
 func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -24,8 +24,9 @@ func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account) er
 	return s.writeJSON(w, http.StatusOK, append([]client.UserInfo{}, users...))
 }
 
-// putUser is PUT /v1/users/anna with {"rights":["call:counter"]}. Each request issues a new
-// secret, so it takes no idempotency key: after a lost response it is simply repeated.
+// putUser handles PUT /v1/users/NAME with a body such as {"rights":["call:counter"]}. Each
+// request issues a new secret, so it takes no idempotency key: a client that loses the
+// response simply retries.
 func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -59,7 +60,7 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account) err
 	return s.writeJSON(w, http.StatusOK, map[string]any{"name": name, "rights": rights, "secret": secret})
 }
 
-// deleteUser is DELETE /v1/users/anna.
+// deleteUser handles DELETE /v1/users/NAME.
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account) error {
 	return a.manage(w, r, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
 }

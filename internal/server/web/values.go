@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// pathSegments are the unescaped segments of the path from the nth on.
+// pathSegments returns the unescaped path segments, starting with the nth.
 func pathSegments(r *http.Request, n int) (segments []string, err error) {
 	segments = strings.Split(r.URL.EscapedPath(), "/")
 	segments = segments[min(n, len(segments)):]
@@ -24,8 +24,8 @@ func pathSegments(r *http.Request, n int) (segments []string, err error) {
 	return segments, nil
 }
 
-// pathValues are the segments of the path from the nth on: JSON where they are that, else
-// text.
+// pathValues returns the path segments, starting with the nth, as values. A segment is
+// parsed as JSON if possible, and is a string otherwise.
 func (o *options) pathValues(r *http.Request, n int) ([]any, error) {
 	segments, err := pathSegments(r, n)
 	if err != nil {
@@ -44,7 +44,7 @@ func (o *options) segmentArgs(segments []string, s signature.Signature, types si
 			switch {
 			case err != nil && types.Only(param.Type, signature.Number):
 				return nil, badArgument("argument %d: %v", i+1, err)
-			case err != nil: // such as a number that would be rounded: it stays text
+			case err != nil: // for example a number that would be rounded: keep it as a string
 			case isString(parsed), parsed == nil && param.Optional, !types.Only(param.Type, signature.String):
 				v = parsed
 			}
@@ -67,7 +67,7 @@ func ambiguous(segment string) bool {
 	return !strings.HasPrefix(segment, `"`) && json.Valid([]byte(segment))
 }
 
-// checkExact rejects arguments that would not come back equal.
+// checkExact rejects arguments that would not round-trip unchanged.
 func checkExact(args []any, s signature.Signature, types signature.Types) error {
 	for i, v := range args {
 		if err := jsonvalue.CheckExact(v, shapeOf(s.Param(i).Type, types)); err != nil {
@@ -89,7 +89,7 @@ func appendValue(b, value []byte, as jsonvalue.Shape, exact bool) ([]byte, error
 func (o *options) problemOf(err error) *problem {
 	p := problemOf(err)
 	if e := (*client.Error)(nil); o.exact && errors.As(err, &e) && e.Value != nil {
-		p.Value, _ = jsonvalue.AppendExact(nil, e.Value, nil) // without it the message is there
+		p.Value, _ = jsonvalue.AppendExact(nil, e.Value, nil) // on failure, the message alone will do
 	}
 	return p
 }

@@ -18,21 +18,23 @@ import (
 )
 
 const (
-	// pulse keeps proxies from closing a stream that is quiet.
+	// pulse is the keepalive interval, which stops proxies from closing an idle stream.
 	pulse = 15 * time.Second
-	// reconnectAfter is what a browser is told to wait after a stream was lost.
+	// reconnectAfter sets a browser's reconnection delay, in milliseconds.
 	reconnectAfter = "retry: 1000\n"
 	// progressEvery is the default interval at which a topic's cursor and a mirror advance.
 	progressEvery = time.Second
-	// Each message takes messageCost of a time that all streams share. When they are more than
-	// burst ahead of the clock, a stream pauses after a message, for at most gatherMax, and
-	// updates gather meanwhile. So an idle node sends at once, and a busy one batches.
+	// Messages are paced. Each one adds messageCost to a virtual clock shared by all
+	// streams. When that clock is more than burst ahead of real time, a stream pauses after
+	// its message, for at most gatherMax, while updates accumulate. An idle node therefore
+	// sends immediately, and a busy one batches.
 	messageCost = 50 * time.Microsecond
 	burst       = 20 * time.Millisecond
 	gatherMax   = 100 * time.Millisecond
 )
 
-// getWatch is GET /v1/watch/kv/data and GET /v1/watch?topic=acquired: server-sent events.
+// getWatch handles GET /v1/watch/OBJECT/FIELD/KEY... and GET /v1/watch?topic=TOPIC. The
+// response is a stream of server-sent events.
 func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r, "topic", "from")
 	if err != nil {
@@ -58,16 +60,17 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 	return st.serve(r.Context())
 }
 
-// comeBack has an EventSource ask again when nothing can be watched now: after another
-// status than 200 it never would. No empty line follows: that would be a message without an
-// id, and the browser would forget the last one.
+// comeBack responds to an EventSource with an empty stream instead of a 503, and reports
+// whether it did. An EventSource only reconnects after a 200. The stream must not end with
+// a blank line: that would be a message without an id, and the browser would forget the
+// last id.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	later := problemOf(err).Status == http.StatusServiceUnavailable
 	if !later || r.Header.Get("Accept") != "text/event-stream" || !isStream(r) {
 		return false
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	send(w, []byte(reconnectAfter)) //nolint:errcheck // the client is gone
+	send(w, []byte(reconnectAfter))
 	return true
 }
 
@@ -81,16 +84,16 @@ type stream struct {
 	control *http.ResponseController
 	a       *account
 	o       *options
-	head    bool // only the header is wanted
+	head    bool // HEAD request
 	arrived time.Time
 
-	spec   wire.Watch // of a topic, it advances with what was sent
+	spec   wire.Watch // for a topic, the cursor advances as events are sent
 	path   command.Path
-	mirror *mirror // nil: a watch
+	mirror *mirror // nil for a plain watch
 
 	begun       bool
-	open        bool // a message is incomplete
-	room        int  // bytes that may be written under the present deadline
+	open        bool // a message is partially written
+	room        int  // bytes that may still be written under the current deadline
 	flushed     time.Time
 	interrupted atomic.Bool
 }
@@ -148,10 +151,10 @@ func (st *stream) serve(ctx context.Context) (err error) {
 	return nil
 }
 
-// errMoreEvents ends a watch that has replayed only a part of the kept events.
+// errMoreEvents ends a watch that has replayed only some of the retained events.
 var errMoreEvents = errors.New("more events are kept")
 
-// follow runs one watch of the node after the other.
+// follow streams from the local node, restarting the watch whenever it can be resumed.
 func (st *stream) follow(ctx context.Context) error {
 	for {
 		var end wire.WatchEnd
@@ -167,7 +170,8 @@ func (st *stream) follow(ctx context.Context) error {
 	}
 }
 
-// start opens a watch. It retries while there is no leader, or no room to load.
+// start opens a watch. It retries while there is no leader or no memory for the initial
+// value.
 func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error) {
 	ctx, cancel := st.o.within(ctx)
 	defer cancel()
@@ -182,7 +186,7 @@ func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error)
 			return w, res, nil
 		}
 		w.Close()
-		if client.CodeOf(err) == client.CodeTimeout { // nothing happened
+		if client.CodeOf(err) == client.CodeTimeout { // opening a watch has no effect, so it is safe to retry
 			err = &client.Error{Code: client.CodeNoLeader, Message: res.Message}
 		}
 		if pause := backoff.Next(); !client.CodeOf(err).Repeatable() || time.Until(by) <= pause || !sleep(ctx, pause) {
@@ -191,7 +195,7 @@ func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error)
 	}
 }
 
-// watch sends the initial value or the kept events, and then updates until the watch ends.
+// watch sends the initial value or the retained events, then updates until the watch ends.
 func (st *stream) watch(ctx context.Context) error {
 	w, res, err := st.start(ctx)
 	if err != nil {
@@ -210,14 +214,14 @@ func (st *stream) watch(ctx context.Context) error {
 			break
 		}
 		var n int
-		if n, err = st.send(updates); n > 0 && n < sendBytes/2 { // else more is waiting
+		if n, err = st.send(updates); n > 0 && n < sendBytes/2 { // after a large message, more is probably waiting
 			sleep(ctx, st.a.server.pacer.pause())
 		}
 	}
 	return err
 }
 
-// replay sends the kept events that a watch of a topic starts with.
+// replay sends the retained events at the start of a topic watch.
 func (st *stream) replay(res client.Result) error {
 	r, err := wire.DecodeReplay(res.Values)
 	if err != nil {
@@ -228,7 +232,7 @@ func (st *stream) replay(res client.Result) error {
 		updates[i] = &node.Update{Index: r.Events[i].Index, Event: &r.Events[i]}
 	}
 	if _, err = st.send(updates); err == nil {
-		err = st.advance(r.Last) // a client that is lost before the first event resumes here
+		err = st.advance(r.Last) // a client that disconnects before the first event resumes here
 	}
 	if err == nil && !r.Live {
 		return errMoreEvents
@@ -236,13 +240,13 @@ func (st *stream) replay(res client.Result) error {
 	return err
 }
 
-// advance moves the cursor of a topic.
+// advance moves a topic watch's cursor to seq and sends it to the client.
 func (st *stream) advance(seq uint64) error {
 	st.spec.Start, st.spec.After = wire.WatchAfterNumber, seq
 	return st.flush(fmt.Appendf(nil, "id: %d\n\n", seq))
 }
 
-// load sends an initial value, whose pages come from a function.
+// load sends an initial value. The pages function must encode and write each page.
 func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
 	if st.mirror != nil {
 		return st.loadMirror(index, pages)
@@ -254,7 +258,8 @@ func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, 
 	return st.flush(nil)
 }
 
-// send sends updates as one message, and returns its size. Without any it keeps the stream alive.
+// send sends updates as one message and returns its size. With no updates, it sends a
+// keepalive if one is due.
 func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 	pieces, id, seq := make([][]byte, 0, 2*len(updates)), uint64(0), uint64(0)
 	for _, u := range updates {
@@ -283,7 +288,7 @@ func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 	case err != nil:
 	case st.spec.Topic != "" && seq > st.spec.After:
 		err = st.advance(seq)
-	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // this is called once a second
+	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // send is called once a second
 		err = st.flush([]byte(":\n\n"))
 	}
 	return bytes, err
@@ -291,7 +296,7 @@ func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 
 var comma = []byte(",")
 
-// message sends a list of records; an empty id is left out.
+// message sends one message containing a list of records. An empty id is omitted.
 func (st *stream) message(id string, pieces ...[]byte) error {
 	head := "data: ["
 	if id != "" {
@@ -309,14 +314,14 @@ func (st *stream) message(id string, pieces ...[]byte) error {
 
 var errStreamOver = errors.New("the stream is over")
 
-// write writes a part of a message. The client has writeTimeout to take each sendBytes.
+// write writes part of a message. The client must read each sendBytes within writeTimeout.
 func (st *stream) write(text []byte) error {
 	if !st.begun {
 		h := st.w.Header()
 		h.Set("Content-Type", "text/event-stream")
-		h.Set("X-Accel-Buffering", "no") // nginx would gather the answer
+		h.Set("X-Accel-Buffering", "no") // stop nginx from buffering the response
 		h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", st.o.heartbeat.Seconds()))
-		_ = st.control.SetReadDeadline(time.Time{}) // of a body, which nobody needs
+		_ = st.control.SetReadDeadline(time.Time{}) // clear the deadline for the unused request body
 		if st.begun = true; st.head {
 			return errStreamOver
 		}
@@ -327,7 +332,7 @@ func (st *stream) write(text []byte) error {
 	for st.open = true; len(text) > 0; {
 		if st.room == 0 {
 			st.room = sendBytes
-			_ = st.control.SetWriteDeadline(time.Now().Add(writeTimeout)) // writing reports it
+			_ = st.control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		}
 		if st.interrupted.Load() {
 			return errStreamOver
@@ -346,7 +351,7 @@ func (st *stream) flush(text []byte) error {
 	if err == nil {
 		err = st.control.Flush()
 	}
-	_ = st.control.SetWriteDeadline(time.Time{}) // HTTP/2 would end the stream then, with nothing to write
+	_ = st.control.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 resets the idle stream at the deadline
 	st.open, st.room, st.flushed = err != nil, 0, time.Now()
 	return err
 }
@@ -357,12 +362,12 @@ func (st *stream) interrupt() {
 	_ = st.control.SetWriteDeadline(time.Unix(1, 0)) // the next write sees the flag
 }
 
-// pacer is the time that all streams share: see messageCost.
+// A pacer is the virtual clock shared by all streams; see messageCost.
 type pacer struct{ used atomic.Int64 }
 
 var pacerEpoch = time.Now()
 
-// pause accounts for a message, and returns how long its stream is to wait.
+// pause accounts for one message and returns how long its stream should wait.
 func (p *pacer) pause() time.Duration {
 	for {
 		now, used := time.Since(pacerEpoch), p.used.Load()
@@ -373,7 +378,7 @@ func (p *pacer) pause() time.Duration {
 	}
 }
 
-// sleep reports false if ctx ends first.
+// sleep waits for d and reports whether ctx is still active.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d > 0 {
 		select {
