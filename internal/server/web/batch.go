@@ -54,7 +54,7 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) e
 		n = 1 + bytes.Count(body, []byte("\n"))
 	}
 	if o.key != nil && n > linesMax {
-		return badArgument("a batch with a key has at most %d lines, this one %d", linesMax, n)
+		return badArgument("a batch with an idempotency key is limited to %d lines, got %d", linesMax, n)
 	}
 	leave, err := s.admit(min(n, linesMax))
 	if err != nil {
@@ -274,13 +274,13 @@ func (b *batch) jobOf(line any) (*job, error) {
 	dropped, drop := fields["drop"].(string)
 	switch {
 	case b.o.read != "" && (create || drop):
-		return nil, badArgument("creating or dropping an object changes the state: it takes no read=%s", b.o.read)
+		return nil, badArgument("read=%s applies only to queries: creating or dropping an object changes the state", b.o.read)
 	case create && typed && len(fields) == 2:
 		return &job{op: wire.OpPropose, payload: command.AppendCreate(nil, 0, 0, created, prototype)}, nil
 	case drop && len(fields) == 1:
 		return &job{op: wire.OpPropose, payload: command.AppendDrop(nil, 0, 0, dropped)}, nil
 	}
-	return nil, badArgument(`want a list of object, method and arguments, {"create":"hits","prototype":"counter"} or {"drop":"hits"}`)
+	return nil, badArgument(`invalid batch line: expected ["counter","inc",5], {"create":"hits","prototype":"counter"} or {"drop":"hits"}`)
 }
 
 // callOf converts a line such as ["counter","inc",5] to a call.
@@ -293,7 +293,7 @@ func callOf(line any) (*call, error) {
 			return &call{object: object, method: method, args: list[2:]}, nil
 		}
 	}
-	return nil, badArgument(`want a list of object, method and arguments, such as ["counter","inc",5]`)
+	return nil, badArgument(`invalid batch line: expected an array of object, method and arguments, such as ["counter","inc",5]`)
 }
 
 func (b *batch) appendLine(out []byte, l *line) []byte {

@@ -103,7 +103,7 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 				return body, release, err
 			}
 			if err != nil {
-				return nil, release, badArgument("the body ended early: %v", err)
+				return nil, release, badArgument("incomplete request body: %v", err)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (b *bodies) parse(text []byte, o *options) (v any, release func(), err erro
 		}
 	}
 	if held+int64(len(text)) > b.held.Limit() {
-		p := badArgument("the JSON has %d values, more than this node has memory for; send fewer at a time", held/valueBytes)
+		p := badArgument("request has too many JSON values (%d) for this node's memory; send fewer at a time", held/valueBytes)
 		p.Status = http.StatusRequestEntityTooLarge
 		return nil, func() {}, p
 	}
@@ -139,7 +139,7 @@ func (b *bodies) parse(text []byte, o *options) (v any, release func(), err erro
 }
 
 func tooLarge(most int64) error {
-	p := badArgument("a body has at most %d bytes", most)
+	p := badArgument("request body exceeds the limit of %d bytes", most)
 	p.Status = http.StatusRequestEntityTooLarge
 	return p
 }

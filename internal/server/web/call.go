@@ -37,7 +37,7 @@ func (c *call) take(body any) error {
 	case map[string]any:
 		c.named = v
 	default:
-		return badArgument(`the body is a list of arguments, such as [5], or an object with their names, such as {"by":5}`)
+		return badArgument(`request body must be an array of arguments, such as [5], or an object of named arguments, such as {"by":5}`)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (c *call) order(m command.Method) error {
 		c.args = c.args[:len(c.args)-1]
 	}
 	if left > 0 {
-		return badArgument("%s:%s takes (%s)", c.object, c.method, strings.Join(m.Params, ", "))
+		return badArgument("unknown named argument: %s:%s takes (%s)", c.object, c.method, strings.Join(m.Params, ", "))
 	}
 	return nil
 }
@@ -95,12 +95,12 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		return j, nil
 	case command.Replicated:
 		if o.read != "" { // a client that sets a read mode expects a query, which is safe to retry
-			return nil, badArgument("%s:%s changes the state: it takes no read=%s", c.object, c.method, o.read)
+			return nil, badArgument("%s:%s changes the state: read=%s applies only to queries", c.object, c.method, o.read)
 		}
 		j.op, j.payload = wire.OpPropose, command.AppendCall(nil, 0, 0, c.object, c.method, args)
 		return j, nil
 	}
-	return nil, badArgument("%s:%s runs where it is called, with syncsh or in a Lua script: it can't be called from here", c.object, c.method)
+	return nil, badArgument("%s:%s is a client-side method and can't be called over HTTP; use syncsh or a Lua script", c.object, c.method)
 }
 
 // A job is a request to the cluster and its retry state.
@@ -172,7 +172,7 @@ func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	case o := <-ended:
 		return o.res, o.err
 	case <-ctx.Done(): // the client disconnected or the server is stopping
-		return client.Result{}, &client.Error{Code: client.CodeTimeout, Message: "the call was not waited for; outcome unknown"}
+		return client.Result{}, &client.Error{Code: client.CodeTimeout, Message: "request cancelled before the call completed; outcome unknown"}
 	}
 }
 

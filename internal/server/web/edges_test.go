@@ -54,7 +54,7 @@ func TestOddRequests(t *testing.T) {
 		{"POST /v1/call/kv/set", `["k","\ud800"]`, 400, `/not UTF-8`},
 		{"POST /v1/calls", "[\"kv\",\"set\",\"k\",\"\xff\"]", 200, `/"status":400.*not UTF-8`},
 		{"POST /v1/scripts", "{\"a.lua\":\"object 'a' -- \xff\"}", 400, `/not UTF-8`},
-		{"POST /v1/scripts", `{"a.lua":5}`, 400, `/source of each script`},
+		{"POST /v1/scripts", `{"a.lua":5}`, 400, `/script names to their source`},
 		{"POST /v1/call/kv/set", `["k",` + strings.Repeat("[", 5000) + strings.Repeat("]", 5000) + `]`, 400, `/"code":"bad_argument"`},
 		{"GET /v1/call/kv/get/k", ``, 200, `/null`}, // nothing of that has happened
 		{"GET /v1/call/kv/get/", ``, 200, `/"empty"`},
@@ -64,7 +64,7 @@ func TestOddRequests(t *testing.T) {
 		{"GET /v1/state/kv/data/x/../x", ``, 400, `/%22..%22`},
 		{"POST //v1/call/counter/inc", ``, 400, `/empty`},
 		{"GET /", ``, 404, `/nothing at`},
-		{"OPTIONS /v1/call/counter/inc", ``, 405, `/takes GET or POST`},
+		{"OPTIONS /v1/call/counter/inc", ``, 405, `/accepts GET or POST`},
 		{"GET /v1/call/counter/get?timeout=%zz", ``, 400, `/malformed query string`},
 		{"GET /v1/call/counter/get?timeout=1s;read=stale", ``, 400, `/malformed query string`},
 		{"GET /v1/status?color=red", ``, 400, `/unknown option`},

@@ -23,7 +23,7 @@ func TestInstances(t *testing.T) {
 	}
 	s.expect(200, `/values`, "GET /v1/call/a/keys", "")
 	s.expect(404, `/no object`, "GET /v1/call/hits/get", "")
-	s.expect(200, `/takes no read`, "POST /v1/calls?read=linearizable", `{"drop":"a"}`)
+	s.expect(200, `/applies only to queries`, "POST /v1/calls?read=linearizable", `{"drop":"a"}`)
 }
 
 // A retry is the same request whatever the order of names and keys.

@@ -96,19 +96,19 @@ func truth(is bool) float64 {
 // node writes the metrics for the node's status and its view of the members.
 func (m *metrics) node(s *client.NodeStatus) {
 	m.values("syncsh_build_info", "gauge", "The node's name and version.", map[string]float64{labels("node", s.Name, "version", s.Version): 1})
-	m.gauge("syncsh_has_leader", "1: the node has a leader, or is the leader.", truth(s.Leader != ""))
-	m.gauge("syncsh_ready", "1: the node is ready for clients, as /readyz reports.", truth(s.Ready()))
-	m.gauge("syncsh_apply_lag_seconds", "How long the state machine has been behind the log.", s.LagSeconds)
-	m.gauge("syncsh_is_leader", "1: the node is the leader.", truth(s.Role == "leader"))
-	m.gauge("syncsh_diverged", "1: the node's state is not that of a majority of the voters.", truth(s.Diverged || s.Undecided))
-	m.gauge("syncsh_disk_full", "1: the node refuses writes because its disk is full.", truth(s.DiskFull != ""))
-	m.gauge("syncsh_failed_timers", "Timers whose call failed and that are kept: see syncsh timers.", float64(s.FailedTimers))
-	m.gauge("syncsh_machine_version", "Machine version in force.", float64(s.Machine))
+	m.gauge("syncsh_has_leader", "1 if the node knows a leader or is the leader.", truth(s.Leader != ""))
+	m.gauge("syncsh_ready", "1 if the node is ready for clients, as reported by /readyz.", truth(s.Ready()))
+	m.gauge("syncsh_apply_lag_seconds", "How long the state machine has been lagging behind the log.", s.LagSeconds)
+	m.gauge("syncsh_is_leader", "1 if the node is the leader.", truth(s.Role == "leader"))
+	m.gauge("syncsh_diverged", "1 if the node's state does not match a majority of the voters.", truth(s.Diverged || s.Undecided))
+	m.gauge("syncsh_disk_full", "1 if the node rejects writes because its disk is full.", truth(s.DiskFull != ""))
+	m.gauge("syncsh_failed_timers", "Number of failed timers that are retained; see syncsh timers.", float64(s.FailedTimers))
+	m.gauge("syncsh_machine_version", "Active machine version.", float64(s.Machine))
 	m.gauge("syncsh_term", "Raft term.", float64(s.Term))
-	m.gauge("syncsh_commit_index", "Log index up to which all is committed.", float64(s.Commit))
-	m.gauge("syncsh_applied_index", "Log index up to which all is applied.", float64(s.Applied))
+	m.gauge("syncsh_commit_index", "Highest committed log index.", float64(s.Commit))
+	m.gauge("syncsh_applied_index", "Highest applied log index.", float64(s.Applied))
 	m.gauge("syncsh_snapshot_index", "Log index of the newest snapshot.", float64(s.SnapshotIndex))
-	m.gauge("syncsh_log_bytes", "Size of the log that is kept, about.", float64(s.LogBytes))
+	m.gauge("syncsh_log_bytes", "Approximate size of the retained log.", float64(s.LogBytes))
 	if s.State != nil {
 		m.usage(s.State)
 	}
@@ -124,18 +124,18 @@ func (m *metrics) node(s *client.NodeStatus) {
 			up[of] = truth(member.Alive)
 		}
 	}
-	m.values("syncsh_member_up", "gauge", "1: the member answers, as far as this node knows.", up)
+	m.values("syncsh_member_up", "gauge", "1 if the member is reachable, as far as this node knows.", up)
 	alarms := map[string]float64{}
 	for _, a := range s.Alarms {
 		alarms[labels("alarm", a.Name)] = float64(a.Count)
 	}
-	m.values("syncsh_alarms", "gauge", "How often there was an alarm that syncsh status shows.", alarms)
+	m.values("syncsh_alarms", "gauge", "Occurrences of each alarm shown by syncsh status.", alarms)
 }
 
 // usage writes the metrics for the size of the state.
 func (m *metrics) usage(u *client.Usage) {
-	m.gauge("syncsh_state_bytes", "Size of objects and timers, as the quota counts it.", float64(u.Bytes))
-	m.gauge("syncsh_state_quota_bytes", "The setting state_bytes; 0: no quota.", float64(u.Quota))
+	m.gauge("syncsh_state_bytes", "Size of objects and timers, as counted against the quota.", float64(u.Bytes))
+	m.gauge("syncsh_state_quota_bytes", "Quota on the size of the state (the state_bytes setting); 0 means unlimited.", float64(u.Quota))
 	objects := map[string]float64{}
 	for _, o := range u.Objects {
 		objects[labels("object", o.Name)] = float64(o.Bytes)
@@ -150,9 +150,9 @@ func (m *metrics) memory(holders []client.HolderUsage) {
 		of := labels("holder", h.Name)
 		used[of], limits[of], shed[of] = float64(h.Bytes), float64(h.Limit), float64(h.Shed)
 	}
-	m.values("syncsh_memory_bytes", "gauge", "Memory that each holder uses.", used)
-	m.values("syncsh_memory_limit_bytes", "gauge", "Each holder's share of the memory; 0: no limit.", limits)
-	m.values("syncsh_memory_shed_total", "counter", "What each holder has refused or evicted.", shed)
+	m.values("syncsh_memory_bytes", "gauge", "Memory used by each holder.", used)
+	m.values("syncsh_memory_limit_bytes", "gauge", "Memory limit of each holder; 0 means unlimited.", limits)
+	m.values("syncsh_memory_shed_total", "counter", "Rejections and evictions by each holder.", shed)
 }
 
 // calls writes the call counters and the latency histogram.
@@ -175,11 +175,11 @@ func (m *metrics) calls(c *wire.Calls) error {
 			err = wire.AddLatency(&buckets, n.Latency)
 		}
 	}
-	m.values("syncsh_calls_total", "counter", "Calls and reads of clients that the node has answered.", calls)
-	m.values("syncsh_calls_failed_total", "counter", "Those of them that ended with an error.", failed)
+	m.values("syncsh_calls_total", "counter", "Client calls and reads completed by this node.", calls)
+	m.values("syncsh_calls_failed_total", "counter", "Client calls and reads that returned an error.", failed)
 
 	const name = "syncsh_call_duration_seconds"
-	m.begin(name, "histogram", "From the arrival of a call at the node to its answer; the sum is off by at most 6.3 %.")
+	m.begin(name, "histogram", "Time from a call's arrival at the node to its response. The sum is accurate to within 6.3%.")
 	count, sum, next := uint64(0), 0.0, 0
 	for e := durationBitsMin; e <= durationBitsMax+1; e++ {
 		end, le := wire.LatencyBucket(1<<e), strconv.FormatFloat(float64(int64(1)<<e)/1e6, 'f', -1, 64)
@@ -203,13 +203,13 @@ func (m *metrics) process() {
 	if text, err := os.ReadFile("/proc/self/statm"); err == nil {
 		if fields := strings.Fields(string(text)); len(fields) > 1 {
 			pages, _ := strconv.ParseFloat(fields[1], 64)
-			m.gauge("process_resident_memory_bytes", "Memory of the process.", pages*float64(os.Getpagesize()))
+			m.gauge("process_resident_memory_bytes", "Resident memory size in bytes.", pages*float64(os.Getpagesize()))
 		}
 	}
 	if dir, err := os.Open("/proc/self/fd"); err == nil {
 		defer dir.Close()
 		if names, err := dir.Readdirnames(-1); err == nil {
-			m.gauge("process_open_fds", "Open files and connections of the process.", float64(len(names)-1)) // excluding dir itself
+			m.gauge("process_open_fds", "Number of open file descriptors.", float64(len(names)-1)) // excluding dir itself
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) e
 	heartbeat := progressEvery
 	if text := r.URL.Query().Get("heartbeat"); text != "" {
 		if heartbeat, err = time.ParseDuration(text); err != nil || heartbeat < heartbeatMin || heartbeat > pulse {
-			return badArgument("heartbeat=%s: want a duration from %v to %v", text, heartbeatMin, pulse)
+			return badArgument("invalid heartbeat=%s: expected a duration from %v to %v", text, heartbeatMin, pulse)
 		}
 	}
 	st.mirror, st.spec.UntilDropped, st.spec.HeartbeatMs = &mirror{}, true, uint64(heartbeat.Milliseconds())
@@ -47,7 +47,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) e
 		cluster, index, _ := strings.Cut(last, ".")
 		st.mirror.cluster = cluster
 		if st.mirror.index, err = strconv.ParseUint(index, 10, 64); err != nil {
-			return badArgument("Last-Event-ID %q: want the id that was received", last)
+			return badArgument("invalid Last-Event-ID %q: expected an id received from this stream", last)
 		}
 	}
 	if err := st.setPath(r); err != nil {
@@ -63,12 +63,12 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account) er
 	}
 	index, err := strconv.ParseUint(r.URL.Query().Get("index"), 10, 53)
 	if err != nil {
-		return badArgument("index=%s: want a log index", r.URL.Query().Get("index"))
+		return badArgument("invalid index=%s: expected a log index", r.URL.Query().Get("index"))
 	}
 	found, _ := s.streams.Load(r.PathValue("stream"))
 	stream, ok := found.(syncer)
 	if !ok || stream.user != a.user.Name {
-		return notFound("this node serves no such stream")
+		return notFound("no such stream on this node")
 	}
 	stream.sync(index)
 	w.WriteHeader(http.StatusNoContent)
@@ -94,7 +94,7 @@ func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]
 		cluster = n.Cluster()
 	}
 	if index < m.index || cluster != m.cluster && cluster != "" && m.cluster != "" {
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the cluster was restored or replaced: the mirror's index %d is of another history", m.index)}
+		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the cluster was restored or replaced: the mirror's index %d belongs to a different history", m.index)}
 	}
 	m.cluster = cluster
 	err := pages(st.pages(index, m.stream))

@@ -73,7 +73,7 @@ func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account)
 			scripts = append(scripts, client.Script{Name: name, Source: source})
 		}
 		if len(scripts) == 0 {
-			return nil, badArgument(`want an object with the source of each script, such as {"counter.lua":"..."}`)
+			return nil, badArgument(`request body must be an object that maps script names to their source, such as {"counter.lua":"..."}`)
 		}
 		return scripts, nil
 	})
@@ -160,7 +160,7 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) e
 	fields, _ := v.(map[string]any)
 	prototype, ok := fields["prototype"].(string)
 	if err != nil || !ok || len(fields) != 1 {
-		return cmp.Or[error](err, badArgument(`want the object whose methods it gets, such as {"prototype":"counter"}`))
+		return cmp.Or[error](err, badArgument(`request body must name the prototype, such as {"prototype":"counter"}`))
 	}
 	return a.manage(w, r, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
 }

@@ -48,23 +48,23 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	read, within := q.Get("read"), time.Second
 	for name, given := range q {
 		if len(given) > 1 {
-			return nil, badArgument("%s is given %d times, and can be only once", name, len(given))
+			return nil, badArgument("option %s is given %d times; it may appear only once", name, len(given))
 		}
 		var err error
 		switch name {
 		case "read":
 		case "values":
 			if o.exact = q.Get(name) == "exact"; !o.exact && q.Get(name) != "plain" {
-				err = badArgument("values=%s: want plain or exact", q.Get(name))
+				err = badArgument("invalid values=%s: expected plain or exact", q.Get(name))
 			}
 		case "timeout":
 			o.timeout, err = duration(q.Get(name), timeoutMax)
 		case "max-staleness":
 			if within, err = duration(q.Get(name), 24*time.Hour); err == nil && read != "bounded" {
-				err = badArgument("max-staleness goes with read=bounded")
+				err = badArgument("max-staleness requires read=bounded")
 			}
 		default:
-			err = badArgument("unknown option %q: there are values, read, max-staleness and timeout%s", name, strings.Join(append([]string{""}, others...), ", "))
+			err = badArgument("unknown option %q: valid options are values, read, max-staleness, timeout%s", name, strings.Join(append([]string{""}, others...), ", "))
 			for _, other := range others {
 				if name == other {
 					err = nil
@@ -84,7 +84,7 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	case "bounded":
 		o.mode = client.Bounded(within)
 	default:
-		return nil, badArgument("read=%s: want linearizable, lease, bounded or stale", read)
+		return nil, badArgument("invalid read=%s: expected linearizable, lease, bounded or stale", read)
 	}
 	text := r.Header.Get("Idempotency-Key")
 	if text == "" {
@@ -127,7 +127,7 @@ func (o *options) within(ctx context.Context) (context.Context, context.CancelFu
 func duration(text string, most time.Duration) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < time.Millisecond || d > most {
-		return 0, badArgument("%q is not a duration from 1ms to %v, such as 2s", text, most)
+		return 0, badArgument("invalid duration %q: expected 1ms to %v, such as 2s", text, most)
 	}
 	return d, nil
 }
@@ -144,8 +144,8 @@ func parseKey(text string) (*key, error) {
 	k.session, err1 = strconv.ParseUint(session, 10, 53)
 	k.serial, err2 = strconv.ParseUint(serial, 10, 53)
 	if !both || err1 != nil || err2 != nil || k.session == 0 || k.serial == 0 {
-		return nil, badArgument("Idempotency-Key %q: want SESSION.NUMBER, such as 812.1: POST /v1/session opens a session, and its requests are numbered 1, 2, 3 and so on. "+
-			"A random key can't show whether it was forgotten", text)
+		return nil, badArgument("invalid Idempotency-Key %q: expected SESSION.NUMBER, such as 812.1; open a session with POST /v1/session and number its requests from 1 "+
+			"(random keys are not supported, because an expired one would look new)", text)
 	}
 	return k, nil
 }

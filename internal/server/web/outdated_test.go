@@ -23,7 +23,7 @@ func TestDeploysOutdateTheDescription(t *testing.T) {
 				{"", `no method 'm'`},
 				{"function X.replicated:m() return {} end", `[{}]`},
 				{"---@return string[]\nfunction X.replicated:m() return {} end", `[[]]`},
-				{"function X:m() end", `runs where it is called`},
+				{"function X:m() end", `is a client-side method`},
 			} {
 				s.redefine(c.method)
 				var header []string

@@ -181,10 +181,10 @@ func (s *Server) routes() http.Handler {
 			}
 		}
 		if len(allowed) == 0 {
-			writeProblem(w, notFound("there is nothing at %s: docs/HTTP.md has all requests", r.URL.Path))
+			writeProblem(w, notFound("there is nothing at %s; see docs/HTTP.md for the routes", r.URL.Path))
 			return
 		}
-		writeProblem(w, notAllowed(w, strings.Join(allowed, ", "), "%s takes %s", r.URL.Path, strings.Join(allowed, " or ")))
+		writeProblem(w, notAllowed(w, strings.Join(allowed, ", "), "method not allowed: %s accepts %s", r.URL.Path, strings.Join(allowed, " or ")))
 	})
 	return mux
 }
@@ -245,11 +245,11 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 			site == "" && r.Header.Get("Origin") != "" && !sameHost(r.Header.Get("Origin"), r.Host):
 			writeProblem(w, denied("cross-origin requests are refused: a web application must call through its own server"))
 		case r.TLS == nil && !s.hostIsOurs(r.Host):
-			p := denied("the Host header %s is not allowed: use its IP address or a name without a dot", r.Host)
+			p := denied("the Host header %s is not allowed: use the node's IP address or a name without a dot", r.Host)
 			p.Status = http.StatusMisdirectedRequest
 			writeProblem(w, p)
 		case !isClean(r.URL.EscapedPath()): // ServeMux would redirect to a different path
-			writeProblem(w, badArgument("%s: a part of a path that is empty, . or .. is written as JSON: %%22%%22, %%22.%%22 or %%22..%%22", r.URL.Path))
+			writeProblem(w, badArgument("invalid path %s: write an empty, . or .. segment as a JSON string: %%22%%22, %%22.%%22 or %%22..%%22", r.URL.Path))
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -282,7 +282,7 @@ func (s *Server) hostIsOurs(hostPort string) bool {
 func (s *Server) account(r *http.Request) (*account, error) {
 	if s.node == nil {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(s.Secret)) != 1 {
-			return nil, noLogin("the password that 'syncsh web' has printed is needed, as Basic authentication: curl -u :SECRET")
+			return nil, noLogin("authentication required: send the password printed by 'syncsh web' with Basic authentication: curl -u :SECRET")
 		}
 		return s.use(access.User{})
 	}
@@ -315,7 +315,7 @@ func (s *Server) login(r *http.Request) (access.User, error) {
 	}
 	name, text, given := r.BasicAuth()
 	if !given {
-		return user, noLogin("the name and the secret of a user are needed, as Basic authentication: see 'syncsh user --help'")
+		return user, noLogin("authentication required: send a user's name and secret with Basic authentication; see 'syncsh user --help'")
 	}
 	secret, err := secure.ParseSecret(text)
 	if err == nil {

@@ -44,11 +44,11 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 	q := r.URL.Query()
 	switch topic, object := q.Get("topic"), r.PathValue("object"); {
 	case topic == "" && object == "":
-		return badArgument("a watch requires a path: /v1/watch/kv/data; or a topic: /v1/watch?topic=acquired, * for all")
+		return badArgument("a watch requires a path (/v1/watch/kv/data) or a topic (/v1/watch?topic=acquired, or topic=* for all)")
 	case topic != "" && object != "":
-		return badArgument("a path or a topic, not both: a topic has no object in its path")
+		return badArgument("a watch takes a path or a topic, not both")
 	case object != "" && q.Get("from") != "":
-		return badArgument("from requires a topic: a watch of a path starts with its current value")
+		return badArgument("the from option requires a topic: a watch of a path starts with its current value")
 	case object != "":
 		err = st.setPath(r)
 	default:
@@ -119,13 +119,13 @@ func (st *stream) setTopic(topic, from, last string) (err error) {
 	if from != "" {
 		st.spec.Start = wire.WatchAfterIndex
 		if st.spec.After, err = strconv.ParseUint(from, 10, 53); err != nil {
-			return badArgument("from=%s: want a log index", from)
+			return badArgument("invalid from=%s: expected a log index", from)
 		}
 	}
 	if last != "" {
 		st.spec.Start = wire.WatchAfterNumber
 		if st.spec.After, err = strconv.ParseUint(last, 10, 53); err != nil {
-			return badArgument("Last-Event-ID %q: want the number that was received", last)
+			return badArgument("invalid Last-Event-ID %q: expected an event number received from this stream", last)
 		}
 	}
 	return nil
@@ -135,7 +135,7 @@ func (st *stream) setTopic(topic, from, last string) (err error) {
 // if nothing was sent; otherwise the client sees the stream end, and reconnects.
 func (st *stream) serve(ctx context.Context) (err error) {
 	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
-		return badArgument("a name has at most %d bytes", wire.NameBytesMax)
+		return badArgument("object or topic name exceeds the limit of %d bytes", wire.NameBytesMax)
 	}
 	if st.a.server.node == nil {
 		err = st.relay(ctx)
@@ -152,7 +152,7 @@ func (st *stream) serve(ctx context.Context) (err error) {
 }
 
 // errMoreEvents ends a watch that has replayed only some of the retained events.
-var errMoreEvents = errors.New("more events are kept")
+var errMoreEvents = errors.New("more events to replay")
 
 // follow streams from the local node, restarting the watch whenever it can be resumed.
 func (st *stream) follow(ctx context.Context) error {
@@ -312,7 +312,7 @@ func (st *stream) message(id string, pieces ...[]byte) error {
 	return st.flush([]byte("]\n\n"))
 }
 
-var errStreamOver = errors.New("the stream is over")
+var errStreamOver = errors.New("stream closed")
 
 // write writes part of a message. The client must read each sendBytes within writeTimeout.
 func (st *stream) write(text []byte) error {

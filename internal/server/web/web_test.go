@@ -150,7 +150,7 @@ func TestRequests(t *testing.T) {
 		{"GET /v1/call/counter/inc", ``, 405, `/counter:inc changes the state: use POST`},
 		{"POST /v1/call/counter/inc", `{"bye":2}`, 400, `/counter:inc takes \(by\)`},
 		{"POST /v1/call/counter/inc", `[1`, 400, `/invalid JSON.*"happened":false`},
-		{"POST /v1/call/counter/inc", `5`, 400, `/list of arguments`},
+		{"POST /v1/call/counter/inc", `5`, 400, `/array of arguments`},
 		{"POST /v1/call/counter/inc", `[1234567890123456789]`, 400, `/can't hold`},
 		{"POST /v1/call/counter/inc", `["x"]`, 422, `/"code":"script".*"happened":false,"traceback":`},
 		{"POST /v1/call/counter/nope", `[]`, 404, `/no method 'nope' in counter`},
@@ -166,22 +166,22 @@ func TestRequests(t *testing.T) {
 		{"GET /v1/state/kv/data/size/w/3", ``, 400, `/attempt to index`},
 		{"GET /v1/state/nope", ``, 404, `/no object`},
 		{"GET /v1/call/counter/get?read=bounded&max-staleness=1s&timeout=2s", ``, 200, `/^{"values":\[8\]`},
-		{"GET /v1/call/counter/get?read=often", ``, 400, `/want linearizable`},
-		{"GET /v1/call/counter/get?max-staleness=1s", ``, 400, `/goes with`},
-		{"GET /v1/call/counter/get?timeout=soon", ``, 400, `/not a duration`},
+		{"GET /v1/call/counter/get?read=often", ``, 400, `/expected linearizable`},
+		{"GET /v1/call/counter/get?max-staleness=1s", ``, 400, `/requires read=bounded`},
+		{"GET /v1/call/counter/get?timeout=soon", ``, 400, `/invalid duration`},
 		{"GET /v1/call/counter/get?color=red", ``, 400, `/unknown option`},
 		{"PUT /v1/scripts/a.lua", "local A = object 'a'\nfunction A.query:one() return 1 end", 200, `/^{"report":\["a: new, version 1 \(a.lua\)"\],"index":\d+}$`},
 		{"GET /v1/call/a/one", ``, 200, `/^{"values":\[1\]`},
 		{"PUT /v1/scripts/a.lua", "object 'a' oops", 400, `/a.lua:1`},
 		{"POST /v1/scripts", `{"b.lua":"object 'b'","c.lua":"object 'c' oops"}`, 400, `/c.lua:1`},
 		{"GET /v1/state/b", ``, 404, `/no object`}, // all or none
-		{"POST /v1/scripts", `[]`, 400, `/source of each script`},
+		{"POST /v1/scripts", `[]`, 400, `/script names to their source`},
 		{"GET /v1/objects", ``, 200, `/"name":"a.lua"`},
 		{"DELETE /v1/objects/a", ``, 204, ``},
 		{"DELETE /v1/objects/a", ``, 404, `/no object`},
 		{"GET /v1/status", ``, 200, `/^{"healthy":true`},
 		{"GET /v1/members", ``, 200, `/^\[{"name":"n1"`},
-		{"PATCH /v1/members", ``, 405, `/takes GET`},
+		{"PATCH /v1/members", ``, 405, `/accepts GET`},
 		{"GET /v1/nothing", ``, 404, `/docs/HTTP.md`},
 		{"GET /livez", ``, 200, `ok`},
 		{"GET /readyz", ``, 200, `ok`},
@@ -314,7 +314,7 @@ func TestKeys(t *testing.T) {
 	s.expect(409, `/"code":"forgotten".*"happened":null`, "POST /v1/call/counter/inc", `[5]`, key+".1")
 	s.expect(409, `/"code":"session".*"happened":null`, "POST /v1/call/counter/inc", `[5]`, "Idempotency-Key: 99999.1")
 	s.expect(400, `/SESSION.NUMBER.*random key`, "POST /v1/call/counter/inc", `[5]`, "Idempotency-Key: 3f1c2a34-0d6c-4f0e-8a54-0f2f6f9c7c11")
-	s.expect(400, `/at most 1024 lines`, "POST /v1/calls", strings.Repeat("[\"counter\",\"inc\"]\n", 1025), key+".4")
+	s.expect(400, `/limited to 1024 lines`, "POST /v1/calls", strings.Repeat("[\"counter\",\"inc\"]\n", 1025), key+".4")
 	s.expect(200, `/\[7\]`, "GET /v1/call/counter/get", "")
 }
 
@@ -342,7 +342,7 @@ func TestBatch(t *testing.T) {
 	}
 	s.expect(200, fmt.Sprintf(`/\[%d\]`, n-n/100), "GET /v1/call/kv/len", "")
 	s.expect(200, ``, "POST /v1/calls", "")
-	s.expect(200, `/list of object, method`, "POST /v1/calls", `["counter"]`)
+	s.expect(200, `/array of object, method`, "POST /v1/calls", `["counter"]`)
 }
 
 // events reads a stream of server-sent events: the lines of data, with their ids.

@@ -232,7 +232,7 @@ true true true true true true true true true true
 true else 1
 script not kv:set(key): key must be a string, number or boolean, not table
 not_found not no method 'nothing' in counter; it has add, get, inc, set, sub
-bad_argument not counter:inc changes the state: it takes no read=linearizable
+bad_argument not counter:inc changes the state: read=linearizable applies only to queries
 not_found not no object "nothing"
 denied not ben may not call anything
 watch has ended: true
