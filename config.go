@@ -23,27 +23,28 @@ type Config struct {
 	// Dir is the data directory. Without one the node keeps everything in memory.
 	Dir string
 
-	// Addr is the host:port to listen on, TCP and UDP; port 0 picks a free one. Without an Addr
-	// the node is a cluster of its own. A non-loopback address requires KeyFile or Insecure.
+	// Addr is the host:port to listen on, TCP and UDP; port 0 picks a free one. If it is
+	// empty, the node runs alone. A non-loopback address requires KeyFile or Insecure.
 	Addr string
 	// Advertise is the host:port at which others reach the node, if that is not Addr.
 	Advertise string
-	// Join has addresses of members, or of nodes that will be. It may include this node's.
+	// Join lists addresses of current or future members. It may include this node's.
 	Join []string
 	// Expect bootstraps a cluster once this many new nodes (1-9) have found each other. With 0
 	// the node only joins an existing cluster.
 	Expect int
 
-	// Scripts has the program's objects and modules: all its files named *.lua, except specs
-	// (*_spec.lua) and editor stubs (---@meta). They are deployed if they are new or edited; a
-	// copy of the program with older files does not undo a later deploy. A script's name is its
-	// path below the deepest directory that contains all of them, with dots for slashes.
+	// Scripts contains the program's objects and modules: all files named *.lua, except
+	// specs (*_spec.lua) and editor stubs (---@meta). They are deployed if they are new or
+	// edited; a copy of the program with older files does not undo a later deploy. A
+	// script's name is its path below the deepest directory that contains all of them, with
+	// dots for slashes.
 	Scripts fs.FS
 	// Library names bundled objects to deploy in the same way, such as "counter" or "lock".
 	Library []string
 
-	// KeyFile has the cluster key (see `syncsh keygen`), which authenticates and encrypts all
-	// connections. It is reloaded when it changes.
+	// KeyFile is the path of the cluster key (see `syncsh keygen`), which authenticates and
+	// encrypts all connections. The file is reloaded when it changes.
 	KeyFile string
 	// Cert and CertKey are PEM files for HTTPS clients. They require KeyFile.
 	Cert, CertKey string
@@ -51,14 +52,14 @@ type Config struct {
 	Insecure bool
 
 	Observer        bool          // never vote: serve reads and forward calls
-	Priority        int           // leadership moves to the healthy voter with the highest one
+	Priority        int           // leadership moves to the healthy voter with the highest priority
 	LeaseReads      bool          // serve client.Lease reads without a round trip; on all nodes or none
 	ElectionTimeout time.Duration // default: derived from the measured round trips
 
 	Durability       string          // "fsync" (default with a Dir), "async" or "memory"
-	FlushInterval    time.Duration   // of "async"; default 100 ms
+	FlushInterval    time.Duration   // for "async" durability; default 100 ms
 	SnapshotEntries  int             // take a snapshot after this many entries; default: by cost
-	SnapshotInterval time.Duration   // and at least this often
+	SnapshotInterval time.Duration   // maximum time between snapshots
 	History          persist.History // how much old log to keep in Dir for `syncsh at`
 
 	// BackupTo is a directory or s3://BUCKET/PREFIX for scheduled backups of the cluster. S3
@@ -67,16 +68,16 @@ type Config struct {
 	BackupEvery time.Duration // at least 1 s; default 1 h
 	BackupKeep  int           // how many backups to keep; default 24
 
-	// Memory is how many bytes the node may use. The default quota of the state derives from
-	// the least of the voters'; 0 sets no bound.
+	// Memory is the number of bytes the node may use; 0 sets no bound. The default state
+	// quota is derived from the smallest value among the voters.
 	Memory int64
 
 	// Logger receives the node's log; by default it is discarded.
 	Logger *slog.Logger
-	// Print receives what Lua's print says, instead of Logger: for replicated methods on the
-	// leader only. It is called concurrently.
+	// Print, if set, receives the output of Lua's print instead of Logger. Replicated
+	// methods print only on the leader. Print may be called concurrently.
 	Print func(object, text string)
-	// Version is the program's, which `syncsh status` shows.
+	// Version is the program's version, as shown by `syncsh status`.
 	Version string
 }
 
@@ -86,7 +87,7 @@ var fieldNames = &node.OptionNames{
 	Expect: "Config.Expect", KeyFile: "Config.KeyFile", Insecure: "Config.Insecure", Scripts: "Config.Scripts",
 }
 
-// service checks c, reads its scripts and converts it.
+// service validates c, reads its scripts and converts it to a service.Config.
 func (c *Config) service() (service.Config, error) {
 	if err := c.check(); err != nil {
 		return service.Config{}, err
@@ -115,7 +116,7 @@ func (c *Config) check() error {
 		return &node.ConfigError{Field: "Addr", Text: "a node that has peers needs an address to listen on"}
 	case c.Memory < 0:
 		return &node.ConfigError{Field: "Memory", Text: fmt.Sprintf("%d bytes: must not be negative", c.Memory)}
-	case c.Dir == "" && (c.Durability == "fsync" || c.Durability == "async"): // the command logs a warning instead
+	case c.Dir == "" && (c.Durability == "fsync" || c.Durability == "async"): // `syncsh node` only logs a warning
 		return &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
 	}
 	return nil

@@ -44,22 +44,22 @@ func (n *Node) Client(ctx context.Context) (*client.Client, error) {
 	return c, wrap(err)
 }
 
-// Addr is the address at which other nodes and clients reach the node; empty without a port.
+// Addr returns the node's advertised address, or "" if it does not listen.
 func (n *Node) Addr() string { return n.service.Node().Addr() }
 
-// Shutdown stops the node and waits until its goroutines have ended. A leader first transfers
-// leadership, for at most two seconds or until ctx ends; acknowledged calls are kept either
-// way. It returns what Err does, and may be called again.
+// Shutdown stops the node and waits for its goroutines to exit. A leader first transfers
+// leadership, for at most two seconds or until ctx is done; acknowledged calls are kept
+// either way. Shutdown returns the same error as Err, and may be called more than once.
 func (n *Node) Shutdown(ctx context.Context) error { return wrap(n.service.Shutdown(ctx)) }
 
-// Done is closed when the node has stopped: after Shutdown, or by itself.
+// Done returns a channel that is closed when the node stops, after Shutdown or a failure.
 func (n *Node) Done() <-chan struct{} { return n.service.Done() }
 
-// Err is why the node stopped by itself, such as a failed disk write. It is nil while the node
-// runs and after a clean Shutdown.
+// Err returns the error that stopped the node, such as a failed disk write. It returns nil
+// while the node is running and after a clean Shutdown.
 func (n *Node) Err() error { return wrap(n.service.Err()) }
 
-// wrap prefixes an error with the package's name and, if it concerns one, the field of Config.
+// wrap prefixes err with the package name and, for a configuration error, the Config field.
 func wrap(err error) error {
 	if err == nil {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// scripts reads and checks what c names to deploy, the library's first.
+// scripts reads and checks the scripts to deploy: those in Library, then those in Scripts.
 func (c *Config) scripts() (all []client.Script, err error) {
 	for _, name := range c.Library {
 		s, ok := scripts.Get(name + ".lua")

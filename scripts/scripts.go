@@ -1,5 +1,5 @@
-// Package scripts is the object library that ships with syncsh, as source. All of
-// it can be deployed by name; a node of its own starts with the default ones.
+// Package scripts embeds the source of the object library that ships with syncsh. Every
+// script can be deployed by name; a standalone REPL starts with those returned by Default.
 package scripts
 
 import (
@@ -28,9 +28,8 @@ func All() []command.Script {
 	return out
 }
 
-// defaults are the scripts that a REPL with a cluster of its own deploys when it
-// is given none: what a first session is about. All of the library would make the
-// start seven times as long.
+// defaults are the scripts that a standalone REPL deploys when it is given no files.
+// Deploying the whole library would make startup seven times slower.
 var defaults = []string{"counter.lua", "kv.lua", "lock.lua"}
 
 // Default returns the scripts that are deployed when none are given.
@@ -38,10 +37,10 @@ func Default() []command.Script {
 	return slices.DeleteFunc(All(), func(s command.Script) bool { return !slices.Contains(defaults, s.Name) })
 }
 
-// Get returns one script; ok is false when the library has none of that name.
+// Get returns the named script and reports whether the library contains it.
 //
-// The modules that it requires are inlined. It can therefore be deployed alone, by and
-// for programs that predate require, and never changes another deployed object.
+// Required modules are inlined. The script can therefore be deployed alone, even by or to
+// programs that predate require, and never changes another deployed object.
 func Get(name string) (s command.Script, ok bool) {
 	source, err := files.ReadFile(name)
 	return command.Script{Name: name, Source: inline(string(source))}, err == nil && !strings.Contains(name, "/")

@@ -70,7 +70,7 @@ new cluster.`,
 				err = f.eval(ctx, v, args[1])
 			case f.json:
 				err = printJSON(momentOf(m))
-			} // else comes a REPL, which has signals of its own
+			} // otherwise a REPL follows, which handles signals itself
 			if err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ new cluster.`,
 	return cmd
 }
 
-// momentView is a moment as --json has it.
+// momentView is the JSON form of a point in time.
 type momentView struct {
 	Index  uint64 `json:"index"`
 	Clock  int64  `json:"clock_ms"`
@@ -99,7 +99,7 @@ func aboutState(v *luafsm.Version) string {
 	return fmt.Sprintf("after index %d, %s, digest %s", v.Index(), logTime(v.Clock()), v.Digest())
 }
 
-// node answers from a version. What queries print goes to standard error.
+// node returns a read-only node that serves v. Queries print to standard error.
 func (f *pastFlags) node(v *luafsm.Version) *past.Node {
 	return past.NewNode(f.data, v, func(object, text string) { fmt.Fprintf(tty.Stderr, "%s: %s\n", object, text) })
 }
@@ -143,7 +143,7 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 	return p.Check(ctx, index)
 }
 
-// dotAt is .at of a REPL on a data directory.
+// dotAt returns the REPL's .at command for a data directory.
 func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg string) error {
 	return func(ctx context.Context, p *asked, c *repl.Console, arg string) error {
 		when, text, _ := strings.Cut(arg, " ")

@@ -60,7 +60,8 @@ see 'syncsh node --backup-to'.`,
 	return cmd
 }
 
-// backupDestination returns no store for a plain file, and no name for a directory or prefix.
+// backupDestination parses the destination argument. store is nil for a plain file, and
+// name is empty for a directory or prefix.
 func backupDestination(arg string) (store backup.Store, name string, err error) {
 	if isURL(arg) {
 		return openURL(arg)
@@ -74,7 +75,7 @@ func backupDestination(arg string) (store backup.Store, name string, err error) 
 	return nil, "", nil
 }
 
-// backupToStore takes a backup into a temporary file and uploads it. An empty name is generated.
+// backupToStore backs up to a temporary file and uploads it. An empty name is generated.
 func backupToStore(ctx context.Context, c *client.Client, store backup.Store, name string, bar *tty.Bar) (info client.BackupInfo, location string, err error) {
 	if name != "" {
 		if err := requireAbsent(ctx, store, name); err != nil {
@@ -82,7 +83,7 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 		}
 	}
 	dirs := scratchDirs()
-	if dir, ok := store.(backup.Dir); ok { // the system's directory may be small, or missing
+	if dir, ok := store.(backup.Dir); ok { // the system temp directory may be small or missing
 		dirs = []string{string(dir)}
 		if err := os.MkdirAll(string(dir), 0o750); err != nil {
 			return info, "", usage("%v", err)
@@ -111,7 +112,7 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 	return info, store.Location(name), nil
 }
 
-// backupTo writes a backup next to path, and gives it that name once it is verified.
+// backupTo writes a backup to a temporary file, verifies it and moves it to path.
 func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) (client.BackupInfo, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
@@ -128,7 +129,7 @@ func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) 
 	return info, persist.OSFS().SyncDir(filepath.Dir(path))
 }
 
-// receiveBackup takes a backup into f, syncs it and verifies it.
+// receiveBackup streams a backup into f, then syncs and verifies the file.
 func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.Bar) (client.BackupInfo, error) {
 	defer bar.Clear()
 	info, err := c.Backup(ctx, f, func(done, total uint64) {
@@ -154,8 +155,8 @@ func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.B
 	return info, nil
 }
 
-// nameNew gives a file its name, if nothing has taken that meanwhile. A link never replaces
-// a file. Where there are none, as on FAT, it is looked first and then renamed.
+// nameNew gives the file tmp the name path, unless path exists. A hard link never replaces
+// a file; on file systems without links, such as FAT, it checks first and then renames.
 func nameNew(tmp, path string, link func(from, to string) error) error {
 	err := link(tmp, path)
 	if err == nil || errors.Is(err, os.ErrExist) {

@@ -35,7 +35,7 @@ func openStore(location string) (backup.Store, error) {
 	return store, nil
 }
 
-// openURL is openStore for a URL that may name one backup: it does if it ends in .snap.
+// openURL is like openStore, but a URL that ends in .snap also names a backup in the store.
 func openURL(url string) (store backup.Store, name string, err error) {
 	if i := strings.LastIndex(url, "/"); strings.HasSuffix(url, backup.Suffix) && i > strings.Index(url, "://")+2 {
 		url, name = url[:i], url[i+1:]
@@ -44,7 +44,7 @@ func openURL(url string) (store backup.Store, name string, err error) {
 	return store, name, err
 }
 
-// storeError gives a store that can't be used the exit code of a file that can't.
+// storeError converts a store failure to a usage error, as for an unusable local file.
 func storeError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return shell.ErrInterrupted
@@ -52,14 +52,14 @@ func storeError(ctx context.Context, err error) error {
 	return usage("%v", err)
 }
 
-// foundBackup is what an argument of verify or restore stands for.
+// foundBackup is the resolved argument of verify or restore.
 type foundBackup struct {
 	location string // for messages
-	path     string // local
-	remove   func() // deletes a download
+	path     string // local path
+	remove   func() // deletes the file if it was downloaded
 }
 
-// A backupChooser picks one of a store's files, or "" if none is a backup.
+// A backupChooser selects a backup among a store's files. It returns "" if there is none.
 type backupChooser func(store backup.Store, files []backup.File) (name string, err error)
 
 // findBackup resolves a directory of backups or an S3 prefix to one backup, and downloads
@@ -97,7 +97,7 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, choose backu
 		if found.path, err = download(ctx, store, name, tempDirs, bar); err != nil {
 			return storeError(ctx, fmt.Errorf("read %s: %w", found.location, err))
 		}
-		found.remove = func() { os.Remove(found.path) } //nolint:errcheck // a temporary file
+		found.remove = func() { os.Remove(found.path) }
 		return nil
 	})
 	return found, err
@@ -115,7 +115,7 @@ func newestBackup(store backup.Store, files []backup.File) (string, error) {
 	return name, nil
 }
 
-// backupToRestore is newestBackup, but does not guess between rival clusters.
+// backupToRestore is like newestBackup, but fails if the choice of cluster is ambiguous.
 func backupToRestore(store backup.Store, files []backup.File) (string, error) {
 	newest, _ := backup.Newest(files)
 	rivals := backup.Rivals(files, newest)
@@ -132,7 +132,7 @@ func backupToRestore(store backup.Store, files []backup.File) (string, error) {
 }
 
 // createScratch creates a temporary file in the first of dirs that is writable. In the
-// container image that is only the data directory.
+// container image, only the data directory is writable.
 func createScratch(dirs ...string) (*os.File, error) {
 	var failed error
 	for _, dir := range dirs {
@@ -145,7 +145,7 @@ func createScratch(dirs ...string) (*os.File, error) {
 	return nil, fmt.Errorf("can't create a temporary file (set TMPDIR to a writable directory): %w", failed)
 }
 
-// scratchDirs are the places for a backup on its way to or from S3.
+// scratchDirs returns the directories to try for staging an S3 upload or download.
 func scratchDirs() []string { return []string{os.TempDir(), os.Getenv("SYNCSH_DATA")} }
 
 // download copies a file from a store to a temporary file in one of dirs.
@@ -171,7 +171,7 @@ func download(ctx context.Context, store backup.Store, name string, dirs []strin
 	return f.Name(), nil
 }
 
-// requireAbsent keeps a backup from replacing another file.
+// requireAbsent fails if name exists in store, so that a backup never overwrites a file.
 func requireAbsent(ctx context.Context, store backup.Store, name string) error {
 	r, _, err := store.Open(ctx, name)
 	switch {

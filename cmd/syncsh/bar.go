@@ -9,8 +9,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// newBar is a bar on standard error; there is none without a terminal, and none
-// for programs.
+// newBar returns a progress bar on stderr, or nil with --json or without a terminal.
 func newBar(json bool) *tty.Bar {
 	if json {
 		return nil
@@ -18,9 +17,9 @@ func newBar(json bool) *tty.Bar {
 	return tty.NewBar(os.Stderr)
 }
 
-// barFS shows about how much of path is read, a file or a data directory, of which
-// files of the log and snapshots are read so many times. It is the file system of
-// an Options: nil without a bar.
+// barFS returns a file system that shows on bar roughly how much of path, a file or data
+// directory, has been read. logPasses and snapshotPasses are the number of times the caller
+// reads each log segment and snapshot. barFS returns nil if bar is nil.
 func barFS(bar *tty.Bar, what, path string, logPasses, snapshotPasses uint64) persist.FS {
 	if bar == nil {
 		return nil

@@ -54,16 +54,16 @@ Lua syntax. For an object or a table, calls that changed any part are included.
 	return cmd
 }
 
-// blamed is a call that changed a place, as --json has it.
+// blamed is the JSON form of a call that changed a path.
 type blamed struct {
 	Index uint64 `json:"index"`
 	Clock int64  `json:"clock_ms"`
-	Path  string `json:"path,omitempty"`  // the place, or the one below it that changed; none: several
-	Value *any   `json:"value,omitempty"` // what was there then
+	Path  string `json:"path,omitempty"`  // the path or its changed descendant; empty if several changed
+	Value *any   `json:"value,omitempty"` // the value after the call
 	shell.LogCommand
 }
 
-// blame prints the calls that changed a place.
+// blame prints the last n calls up to index upTo that changed the path place.
 func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uint64, n int, asJSON bool) error {
 	o, err := shell.WatchPlace(place)
 	if err != nil {
@@ -85,7 +85,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	if err != nil && len(found) == 0 {
 		return err
 	}
-	stopped := err // by damage or Ctrl-C: what was found until then counts
+	stopped := err // corruption or Ctrl-C: still print the calls found so far
 	p.bar.Clear()
 	list := []blamed{}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -123,7 +123,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	return cmp.Or(stopped, err)
 }
 
-// who names the sender of a command.
+// who returns the user or session that sent a command.
 func who(c shell.LogCommand) string {
 	switch {
 	case c.User != "":
@@ -136,8 +136,8 @@ func who(c shell.LogCommand) string {
 	return "-"
 }
 
-// pastCommands are the REPL's .at and .blame, which want a data directory. upTo is the
-// index that they go back from; 0: the end of the log.
+// pastCommands returns the REPL's .at and .blame commands, which require a data directory.
+// .blame searches back from index upTo, or from the end of the log if upTo is 0.
 func pastCommands(data string, upTo uint64) []repl.DotCommand {
 	ask := func(run func(ctx context.Context, p *asked, c *repl.Console, arg string) error) func(context.Context, *repl.Console, string) error {
 		return func(ctx context.Context, c *repl.Console, arg string) error {

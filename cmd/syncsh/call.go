@@ -66,12 +66,13 @@ Put -- before arguments that start with a dash.`,
 	return cmd
 }
 
-// prefetched returns the description that came with the connection if the call can rely
-// on it, which saves a linearizable read. A local method needs the current script. A
-// follower's description serves only a query whose arguments no declaration can change.
+// prefetched returns the description received on connecting if the call can rely on it,
+// which saves a linearizable read. A local method needs the current script. A follower's
+// description may be stale, so it is used only for queries whose arguments are all strings,
+// which type annotations can't change.
 func prefetched(ctx context.Context, c *client.Client, object, method string, args []lua.LValue) (*command.Description, error) {
 	d, fromLeader, err := c.Prefetched(ctx)
-	if client.CodeOf(err) == client.CodeTimeout { // after any other error there is time for the usual way
+	if client.CodeOf(err) == client.CodeTimeout { // other errors leave time to request a description
 		return nil, err
 	}
 	m, err := api.FindMethod(&d, object, method)
@@ -97,11 +98,10 @@ func outdated(ctx context.Context, c *client.Client, known *command.Description,
 	return err == nil && is.Kind != was.Kind
 }
 
-// jsonLike is what may be meant as a list or an object.
+// jsonLike matches arguments that look like a JSON array or object.
 var jsonLike = regexp.MustCompile(`(?s)^(\[.*\]|\{.*\})$`)
 
-// callArgs reads the arguments of a call, and says which ones may be meant as JSON
-// and are not.
+// callArgs parses the arguments of a call, and warns about strings that look like JSON.
 func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 	if text && asJSON {
 		return nil, usage("--text and --json-args are mutually exclusive")

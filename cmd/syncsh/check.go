@@ -70,8 +70,8 @@ func findingText(f luafsm.Finding) string {
 	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Text)
 }
 
-// clientHint says on standard error which scripts look like such as are to be run,
-// not deployed: what is wrong with them as objects tells their authors nothing.
+// clientHint prints a hint for each rejected script that looks like a client script or a
+// spec. Errors from checking it as an object script would only confuse its author.
 func clientHint(refused []command.Script) {
 	for _, s := range refused {
 		if !deploy.IsClient(s.Source) || lint.IsModule(s) {
@@ -85,8 +85,7 @@ func clientHint(refused []command.Script) {
 	}
 }
 
-// libraryHint says what to do about a name that is unknown because the script of
-// the library that defines it is not among those checked.
+// libraryHint returns a hint if f reports an unknown name that a library script defines.
 func libraryHint(f luafsm.Finding) string {
 	name, ok := strings.CutPrefix(f.Text, "unknown name '")
 	name = strings.TrimSuffix(name, "'")
@@ -103,7 +102,7 @@ func orCurrentDir(paths []string) []string {
 	return paths
 }
 
-// readProject reads the scripts that files and directories name, and returns their files too.
+// readProject returns the scripts in the given files and directories, and their paths.
 func readProject(paths []string) (given []command.Script, files []string, err error) {
 	if files, err = deploy.Expand(paths); err == nil {
 		given, err = deploy.ReadScripts(files)

@@ -39,7 +39,7 @@ and omitted if it does not respond within 0.5 s.`,
 	}
 }
 
-// completeWith asks the cluster of the flags for names.
+// completeWith connects to the cluster and calls names. Errors yield no completions.
 func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Context, c *client.Client) []cobra.Completion) ([]cobra.Completion, cobra.ShellCompDirective) {
 	const nothing = cobra.ShellCompDirectiveNoFileComp
 	conf, err := f.config(cmd)
@@ -53,7 +53,7 @@ func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Co
 	if err != nil {
 		return nil, nothing
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	return names(ctx, c), nothing
 }
 
@@ -84,13 +84,12 @@ func (f *clientFlags) completeCall(methods bool) cobra.CompletionFunc {
 	}
 }
 
-// described adds the first line of a text to a name.
+// described returns a completion for name, with the first line of text as its description.
 func described(name, text string) cobra.Completion {
 	line, _, _ := strings.Cut(text, "\n")
 	return cobra.CompletionWithDesc(name, tty.Clean(strings.TrimSpace(line)))
 }
 
-// completeMember completes the name of a member.
 func (f *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -107,15 +106,15 @@ func (f *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string
 	})
 }
 
-// completeScripts completes files of Lua.
+// completeScripts completes Lua file names.
 func completeScripts(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return []cobra.Completion{"lua"}, cobra.ShellCompDirectiveFilterFileExt
 }
 
-// completeFlag completes a flag that has few values.
+// completeFlag registers a fixed set of completions for a flag.
 func completeFlag(cmd *cobra.Command, flag string, values ...cobra.Completion) {
 	err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-	if err != nil { // no such flag: the program is wrong
+	if err != nil { // unknown flag: a programming error
 		panic(err)
 	}
 }

@@ -69,11 +69,11 @@ across a raise of an object's version.`,
 
 type deployFlags struct{ dryRun, diff, previous, json bool }
 
-// run deploys what args name; given are the scripts read from them, if they are files.
+// run deploys the scripts named by args. given holds their sources, except with --previous.
 func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, given []command.Script) (err error) {
 	var deployed command.Description
 	var deployer deploy.Deployer = c
-	if o.diff || o.previous { // what is shown or undone must be what is replaced
+	if o.diff || o.previous { // fail if another deploy replaces the scripts in the meantime
 		if deployed, err = c.Describe(ctx); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	return nil
 }
 
-// unifiedDiff compares the deployed scripts with those given.
+// unifiedDiff returns the diff from the deployed scripts to the given ones.
 func unifiedDiff(deployed *command.Description, given []command.Script) string {
 	var all []byte
 	for _, s := range given {
@@ -127,7 +127,7 @@ func unifiedDiff(deployed *command.Description, given []command.Script) string {
 		if old.Name = "deployed/" + s.Name; !exists {
 			old.Name = "/dev/null"
 		}
-		_, hunks, _ := bytes.Cut(diff.Diff(old.Name, []byte(old.Source), "new/"+s.Name, []byte(s.Source)), []byte("\n")) // after "diff OLD NEW"
+		_, hunks, _ := bytes.Cut(diff.Diff(old.Name, []byte(old.Source), "new/"+s.Name, []byte(s.Source)), []byte("\n")) // drop the "diff OLD NEW" line
 		all = append(all, hunks...)
 	}
 	return string(all)
@@ -149,8 +149,8 @@ func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given [
 	return failUnless(safe, err)
 }
 
-// deployFirst deploys the files that a REPL with nodes of its own was started with. Without
-// any, a cluster that has no scripts gets the default ones.
+// deployFirst deploys the startup files of a REPL with embedded nodes. If there are none
+// and the cluster has no scripts yet, it deploys the default scripts.
 func deployFirst(ctx context.Context, c *client.Client, given []command.Script) (report []string, err error) {
 	if len(given) == 0 {
 		d, err := c.Describe(ctx)

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 )
 
-// devNodesMax bounds the nodes of one process.
+// devNodesMax is the maximum number of nodes that `syncsh dev` runs in one process.
 const devNodesMax = 9
 
 func newDev() *cobra.Command {

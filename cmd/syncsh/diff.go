@@ -62,7 +62,7 @@ for the named objects or for all. Shows at most 1,000 paths and counts the rest.
 			for _, c := range places {
 				fmt.Fprintf(w, "%s\t%s\n", c.Name(), c.Values())
 			}
-			w.Flush() //nolint:errcheck // as the lines behind it
+			w.Flush()
 			switch {
 			case leftOut > 0:
 				fmt.Fprintf(tty.Stdout, "and %d more\n", leftOut)

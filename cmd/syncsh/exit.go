@@ -10,24 +10,24 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Exit codes; docs/MONITORING.md has them too.
+// Exit codes, as documented in docs/MONITORING.md.
 const (
 	exitOK          = 0
-	exitFailed      = 1 // a script raised an error, or something was refused or found to be wrong
+	exitFailed      = 1 // script error, rejected request or failed check
 	exitUsage       = 2
 	exitNoLeader    = 3 // no leader or no node reachable
 	exitTimeout     = 4 // outcome unknown
 	exitDenied      = 5
-	exitInterrupted = 130 // what shells use for a process that Ctrl-C ended
+	exitInterrupted = 130 // the shell convention for SIGINT
 )
 
-// usage is the error of a command line that can't be carried out as written.
+// usage returns an error for an invalid command line, which exits with exitUsage.
 func usage(format string, args ...any) error {
 	return &shell.UsageError{Text: fmt.Sprintf(format, args...)}
 }
 
-// failUnless is the end of a command that has printed what it found: exit code 1
-// unless all is well.
+// failUnless ends a command that has already printed its findings. It returns err if that
+// is not nil, and otherwise, unless well is true, an error that exits silently with 1.
 func failUnless(well bool, err error) error {
 	if err == nil && !well {
 		return &shell.ExitError{Code: exitFailed}
@@ -35,7 +35,6 @@ func failUnless(well bool, err error) error {
 	return err
 }
 
-// exitCode is the process's exit code for an error.
 func exitCode(err error) int {
 	var exit *shell.ExitError
 	var refused *shell.UsageError

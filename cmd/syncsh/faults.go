@@ -13,12 +13,12 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// chaosEnv has the seed of a node's faults. With it the node obeys the fault
-// commands on its standard input, and ends when that does: no node outlives the
-// test that started it.
+// chaosEnv is the environment variable that holds the fault injection seed. If it is set,
+// the node executes fault commands from standard input and exits at EOF, so that it can't
+// outlive the test that started it.
 const chaosEnv = "SYNCSH_CHAOS"
 
-// underFaults puts the disk and the wall clock of a node behind faults.
+// underFaults injects faults into a node's disk and wall clock if chaosEnv is set.
 func underFaults(conf *node.Config) {
 	text, ok := os.LookupEnv(chaosEnv)
 	if !ok {

@@ -28,10 +28,10 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// clientFlags are those of all commands that talk to a cluster.
+// clientFlags are the flags shared by all commands that connect to a cluster.
 type clientFlags struct {
 	targetFlags
-	conf    client.Config // from them
+	conf    client.Config // derived from the flags
 	timeout time.Duration
 	stale   bool
 	read    string
@@ -40,7 +40,7 @@ type clientFlags struct {
 	oneShot bool // see client.Config
 }
 
-// readModes are the modes of reads, as --read names them.
+// readModes maps the values of --read to read modes.
 var readModes = map[string]client.Mode{"linearizable": client.Linearizable, "lease": client.Lease, "bounded": 0, "stale": client.Stale}
 
 func addClientFlags(cmd *cobra.Command) *clientFlags {
@@ -69,7 +69,7 @@ stale sees the connected node's local state`)
 	return f
 }
 
-// checkRead refuses flags of reads that contradict each other.
+// checkRead validates --read, --stale and --max-staleness.
 func (f *clientFlags) checkRead(fs *pflag.FlagSet) error {
 	_, known := readModes[f.read]
 	switch {
@@ -85,10 +85,9 @@ func (f *clientFlags) checkRead(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// withinMax is more than anybody can want; the wire has room for more.
+// withinMax is a sanity limit on --max-staleness. The protocol allows larger values.
 const withinMax = 24 * time.Hour
 
-// mode of reads.
 func (f *clientFlags) mode() client.Mode {
 	switch {
 	case f.stale:
@@ -99,7 +98,6 @@ func (f *clientFlags) mode() client.Mode {
 	return readModes[f.read]
 }
 
-// dial connects to the cluster that the flags name.
 func (f *clientFlags) dial(ctx context.Context) (*client.Client, error) {
 	if f.timeout <= 0 {
 		return nil, errTimeoutFlag
@@ -111,7 +109,7 @@ func (f *clientFlags) dial(ctx context.Context) (*client.Client, error) {
 	return c, f.explain(err)
 }
 
-// dial connects to a cluster.
+// dial connects to a cluster, retrying transient errors for up to dialRetryMax.
 func dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	var first error
 	for began := time.Now(); ; {
@@ -124,13 +122,13 @@ func dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, first // the last one may say only that the time is over
+			return nil, first // the last error may be just the deadline
 		case <-time.After(dialRetryPause):
 		}
 	}
 }
 
-// A node that was started in the line before needs a moment until it listens.
+// Dialling is retried briefly, because a script may have only just started the node.
 const (
 	dialRetryMax   = time.Second
 	dialRetryPause = 50 * time.Millisecond
@@ -138,8 +136,8 @@ const (
 
 var errTimeoutFlag = usage("--timeout must be positive")
 
-// checkHostPort tells whether an address can be one of a node, before the
-// network is asked: a host that does not answer is another error.
+// checkHostPort validates the syntax of a node address, so that a typo is reported as a
+// usage error and not as an unreachable host.
 func checkHostPort(addr string) error {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -151,20 +149,19 @@ func checkHostPort(addr string) error {
 	return nil
 }
 
-// with connects, runs f, and disconnects.
+// with connects, calls run and disconnects. A signal cancels run's context.
 func (f *clientFlags) with(cmd *cobra.Command, run func(ctx context.Context, c *client.Client) error) error {
 	return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 		c, err := f.dial(ctx)
 		if err != nil {
 			return asInterrupted(ctx, err)
 		}
-		defer c.Close() //nolint:errcheck // always nil
+		defer c.Close()
 		return asInterrupted(ctx, run(ctx, c))
 	})
 }
 
-// clientCommand has a command ask the cluster that its flags name: run is called
-// once there is a connection.
+// clientCommand adds the client flags to cmd and makes it call run with a connected client.
 func clientCommand(cmd *cobra.Command, run func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error) *clientFlags {
 	f := addClientFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -173,7 +170,7 @@ func clientCommand(cmd *cobra.Command, run func(ctx context.Context, c *client.C
 	return f
 }
 
-// print prints what came of a command: v with --json, else a text.
+// print prints a command's result: v with --json, and the formatted text otherwise.
 func (f *clientFlags) print(v any, format string, args ...any) error {
 	if f.json {
 		return printJSON(v)
@@ -182,8 +179,8 @@ func (f *clientFlags) print(v any, format string, args ...any) error {
 	return err
 }
 
-// asInterrupted makes ErrInterrupted of the error of a request that was given up because
-// a signal ended ctx: it says that its time is over.
+// asInterrupted returns shell.ErrInterrupted in place of err if the request was abandoned
+// because a signal cancelled ctx. The original error would look like a timeout.
 func asInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() == nil || err == nil {
 		return err
@@ -194,12 +191,12 @@ func asInterrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// session is the Lua session of a command, without a terminal.
+// session returns a non-interactive Lua session on c.
 func (f *clientFlags) session(c *client.Client) *shell.Session {
 	return shell.New(shell.Config{Cluster: c, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Out: tty.Stdout, Err: tty.Stderr})
 }
 
-// hostName is the name that a node has by default.
+// hostName returns the default node name.
 func hostName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -208,7 +205,8 @@ func hostName() string {
 	return host
 }
 
-// fromEnv sets flags that were not given from SYNCSH_NAME; without names all.
+// fromEnv sets each named flag that is not on the command line from its SYNCSH_*
+// environment variable. With no names, it does so for all flags.
 func fromEnv(fs *pflag.FlagSet, names ...string) error {
 	var err error
 	set := func(f *pflag.Flag) {
@@ -230,8 +228,7 @@ func fromEnv(fs *pflag.FlagSet, names ...string) error {
 	return err
 }
 
-// badValue says what is wrong with the value of a flag, without the words of the
-// function that parses it.
+// badValue describes an invalid flag value without the parser's own wording.
 func badValue(err error) string {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
@@ -250,7 +247,7 @@ func badValue(err error) string {
 	return fmt.Sprintf("%q is not %s", bad.GetValue(), want)
 }
 
-// flagError is an error of the flags as people read it.
+// flagError returns a readable message for a flag parsing error.
 func flagError(err error) string {
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {
@@ -263,10 +260,9 @@ func flagError(err error) string {
 	return text
 }
 
-// startError makes a usage error of what a node refuses because of how it was
-// started.
+// startError converts configuration and environment errors at startup to usage errors.
 func startError(err error) error {
-	var network *net.OpError // no address to listen on is possible
+	var network *net.OpError // the address can't be listened on
 	refused := []error{node.ErrConfig, node.ErrRefused, persist.ErrIdentity, persist.ErrLocked, persist.ErrUnfinished, gossip.ErrBadConfig, gossip.ErrPortInUse,
 		syscall.EADDRINUSE, syscall.EADDRNOTAVAIL, os.ErrPermission, os.ErrNotExist, syscall.ENOTDIR, syscall.EROFS, syscall.ENAMETOOLONG}
 	if errors.As(err, &network) || slices.ContainsFunc(refused, func(r error) bool { return errors.Is(err, r) }) {
@@ -275,14 +271,14 @@ func startError(err error) error {
 	return err
 }
 
-// damageAdvice is what can be done about a data directory that is damaged. An
-// older copy would be worse than none: the member would have forgotten votes and
-// entries that others count on.
+// damageAdvice is the remedy for a corrupt data directory. An older copy would be worse
+// than an empty directory: the member would have forgotten votes and entries that others
+// rely on.
 const damageAdvice = "this member can't continue: replace it with a new one that has an empty directory, " +
 	"or restore a copy of the directory made after it last stopped; if no other member has the data, see 'syncsh restore'"
 
-// damageError makes a usage error of damaged or unreadable data, with what to do
-// about it; other errors stay as they are.
+// damageError converts an error about corrupt or unreadable data to a usage error that
+// includes the remedy. It returns other errors unchanged.
 func damageError(err error) error {
 	switch {
 	case errors.Is(err, persist.ErrOldFormat):
@@ -295,12 +291,12 @@ func damageError(err error) error {
 	return err
 }
 
-// lockWaitMax is how long a start waits for the lock of the data directory: of
-// a process that was just killed the system needs a moment to give it back.
+// lockWaitMax is how long startup waits for the data directory's lock. The operating system
+// may take a moment to release the lock of a process that was just killed.
 const lockWaitMax = 2 * time.Second
 
-// startUnlocked calls start until the data directory is not locked any more, and
-// calls waits once if that takes more than one try.
+// startUnlocked retries start for up to patience while the data directory is locked. It
+// calls waits once, before the first retry.
 func startUnlocked(ctx context.Context, patience time.Duration, start func() error, waits func(error)) error {
 	err := start()
 	if errors.Is(err, persist.ErrLocked) {
@@ -312,7 +308,7 @@ func startUnlocked(ctx context.Context, patience time.Duration, start func() err
 	return err
 }
 
-// lockInterval is how often startUnlocked tries.
+// lockInterval is the retry interval of startUnlocked.
 const lockInterval = 50 * time.Millisecond
 
 // printJSON prints one JSON value on one line.

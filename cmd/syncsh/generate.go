@@ -89,8 +89,8 @@ value without one can have any type.` + fromFiles
 	return cmd
 }
 
-// describeFor reads the description: with all instances, or with enough of them to tell
-// whether there are many.
+// describeFor fetches the cluster's description. Unless all is set, it includes only enough
+// instances to determine whether there are many.
 func describeFor(ctx context.Context, c *client.Client, mode client.Mode, all bool) (command.Description, error) {
 	if all {
 		return c.Describe(ctx)
@@ -102,7 +102,8 @@ func describeFor(ctx context.Context, c *client.Client, mode client.Mode, all bo
 	return catalog.Description, nil
 }
 
-// describeFiles deploys scripts to a simulated node, since only running them shows their objects.
+// describeFiles describes scripts by deploying them to a simulated node, since only running
+// them reveals their objects.
 func describeFiles(ctx context.Context, files []string) (d command.Description, err error) {
 	given, err := deploy.ReadScripts(files)
 	if err != nil {
@@ -119,13 +120,13 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 	return catalog.Description, nil
 }
 
-// fromFiles is in the help of every generator.
+// fromFiles ends the help text of every generator.
 const fromFiles = `
 
 If an argument ends in .lua, all are scripts, as for 'syncsh deploy', and no cluster is needed.`
 
-// generator is a subcommand that prints what write makes of the objects that its arguments
-// name, of those in the scripts that they name, or of all.
+// generator returns a subcommand that prints the output of write. Its arguments name
+// objects or script files; without arguments, it covers all objects in the cluster.
 func generator(name string, write func([]command.Object, *signature.Signatures) ([]byte, error)) *cobra.Command {
 	var file string
 	output := func(d command.Description, names []string) (err error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// historyUnits are those of node --history.
+// historyUnits are the units that `syncsh node --history` accepts.
 var historyUnits = []struct {
 	suffix string
 	age    time.Duration
@@ -19,7 +19,7 @@ var historyUnits = []struct {
 	{"MB", 0, 1e6}, {"GB", 0, 1e9}, {"TB", 0, 1e12},
 }
 
-// parseHistory reads how much of the past is to be kept, such as 7d or 10GB.
+// parseHistory parses a history retention limit, such as 7d or 10GB.
 func parseHistory(text string) (h persist.History, err error) {
 	if text == "" {
 		return h, nil

@@ -24,7 +24,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// importFlags are the flags of import beside those of a client.
+// importFlags are the flags specific to `syncsh import`.
 type importFlags struct {
 	transfer.Options
 	delimiter, resume string
@@ -156,7 +156,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 			return err
 		}
 	}
-	if ctx.Err() != nil { // which is reported without a text
+	if ctx.Err() != nil { // an interrupt exits silently, so print the advice here
 		fmt.Fprintf(tty.Stderr, "syncsh: %s\n", resumeAdvice(l.Applied, stopped))
 		return shell.ErrInterrupted
 	}
@@ -174,7 +174,7 @@ func resumeAdvice(applied int, s *transfer.Stopped) string {
 	return fmt.Sprintf("%s and perhaps some after; to continue without repeating any, run the same command with --resume %v", done, s.Resume)
 }
 
-// countedFile counts what is read, for any goroutine to see.
+// countedFile counts the bytes read from a file. Any goroutine may load the count.
 type countedFile struct {
 	*os.File
 	read atomic.Int64
@@ -186,16 +186,16 @@ func (f *countedFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// progressPause is the time between lines of progress where there is no terminal.
+// progressPause is the interval between progress lines when there is no terminal.
 const progressPause = 2 * time.Second
 
-// importProgress shows how far an import is, on standard error.
+// importProgress reports the progress of an import on standard error.
 type importProgress struct {
 	loader  *transfer.Loader
 	in      *countedFile
 	size    int64 // 0 for a pipe
 	bar     *tty.Bar
-	from    transfer.Position // until it is printed
+	from    transfer.Position // resume position; Line is 0 once it has been printed
 	shown   time.Time
 	printed time.Time
 }

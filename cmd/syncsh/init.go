@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// project is what syncsh init writes, as it is.
+// project holds the files that `syncsh init` writes verbatim.
 //
 //go:embed all:project
 var project embed.FS
@@ -81,7 +81,7 @@ func writeProject(dir string) (files []string, err error) {
 	return files, nil
 }
 
-// writeNew writes a file that must not be there, and leaves none when that fails.
+// writeNew creates a file that must not already exist, and removes it if writing fails.
 func writeNew(file string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err

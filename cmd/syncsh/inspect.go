@@ -123,7 +123,7 @@ func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) 
 	return c, nil
 }
 
-// buffered prints to standard output, many lines in one write unless a person reads them.
+// buffered calls print with standard output, which is buffered unless it is a terminal.
 func buffered(print func(io.Writer) error) error {
 	if tty.Is(os.Stdout) {
 		return print(tty.Stdout)
@@ -161,8 +161,8 @@ type hardStateView struct {
 	Term   uint64 `json:"term"`
 	Vote   string `json:"vote"` // empty for none
 	Commit uint64 `json:"commit"`
-	// AtLeast says that these are the last that could be read, in front of a
-	// damage: term and commit are at least these, and the vote may be another.
+	// AtLeast is set if this is the last readable hard state before corrupt data. Term and
+	// Commit are then lower bounds, and the actual vote may differ.
 	AtLeast bool `json:"at_least,omitempty"`
 }
 
@@ -188,12 +188,12 @@ func hardStateOf(hs raft.HardState) *hardStateView {
 	return v
 }
 
-// logView is the part of the log that follows on the newest snapshot.
+// logView describes the log after the newest snapshot.
 type logView struct {
 	First   uint64 `json:"first"` // 0: no entries
-	Last    uint64 `json:"last"`  // the end, also without entries
+	Last    uint64 `json:"last"`  // set even if there are no entries
 	Entries int    `json:"entries"`
-	// AtLeast says that there may be more, behind a damage or in what is missing.
+	// AtLeast is set if corrupt or missing data may hide further entries.
 	AtLeast bool `json:"at_least,omitempty"`
 }
 
@@ -218,7 +218,7 @@ type segmentView struct {
 	Records int    `json:"records"`
 	First   uint64 `json:"first"`
 	Last    uint64 `json:"last"`
-	Synced  bool   `json:"synced_before"` // all before it was synced
+	Synced  bool   `json:"synced_before"` // all earlier segments were synced
 }
 
 type snapshotView struct {
@@ -229,7 +229,7 @@ type snapshotView struct {
 	Config *config `json:"config"`
 	Damage string  `json:"damage,omitempty"`
 
-	State *usageView `json:"state,omitempty"` // of a file that is inspected by itself
+	State *usageView `json:"state,omitempty"` // set only when inspecting a single file
 }
 
 func snapshotOf(name string, m raft.SnapshotMeta, err error) snapshotView {
@@ -270,7 +270,7 @@ func summaryOf(c *persist.Contents) *summary {
 	return s
 }
 
-// write prints the summary for people.
+// write prints the summary as text.
 func (s *summary) write(w io.Writer) error {
 	fmt.Fprintf(w, "data directory %s\n", s.Path)
 	if s.InUse {
@@ -297,7 +297,7 @@ func (s *summary) write(w io.Writer) error {
 		}
 	}
 	s.Config.write(t)
-	t.Flush() //nolint:errcheck // the writer below keeps its error
+	t.Flush() // w retains any write error
 	s.State.write(w)
 	if s.Torn != nil {
 		fmt.Fprintf(w, "\nunfinished write at %s@%d, %d bytes: the next start truncates it\n", s.Torn.File, s.Torn.Offset, s.Torn.Bytes)
@@ -321,7 +321,7 @@ func (c *config) write(w io.Writer) {
 	}
 }
 
-// inspectFile shows the head of a snapshot's file, and what is damaged in it.
+// inspectFile prints the header of a snapshot file and reports any corruption in the file.
 func inspectFile(path string, asJSON bool) error {
 	r, err := persist.OpenSnapshotFile(path, nil)
 	if errors.Is(err, persist.ErrDamage) {
@@ -331,7 +331,7 @@ func inspectFile(path string, asJSON bool) error {
 		return err
 	}
 	meta := r.Meta()
-	r.Close() //nolint:errcheck // only read
+	r.Close()
 	_, err = persist.CheckSnapshotFile(path, nil)
 	if err != nil && !errors.Is(err, persist.ErrDamage) {
 		return err
@@ -346,7 +346,7 @@ func inspectFile(path string, asJSON bool) error {
 	fmt.Fprintf(tty.Stdout, "snapshot %s: the state after index %d, term %d, %d bytes\n", path, v.Index, v.Term, v.Bytes)
 	t := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
 	v.Config.write(t)
-	t.Flush() //nolint:errcheck // as the lines before
+	t.Flush()
 	v.State.write(tty.Stdout)
 	if v.Damage != "" {
 		fmt.Fprintf(tty.Stdout, "damaged: %s\n", v.Damage)

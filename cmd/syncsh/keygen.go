@@ -61,7 +61,7 @@ func createKey(file string, key secure.Key) error {
 }
 
 func addKey(file string, key secure.Key) error {
-	file, err := filepath.EvalSymlinks(file) // a link stays one
+	file, err := filepath.EvalSymlinks(file) // replace the target, not the symlink
 	if err != nil {
 		return err
 	}

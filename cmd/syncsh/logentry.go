@@ -13,17 +13,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// logEntry is an entry of the log as `syncsh log cat --json` prints it.
+// logEntry is a log entry as printed by `syncsh log cat --json`.
 type logEntry struct {
 	Index     uint64       `json:"index"`
 	First     uint64       `json:"first"`
 	Term      uint64       `json:"term"`
 	Kind      string       `json:"kind"`               // noop, batch, config
-	Committed bool         `json:"committed"`          // known to be, from the hard state
-	Clock     int64        `json:"clock_ms,omitempty"` // the leader's
-	Config    *config      `json:"config,omitempty"`   // of a config
-	Commands  []logCommand `json:"commands,omitempty"` // of a batch
-	Err       string       `json:"error,omitempty"`    // why the entry can't be read
+	Committed bool         `json:"committed"`          // according to the hard state
+	Clock     int64        `json:"clock_ms,omitempty"` // the leader's timestamp
+	Config    *config      `json:"config,omitempty"`   // for kind config
+	Commands  []logCommand `json:"commands,omitempty"` // for kind batch
+	Err       string       `json:"error,omitempty"`    // set if decoding failed
 	clock     time.Time
 }
 
@@ -32,7 +32,7 @@ type logCommand struct {
 	shell.LogCommand
 }
 
-// config is a configuration as the commands print it.
+// config is the printed form of a raft.Configuration.
 type config struct {
 	Members  []member `json:"members"`
 	Outgoing []string `json:"outgoing,omitempty"`
@@ -61,7 +61,6 @@ func configOf(c raft.Configuration) *config {
 	return out
 }
 
-// decodeEntry reads an entry of the log.
 func decodeEntry(e raft.Entry, commit raft.Index) logEntry {
 	out := logEntry{Index: uint64(e.Index), First: uint64(e.First()), Term: uint64(e.Term), Committed: e.Index <= commit}
 	var err error
@@ -103,7 +102,7 @@ func (l *logEntry) decodeBatch(e raft.Entry) error {
 	return batch.Err()
 }
 
-// write prints an entry for people: a line, and one for each command.
+// write prints an entry as text, with one line for each command in a batch.
 func (l *logEntry) write(w io.Writer) {
 	mark := ""
 	if !l.Committed {
@@ -136,14 +135,13 @@ func (l *logEntry) write(w io.Writer) {
 	}
 }
 
-// logRange is which part of the log is wanted.
+// logRange selects the log entries to print.
 type logRange struct {
 	from, to uint64
 	json     bool
 }
 
-// printLog prints the entries of a data directory: with --json one array, an entry
-// a line.
+// printLog prints a data directory's log. JSON output is an array, one entry per line.
 func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	if r.to > 0 && r.from > r.to {
 		return usage("--from %d is greater than --to %d", r.from, r.to)

@@ -69,7 +69,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 	return cmd
 }
 
-// addLogin reads a connection string, tries it and keeps it.
+// addLogin reads a connection string, tests it and saves it.
 func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	text, err := readSecretly(ctx, "connection string: ")
 	if err != nil {
@@ -89,7 +89,7 @@ func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	if err != nil {
 		return t, err
 	}
-	c.Close() //nolint:errcheck // always nil
+	c.Close()
 	logins, err := readLogins()
 	if err != nil {
 		return t, err
@@ -98,7 +98,7 @@ func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	return t, writeLogins(append(logins, t))
 }
 
-// forgetLogin removes the login that who names, or else the last one.
+// forgetLogin removes the login named who, or the most recent one if who is empty.
 func forgetLogin(_ context.Context, who string) (client.Target, error) {
 	logins, err := readLogins()
 	if err != nil {
@@ -116,7 +116,7 @@ func forgetLogin(_ context.Context, who string) (client.Target, error) {
 	return t, writeLogins(slices.Delete(logins, i, i+1))
 }
 
-// readSecretly reads standard input, at a terminal one line that it does not show.
+// readSecretly reads all of standard input or, from a terminal, one line without echo.
 func readSecretly(ctx context.Context, prompt string) (string, error) {
 	type input struct {
 		text string
@@ -133,11 +133,11 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 			read <- input{string(text), err}
 		}()
 	} else {
-		state, err := term.MakeRaw(in) // before the prompt: what is typed at once must not be echoed either
+		state, err := term.MakeRaw(in) // before the prompt, so that early keystrokes are not echoed
 		if err != nil {
 			return "", err
 		}
-		defer term.Restore(in, state) //nolint:errcheck // it was possible before
+		defer term.Restore(in, state)
 		go func() {
 			text, err := term.NewTerminal(struct {
 				io.Reader
@@ -157,7 +157,7 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 	}
 }
 
-// loginName names a login as -c and --forget take it.
+// loginName returns USER@ADDR, the form that -c and --forget accept.
 func loginName(t client.Target) string {
 	if t.User == "" || len(t.Addrs) == 0 {
 		return t.User
@@ -165,7 +165,8 @@ func loginName(t client.Target) string {
 	return t.User + "@" + t.Addrs[0]
 }
 
-// serves tells whether an address, with or without a port, is one of a login's.
+// serves returns a function that reports whether an address, with or without a port,
+// belongs to the login l.
 func serves(l client.Target) func(addr string) bool {
 	return func(addr string) bool {
 		return slices.ContainsFunc(l.Addrs, func(a string) bool {
@@ -175,8 +176,8 @@ func serves(l client.Target) func(addr string) bool {
 	}
 }
 
-// savedLogin completes a target whose secret was saved. Where it has no port the
-// saved addresses count.
+// savedLogin fills in t's secret from a saved login. If an address of t lacks a port, the
+// saved addresses are used too.
 func savedLogin(t client.Target) (client.Target, error) {
 	logins, err := readLogins()
 	if err != nil {
@@ -195,7 +196,7 @@ func savedLogin(t client.Target) (client.Target, error) {
 	return t, usage("no saved login %s: run 'syncsh login', or set SYNCSH_CONNECT to the full connection string", loginName(t))
 }
 
-// lastLogin is that of commands which name no cluster; it may be empty.
+// lastLogin returns the most recent login, which is the default target, or a zero Target.
 func lastLogin() (client.Target, error) {
 	logins, err := readLogins()
 	if err != nil || len(logins) == 0 {
@@ -204,8 +205,8 @@ func lastLogin() (client.Target, error) {
 	return logins[len(logins)-1], nil
 }
 
-// loginsFile has a connection string on each line. It is empty where there is no
-// directory for configurations, as for many services.
+// loginsFile returns the path of the file that holds one connection string per line. It
+// returns "" if the user has no configuration directory, as is common for services.
 func loginsFile() string {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -257,17 +258,17 @@ func writeLogins(logins []client.Target) error {
 	return nil
 }
 
-// replaceFile writes a file beside, for its owner only unless like says more, and puts
-// it in the place of the old one when it is whole and on disk.
+// replaceFile atomically replaces file with text, through a synced temporary file. The new
+// file has the owner and mode of like, or mode 0600 if like is nil.
 func replaceFile(file, text string, like os.FileInfo) error {
 	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // 0600
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // renamed unless something failed
+	defer os.Remove(f.Name()) // no effect after a successful rename
 	_, err = f.WriteString(text)
 	if err == nil && like != nil {
-		if err = keepOwner(f, like); err == nil { // before the mode, which lets others in
+		if err = keepOwner(f, like); err == nil { // set the owner before the mode grants access to others
 			err = f.Chmod(like.Mode())
 		}
 	}

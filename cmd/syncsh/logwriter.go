@@ -8,19 +8,18 @@ import (
 )
 
 const (
-	// logLinesMax and logBytesMax bound the lines that wait for a slow reader.
+	// logLinesMax and logBytesMax bound the lines queued for a slow reader.
 	logLinesMax = 4096
 	logBytesMax = 4 << 20
-	// logFlushTimeout is how long a stopping node waits for that reader.
+	// logFlushTimeout is how long a stopping node waits for the queue to drain.
 	logFlushTimeout = time.Second
 )
 
-// logWriter keeps the reader of a node's log from ever blocking the node. Lines are
-// written by a goroutine of their own, and dropped when the reader falls too far behind
-// or has gone away.
+// logWriter prevents a slow log reader from blocking the node. A separate goroutine writes
+// the lines, which are dropped if the reader falls too far behind or has gone away.
 type logWriter struct {
 	lines   chan logLine
-	bytes   atomic.Int64 // in lines
+	bytes   atomic.Int64 // total size of the queued lines
 	dropped atomic.Int64 // since the last report
 }
 
@@ -66,7 +65,7 @@ func (w *logWriter) copyTo(out io.Writer, report func(dropped int64)) {
 	}
 }
 
-// flush waits for the queued lines to be written, and reports whether they were in time.
+// flush reports whether the queued lines were written within logFlushTimeout.
 func (w *logWriter) flush() bool {
 	reached, timeout := make(chan struct{}), time.After(logFlushTimeout)
 	select {

@@ -1,8 +1,8 @@
-// Command syncsh is a shell for replicated objects: a node, a client and a REPL
-// in one binary. docs: syncsh --help, README.md.
+// Command syncsh is a shell for replicated objects: a node, a client and a REPL in one
+// binary. See `syncsh --help` and README.md.
 //
-// Each command has a file of its own, which turns flags into a call of the
-// package that does the work.
+// Each subcommand has its own file, which parses flags and calls the package that does the
+// work.
 package main
 
 import (
@@ -23,7 +23,7 @@ func main() {
 	os.Exit(run())
 }
 
-// run carries out the command line and returns the exit code.
+// run executes the command line and returns the exit code.
 func run() int {
 	root := newRoot()
 	root.SetOut(tty.Stdout)

@@ -39,10 +39,10 @@ reach the voters setting. Repeating a completed change succeeds.`,
 	return cmd
 }
 
-// idDigits is the length of a member's id.
+// idDigits is the number of hex digits in a member id.
 const idDigits = 16
 
-// memberChange is a command that does one thing to a member.
+// memberChange returns a subcommand that applies do to one member.
 func memberChange(name, short, done string, do func(*client.Client, context.Context, string) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     name + " NAME|ID",
@@ -53,7 +53,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		m, err := findMember(ctx, c, args[0])
 		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == idDigits && do(c, ctx, args[0]) == nil {
-			m, err = client.Member{Name: args[0], ID: args[0]}, nil // the leader knows that it was removed
+			m, err = client.Member{Name: args[0], ID: args[0]}, nil // already removed, as the leader confirms
 		} else if err == nil {
 			err = memberError(do(c, ctx, m.ID), m)
 		}
@@ -107,12 +107,12 @@ func replaced(ctx context.Context, c *client.Client, members []client.Member, na
 	if err != nil || voter.Role != "voter" || slices.ContainsFunc(members, remains) {
 		return voter, false
 	}
-	// It could be the old one, whose replacement has not joined yet.
+	// The voter could still be the old member, if its replacement has not joined yet.
 	s, err := c.Status(ctx)
 	return voter, err == nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == voter.ID && n.Alive })
 }
 
-// pickPair finds the member that goes and the learner that comes.
+// pickPair finds the member to remove and the learner that replaces it.
 func pickPair(members []client.Member, names []string) (old, learner client.Member, err error) {
 	if len(names) == 2 {
 		if old, err = pickMember(members, names[0]); err == nil {
@@ -163,8 +163,7 @@ func newTransfer() *cobra.Command {
 	return cmd
 }
 
-// memberError puts the name of a member into an error of the consensus core, which
-// knows ids only.
+// memberError rewrites a raft error, which contains only ids, to use the name of m.
 func memberError(err error, m client.Member) error {
 	var failed *client.Error
 	if !errors.As(err, &failed) || failed.Code != client.CodeBadArgument && failed.Code != client.CodeOverloaded {
@@ -193,8 +192,8 @@ func memberError(err error, m client.Member) error {
 	return &client.Error{Code: failed.Code, Message: text}
 }
 
-// findMember finds a member by its name or id. A name that two members have, as
-// after a machine was replaced, is not enough.
+// findMember finds a member by name or id. It fails if several members share the name, as
+// can happen after a host is replaced.
 func findMember(ctx context.Context, c *client.Client, name string) (client.Member, error) {
 	members, err := c.Members(ctx)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 
 const (
 	migrationPoll     = 100 * time.Millisecond
-	migrationProgress = time.Second // between two lines of progress
-	migrationsShown   = 5           // by status
-	migrationsWait    = time.Second // for their list: status must respond without a quorum too
+	migrationProgress = time.Second // interval between progress lines
+	migrationsShown   = 5           // maximum listed by status
+	migrationsWait    = time.Second // timeout for listing them: status must work without a quorum
 )
 
 // awaitMigrations prints the progress of the stepwise migrations that a deploy has reported,
@@ -55,8 +55,8 @@ func awaitMigrations(ctx context.Context, c *client.Client, report []string) err
 	}
 }
 
-// writeMigrations adds to a status which objects are being migrated, and why any have halted.
-// It writes nothing if it can't read them, for lack of a quorum or of permission.
+// writeMigrations lists the objects that are being migrated, and why any have halted, for
+// `syncsh status`. It writes nothing if it lacks the quorum or permission to read them.
 func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *client.Status) {
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {
@@ -79,7 +79,7 @@ func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *clie
 	}
 }
 
-// progress says where a migration is.
+// progress formats the progress of a migration.
 func progress(m client.Migration) string {
 	verb, at := "migrating", ""
 	if m.Error != "" {

@@ -20,10 +20,10 @@ import (
 	"github.com/syncsh/syncsh/internal/server/service"
 )
 
-// nodeStopTimeout bounds how long a node that is told to stop may take.
+// nodeStopTimeout bounds the graceful shutdown of a node.
 const nodeStopTimeout = 10 * time.Second
 
-// nodeFlags are the flags that need work before they are a service.Config.
+// nodeFlags holds a service.Config and the flags that need parsing before they go into it.
 type nodeFlags struct {
 	conf      service.Config
 	logLevel  string
@@ -32,7 +32,7 @@ type nodeFlags struct {
 	backups   scheduleFlags
 	log       *logWriter
 
-	entriesGiven bool // --snapshot-entries
+	entriesGiven bool // --snapshot-entries was set
 }
 
 func newNode() *cobra.Command {
@@ -62,13 +62,13 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 		ValidArgsFunction: completeScripts,
 		PreRunE:           func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags()) },
 		RunE: func(cmd *cobra.Command, files []string) error {
-			if cmd.Flags().Changed("key-file") && f.conf.KeyFile == "" { // a variable that is not set, perhaps
+			if cmd.Flags().Changed("key-file") && f.conf.KeyFile == "" { // perhaps an unset shell variable
 				return usage("--key-file must not be empty")
 			}
 			if err := f.backups.check(cmd.Flags()); err != nil {
 				return err
 			}
-			switch { // in a Config both would mean a default
+			switch { // service.Config would treat these empty values as defaults
 			case cmd.Flags().Changed("name") && f.conf.Name == "":
 				return usage("%v: --name must not be empty", node.ErrConfig)
 			case f.conf.Addr == "":
@@ -115,8 +115,8 @@ Encrypts traffic and admits only members, administrators and users`)
 	return cmd
 }
 
-// flushLog writes the last lines and passes on the error with which the node ended. If the
-// reader has stalled, printing that error would block too, so the exit is put on a timer.
+// flushLog writes the queued log lines and returns err, the node's exit error. If the
+// reader has stalled, printing err would block too, so a timer forces the process to exit.
 func (f *nodeFlags) flushLog(err error) error {
 	if f.conf.Logger != nil && !f.log.flush() {
 		time.AfterFunc(logFlushTimeout, func() { os.Exit(exitCode(err)) })
@@ -139,7 +139,7 @@ func (f *nodeFlags) prepare() error {
 	default:
 		return usage("--log-format %s: expected text or json", f.logFormat)
 	}
-	signal.Ignore(syscall.SIGPIPE) // or a closed pipe on stderr would end the process
+	signal.Ignore(syscall.SIGPIPE) // otherwise a closed stderr pipe would kill the process
 	go f.log.copyTo(os.Stderr, func(dropped int64) { f.conf.Logger.Warn("log lines dropped: the reader fell behind", "lines", dropped) })
 	if err := f.checkNumbers(); err != nil {
 		return err
@@ -155,7 +155,8 @@ func (f *nodeFlags) prepare() error {
 	return nil
 }
 
-// checkNumbers refuses 0, which is a default only in a service.Config.
+// checkNumbers rejects values that are not positive. Zero selects the default in a
+// service.Config, but is an error as a flag.
 func (f *nodeFlags) checkNumbers() error {
 	switch {
 	case f.entriesGiven && f.conf.SnapshotEntries < 1:
@@ -190,7 +191,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	err = startUnlocked(ctx, lockWaitMax,
 		func() (err error) { n, err = service.Start(ctx, f.conf); return err },
 		func(err error) { f.conf.Logger.Debug("waiting for the data directory", "why", err) })
-	if errors.Is(err, context.Canceled) { // told to stop
+	if errors.Is(err, context.Canceled) { // signal during startup
 		return nil
 	}
 	if err != nil {
@@ -220,7 +221,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 		return damageError(n.Err())
 	case <-ctx.Done():
 	}
-	stop() // a second signal ends the process at once
+	stop() // a second signal now kills the process immediately
 	f.conf.Logger.Info("stopping")
 	tell("STOPPING=1")
 	sctx, cancel := context.WithTimeout(context.Background(), nodeStopTimeout)
@@ -228,7 +229,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	return n.Shutdown(sctx)
 }
 
-// advise logs what is possible and probably not wanted.
+// advise logs settings that are valid but probably unintended.
 func (f *nodeFlags) advise() {
 	if info, err := os.Stat(f.conf.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
 		f.conf.Logger.Warn("the key file is accessible to all users on this host; run chmod o= "+f.conf.KeyFile, "mode", info.Mode())

@@ -4,6 +4,5 @@ package main
 
 import "github.com/syncsh/syncsh/internal/server/node"
 
-// underFaults does nothing: only a build for the chaos test (-tags chaos) can be
-// told to fail.
+// underFaults does nothing. Fault injection requires a build with -tags chaos.
 func underFaults(*node.Config) {}

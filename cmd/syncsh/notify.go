@@ -5,9 +5,8 @@ import (
 	"os"
 )
 
-// notify tells the service manager how far the node is, as sd_notify(3) does. Without
-// one that asked it does nothing. A name that begins with @ is an abstract one, for
-// the net package too.
+// notify sends the node's state to the service manager, like sd_notify(3), if NOTIFY_SOCKET
+// is set. Package net handles abstract socket names, which begin with @.
 func notify(state string) error {
 	name := os.Getenv("NOTIFY_SOCKET")
 	if name == "" {
@@ -17,7 +16,7 @@ func notify(state string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close() //nolint:errcheck // nothing is buffered
+	defer c.Close()
 	_, err = c.Write([]byte(state))
 	return err
 }

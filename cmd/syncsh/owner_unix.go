@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// keepOwner gives a file the owner and group of another.
+// keepOwner gives f the owner and group of like.
 func keepOwner(f *os.File, like os.FileInfo) error {
 	s, ok := like.Sys().(*syscall.Stat_t)
 	if !ok || int(s.Uid) == os.Getuid() && int(s.Gid) == os.Getgid() {

@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// aboutMoments is for the help of the commands that take one.
+// aboutMoments is the help text for commands that take a point in time.
 const aboutMoments = `WHEN is a log index, a time (2026-12-17T07:34:50Z, '2026-12-17 07:34', or 07:34
 for today), a duration ago (10m, 2d), or now. Times without Z or an offset are
 local. Calls are timestamped by the log clock.`
@@ -26,7 +26,7 @@ local. Calls are timestamped by the log clock.`
 const aboutPast = `The command only reads a node's data directory, so the node may keep running.
 'syncsh node --history' sets how much history is retained.`
 
-// pastFlags are those of the commands that ask the past.
+// pastFlags are the flags shared by the history commands: at, blame, diff and rehearse.
 type pastFlags struct {
 	data string
 	json bool
@@ -40,13 +40,13 @@ func addPastFlags(cmd *cobra.Command) *pastFlags {
 	return f
 }
 
-// asked is a past that a command asks.
+// asked is the history that a command queries, with its progress bar.
 type asked struct {
 	*past.Past
 	bar *tty.Bar
 }
 
-// with opens the past and runs f. What makes its answer inexact is told behind it.
+// with opens the history, calls run, and then prints any caveats about the result.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *asked) error) error {
 	if f.data == "" {
 		return usage("--data is required: specify a node's data directory")
@@ -85,7 +85,7 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	return &asked{p, bar}, nil
 }
 
-// doubt says once what makes an answer inexact.
+// doubt prints and clears the reasons why a result may be inexact.
 func (p *asked) doubt() {
 	for _, d := range p.Doubts {
 		fmt.Fprintln(tty.Stderr, "syncsh: "+d)
@@ -93,7 +93,7 @@ func (p *asked) doubt() {
 	p.Doubts = nil
 }
 
-// pastError makes a usage error of a question for what is not there.
+// pastError converts an error about missing history to a usage error.
 func pastError(err error) error {
 	var missing *past.MissingError
 	if errors.As(err, &missing) {
@@ -102,7 +102,7 @@ func pastError(err error) error {
 	return err
 }
 
-// moment is the index that a text means.
+// moment resolves a point in time to a log index.
 func (p *asked) moment(text string) (uint64, error) {
 	last, _ := p.Last()
 	if text == "now" {
@@ -126,7 +126,7 @@ func (p *asked) moment(text string) (uint64, error) {
 	return index, pastError(err)
 }
 
-// parseTime reads a time, or how long ago it was.
+// parseTime parses a timestamp, or an age relative to now.
 func parseTime(text string, now time.Time) (time.Time, bool) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		n, err := strconv.ParseFloat(days, 64)
@@ -152,13 +152,13 @@ func parseTime(text string, now time.Time) (time.Time, bool) {
 	return now, false
 }
 
-// isTime says whether a text, which may stand in quotes, is a time.
+// isTime reports whether text, optionally quoted, is a timestamp or an age.
 func isTime(text string) bool {
 	_, ok := parseTime(strings.Trim(text, `'"`), time.Now())
 	return ok
 }
 
-// logTime is a log clock as people read it.
+// logTime formats a log clock value.
 func logTime(ms int64) string {
 	if ms == 0 {
 		return "before the first call"

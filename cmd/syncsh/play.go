@@ -72,9 +72,9 @@ host. Press Ctrl-C to stop.`,
 	return cmd
 }
 
-// openBrowser shows an address in the browser, if there is one; clean deletes what that
-// needed. Arguments of processes can be read by all users of a machine: the browser gets
-// a file that only its owner can read, and that leads to the address.
+// openBrowser opens address in a browser, if there is one, and returns a cleanup function.
+// The address contains a secret and process arguments are visible to all users, so the
+// browser is given a private file that redirects to it.
 func openBrowser(address string) (clean func()) {
 	none := func() {}
 	opener := map[string][]string{"darwin": {"open"}, "windows": {"rundll32", "url.dll,FileProtocolHandler"}}[runtime.GOOS]
@@ -88,7 +88,7 @@ func openBrowser(address string) (clean func()) {
 	if err != nil {
 		return none
 	}
-	clean = func() { os.RemoveAll(dir) } //nolint:errcheck // the address is of no use any more
+	clean = func() { os.RemoveAll(dir) }
 	file := filepath.Join(dir, "open.html")
 	text := fmt.Sprintf("<!doctype html><meta charset=utf-8><meta name=referrer content=no-referrer><meta http-equiv=refresh content=\"0; url=%s\"><title>syncsh</title>", address)
 	if os.WriteFile(file, []byte(text), 0o600) != nil {
@@ -96,7 +96,7 @@ func openBrowser(address string) (clean func()) {
 	}
 	open := exec.Command(opener[0], append(opener[1:], file)...)
 	if open.Start() == nil {
-		go open.Wait() //nolint:errcheck // the address is printed too
+		go open.Wait() // failure is harmless: the address is also printed
 	}
 	return clean
 }

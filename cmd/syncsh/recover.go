@@ -16,7 +16,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// recoverFlags are those of recover.
 type recoverFlags struct {
 	data    string
 	force   bool
@@ -78,9 +77,9 @@ func (f *recoverFlags) run() error {
 		return startError(err)
 	}
 	var old *persist.Contents
-	unused := []restore.Damage{} // snapshots that are damaged and passed over
+	unused := []restore.Damage{} // corrupt snapshots that are skipped
 	if !begun {
-		// Deep: the plan must not begin with a snapshot that can't be read to its end.
+		// Inspect deeply, so that the plan never relies on a corrupt snapshot.
 		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "check", f.data, 1, 2), Deep: true})
 		bar.Clear()
 		if err != nil {
@@ -124,7 +123,7 @@ func (f *recoverFlags) run() error {
 	return nil
 }
 
-// writePlan says what a recovery will do.
+// writePlan describes what recovery will do.
 func writePlan(w io.Writer, c *persist.Contents) {
 	var voters []string
 	for _, m := range c.Configuration().Members {
@@ -156,7 +155,7 @@ func writePlan(w io.Writer, c *persist.Contents) {
 	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
 }
 
-// confirmed asks.
+// confirmed prompts for confirmation and reports whether the user typed yes.
 func confirmed(in io.Reader) bool {
 	fmt.Fprint(tty.Stderr, "Type yes to continue: ")
 	line, err := bufio.NewReader(in).ReadString('\n')

@@ -102,7 +102,7 @@ func failsNow(r *past.Rehearsal) bool {
 	return false
 }
 
-// writeRehearsal prints a rehearsal for people.
+// writeRehearsal prints a rehearsal as text.
 func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
@@ -140,7 +140,7 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	return err
 }
 
-// A rehearsal as --json has it.
+// These types are the output of `syncsh rehearse --json`.
 type (
 	rehearsedJSON struct {
 		From     uint64       `json:"from"`
@@ -153,9 +153,9 @@ type (
 	methodJSON struct {
 		Method      string           `json:"method"`
 		Calls       uint64           `json:"calls"`
-		StepsWas    uint64           `json:"steps_was"` // of all calls
+		StepsWas    uint64           `json:"steps_was"` // total over all calls
 		StepsIs     uint64           `json:"steps_is"`
-		StepsMost   uint64           `json:"steps_most"` // of a call, now
+		StepsMost   uint64           `json:"steps_most"` // maximum per call with the new scripts
 		Differences []differenceJSON `json:"differences"`
 	}
 	differenceJSON struct {

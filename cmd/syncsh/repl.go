@@ -33,7 +33,7 @@ With --json, each expression or call prints one line of JSON.`,
 		if err != nil {
 			return err
 		}
-		defer c.Close() //nolint:errcheck // always nil
+		defer c.Close()
 		return repl.Run(cmd.Context(), repl.Config{
 			Node: c, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Extra: pastCommands(data, 0),
 		})

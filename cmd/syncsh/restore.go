@@ -49,13 +49,13 @@ stored are not changed.`,
 			if data == "" {
 				return usage("--data is required: specify the directory to create")
 			}
-			// The directory keeps both, and a node that does not take them can't start on it.
+			// An invalid name or address would be stored and make the directory unusable.
 			if err := node.CheckMember(name, addr); err != nil {
 				return startError(err)
 			}
 			bar := newBar(json)
 			defer bar.Clear()
-			// The data directory's file system has room for a download; the system's may not.
+			// Prefer the data directory's file system: the temp directory may be too small.
 			tempDirs := []string{filepath.Dir(filepath.Clean(data)), data, os.TempDir()}
 			found, err := findBackup(cmd.Context(), args[0], tempDirs, backupToRestore, bar)
 			if err != nil {
@@ -116,7 +116,7 @@ func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
 	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "continue after at least this index; needed if an older backup of the cluster was restored and used before")
 }
 
-// clockReport says what became of the log clock; it is empty if there is nothing to say.
+// clockReport describes any reset or skew of the log clock, or returns "".
 func clockReport(r restore.Result, resetRequested bool) string {
 	ahead := r.ClockAhead.Round(time.Second)
 	switch {

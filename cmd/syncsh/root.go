@@ -59,11 +59,11 @@ Exit codes:
 			var e *repl.Embedded
 			err = startUnlocked(cmd.Context(), lockWaitMax,
 				func() (err error) { e, err = repl.StartEmbedded(cmd.Context(), data, version); return err },
-				func(error) {}) // the error says enough if the lock is not given back
+				func(error) {}) // no message: the error suffices if the lock is never released
 			if err != nil {
 				return startError(damageError(err))
 			}
-			defer func() { err = cmp.Or(e.Close(), err) }() // other errors are mere consequences
+			defer func() { err = cmp.Or(e.Close(), err) }() // a node failure is the cause of any other error
 			report, err := deployFirst(cmd.Context(), e.Client, given)
 			if err != nil {
 				return err
@@ -84,7 +84,7 @@ Exit codes:
 	addCommands(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		text := flagError(err)
-		// Without a command there is no cluster to name.
+		// The root command runs an embedded node, so it has no --connect flag.
 		if cmd == root && (strings.Contains(text, "'c' in -c") || strings.Contains(text, "--connect")) {
 			text = "to open a REPL on a running cluster, use 'syncsh repl -c ADDRESS'"
 		}
@@ -115,12 +115,12 @@ func newHelp(root *cobra.Command) *cobra.Command {
 	}
 }
 
-// usageArgs makes wrong numbers of arguments usage errors, for all commands.
+// usageArgs converts argument validation errors of cmd and its subcommands to usage errors.
 func usageArgs(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			err := check(cmd, args)
-			// That of NoArgs takes any argument for a mistyped subcommand.
+			// cobra.NoArgs reports any argument as an unknown subcommand.
 			if err != nil && strings.HasPrefix(err.Error(), "unknown command") {
 				err = fmt.Errorf("unexpected argument '%s'", args[0])
 			}
@@ -135,7 +135,8 @@ func usageArgs(cmd *cobra.Command) {
 	}
 }
 
-// noSuchCommand tells a mistyped command from a file.
+// noSuchCommand returns a usage error, with a suggestion, for an argument that is neither a
+// file nor a library script. It is probably a mistyped command.
 func noSuchCommand(cmd *cobra.Command, files []string) error {
 	for _, f := range files {
 		if _, err := os.Stat(f); err == nil || !errors.Is(err, os.ErrNotExist) {
@@ -156,8 +157,7 @@ func noSuchCommand(cmd *cobra.Command, files []string) error {
 	return nil
 }
 
-// banner is what a terminal shows first, in lines of less than 80 columns; report is
-// what was deployed.
+// banner returns the REPL's greeting, in lines under 80 columns, and the deploy report.
 func banner(what string, given []command.Script, report []string) string {
 	if len(given) == 0 {
 		return fmt.Sprintf("syncsh %s: %s.\nTry counter:inc() or ?counter. Type .help for help, Ctrl-D to exit.", version, what)

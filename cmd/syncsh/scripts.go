@@ -90,7 +90,7 @@ If it requires modules, they follow it, and a comment line names each file.`,
 	return cmd
 }
 
-// printSources prints scripts. Their JSON is what POST /v1/scripts takes.
+// printSources prints script sources. The JSON form is a valid body for POST /v1/scripts.
 func printSources(list []client.Script, asJSON bool) error {
 	sources, texts := map[string]string{}, []string{}
 	for _, s := range list {
@@ -114,8 +114,7 @@ func (f *clientFlags) completeDeployed(cmd *cobra.Command, _ []string, _ string)
 	})
 }
 
-// listLibrary shows the scripts of the library, each with the first sentence of
-// its documentation.
+// listLibrary lists each library script with the first sentence of its documentation.
 func listLibrary(json bool) error {
 	type entry struct {
 		Name string `json:"name"`
@@ -136,7 +135,7 @@ func listLibrary(json bool) error {
 	return w.Flush()
 }
 
-// firstSentence is that of the comment which a script begins with.
+// firstSentence returns the first sentence of a script's leading doc comment.
 func firstSentence(source string) string {
 	var words []string
 	for line := range strings.Lines(source) {

@@ -51,7 +51,7 @@ node.`,
 	return cmd
 }
 
-// printSettings prints all settings, or the one that is named.
+// printSettings prints the setting named by args[0], or all settings if args is empty.
 func printSettings(ctx context.Context, c *client.Client, asJSON bool, args []string) error {
 	infos, err := c.Settings(ctx)
 	if err != nil {

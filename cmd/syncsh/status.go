@@ -19,7 +19,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// waitPause is how often --wait looks: a status asks every member.
+// waitPause is the polling interval of --wait. Each poll queries every member.
 const waitPause = 100 * time.Millisecond
 
 // joinSeconds is how long --wait gives a node with startup files to find the leader. One that
@@ -119,7 +119,7 @@ func beforeUpgrade(ctx context.Context, c *client.Client) bool {
 	return err == nil && s.Machine == 1
 }
 
-// showReady reports whether the connected node is ready.
+// showReady prints whether the connected node is ready, and fails if it is not.
 func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 	s, err := c.NodeStatus(ctx)
 	if err != nil {
@@ -132,8 +132,8 @@ func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 	return failUnless(s.Ready(), f.print(map[string]any{"node": s.Name, "ready": s.Ready(), "why": s.NotReady}, "%s is %s", s.Name, text))
 }
 
-// awaitHealthy looks until the cluster takes calls and so many more voters may
-// fail. It is not an error that no node answers before the time is over.
+// awaitHealthy polls until the cluster accepts calls and can survive the given number of
+// voter failures. Unreachable nodes are not an error until wait has elapsed.
 func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tolerates int) (*client.Status, error) {
 	within, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -141,8 +141,7 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 	var failed *client.Error
 	for {
 		s, err := f.statusOf(within)
-		// What is asked as the time ends fails for that reason: what was missing before
-		// says more.
+		// A deadline error must not overwrite the more useful earlier reason.
 		switch code := client.CodeOf(err); {
 		case err == nil && lacking(s, tolerates) == "":
 			return s, nil
@@ -153,8 +152,8 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 		case within.Err() == nil && errors.As(err, &failed):
 			missing = failed.Message
 		}
-		// A node that is cut off, does not answer, or has no cluster yet can't tell: ask
-		// another one first next time.
+		// This node may be partitioned, unresponsive or not in a cluster yet, so try a
+		// different one first next time.
 		f.conf.Addrs = append(f.conf.Addrs[1:len(f.conf.Addrs):len(f.conf.Addrs)], f.conf.Addrs[0])
 		select {
 		case <-within.Done():
@@ -169,17 +168,17 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 	}
 }
 
-// statusOf asks the first node that can be reached.
+// statusOf returns the cluster status from the first reachable node.
 func (f *clientFlags) statusOf(ctx context.Context) (*client.Status, error) {
 	c, err := f.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	return c.Status(ctx)
 }
 
-// lacking says what a cluster still lacks; it is empty if nothing.
+// lacking returns the reason why --wait must keep waiting, or "" if there is none.
 func lacking(s *client.Status, tolerates int) string {
 	if s.Health == client.Unhealthy {
 		return s.Why

@@ -12,16 +12,15 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// localAddr is where a node listens unless it is told otherwise, and where commands
-// look for one.
+// localAddr is the default address for both nodes and clients.
 const localAddr = "127.0.0.1:7400"
 
-// targetFlags say which cluster a command asks, and as whom.
+// targetFlags select the cluster to connect to and the credentials to use.
 type targetFlags struct {
 	connect []string
 	keyFile string
-	named   bool   // --connect or its variable was set
-	login   string // the saved one that counts because neither was
+	named   bool   // --connect or SYNCSH_CONNECT was set
+	login   string // the saved login in use, if named is false
 }
 
 func (t *targetFlags) add(cmd *cobra.Command) {
@@ -31,7 +30,8 @@ default: the most recent 'syncsh login', or else `+localAddr)
 	fs.StringVar(&t.keyFile, "key-file", "", "cluster key file, to connect as an administrator (SYNCSH_KEY_FILE)")
 }
 
-// config is what the flags, the environment and the saved logins say, in this order.
+// config builds a client configuration from the flags, the environment and the saved
+// logins, in that order of precedence.
 func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 	conf := client.Config{Name: "syncsh"}
 	what, text, given := "--connect", strings.Join(t.connect, ","), cmd.Flags().Changed("connect")
@@ -47,7 +47,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 		return conf, usage("--connect must not contain a secret, because 'ps' shows it to all users on this host; "+
 			"put the connection string in SYNCSH_CONNECT, or save it with 'syncsh login' and use -c syncsh://%s@%s", to.User, strings.Join(to.Addrs, ","))
 	}
-	if t.keyFile == "" && to.User == "" { // the variable may be there for a node: a user who is named counts
+	if t.keyFile == "" && to.User == "" { // an explicit user overrides the variable, which may be meant for a node
 		t.keyFile = os.Getenv("SYNCSH_KEY_FILE")
 	}
 	switch {
@@ -72,7 +72,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 	return conf, checkNodeAddrs(what, to.Addrs)
 }
 
-// checkNodeAddrs checks addresses that were given as what.
+// checkNodeAddrs validates addrs. Errors begin with what, the source of the addresses.
 func checkNodeAddrs(what string, addrs []string) error {
 	for _, a := range addrs {
 		if err := checkHostPort(a); err != nil {
@@ -85,8 +85,8 @@ func checkNodeAddrs(what string, addrs []string) error {
 	return nil
 }
 
-// explain says where an address came from that nobody gave, and that another key file is
-// wanted.
+// explain adds a hint to a connection error if the address was a default or a saved login.
+// It converts a wrong cluster key to a usage error.
 func (t *targetFlags) explain(err error) error {
 	var failed *client.Error
 	switch known := errors.As(err, &failed); {

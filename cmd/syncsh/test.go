@@ -15,11 +15,11 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/spec"
 )
 
-// testGCPercent lets the heap grow more between collections: the worlds of specs
-// are small, and most of what they allocate dies at once.
+// testGCPercent makes garbage collection less frequent. Simulated clusters are small, and
+// most of their allocations are short-lived.
 const testGCPercent = 400
 
-// seedsMax bounds --seeds: the outcome of each is kept until the end.
+// seedsMax bounds --seeds, because the outcome of every seed is kept in memory.
 const seedsMax = 1_000_000
 
 func newTest() *cobra.Command {
@@ -103,7 +103,7 @@ func runTests(ctx context.Context, conf *spec.Config, paths []string, json bool)
 		return failUnless(report.Passed, printJSON(report))
 	}
 	conf.Summary(report)
-	if conf.Verbose { // not among the results, which are the same each time
+	if conf.Verbose { // on stderr, to keep stdout deterministic
 		fmt.Fprintf(tty.Stderr, "took %v\n", time.Since(began).Round(time.Millisecond))
 	}
 	return failUnless(report.Passed, nil)

@@ -113,5 +113,5 @@ func printTimers(list client.TimerList, asJSON bool) error {
 	return w.Flush()
 }
 
-// oneCell keeps a script's text within one cell of a table.
+// oneCell collapses whitespace, so that text from a script stays within one table cell.
 func oneCell(text string) string { return strings.Join(strings.Fields(text), " ") }

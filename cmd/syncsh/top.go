@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// topIntervalMin keeps looking from becoming load.
+// topIntervalMin keeps polling from putting significant load on the cluster.
 const topIntervalMin = 100 * time.Millisecond
 
 func newTop() *cobra.Command {
@@ -67,8 +67,8 @@ one interval. docs/MONITORING.md explains each column.`,
 	return cmd
 }
 
-// topLive gives the terminal back when ctx ends: when the process is told to end,
-// too.
+// topLive runs the full-screen display. It restores the terminal when ctx is done, which
+// includes termination by a signal.
 func topLive(ctx context.Context, c *client.Client, interval time.Duration) error {
 	screen, err := tty.OpenScreen(os.Stdin, os.Stdout)
 	if err != nil {

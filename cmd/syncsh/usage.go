@@ -17,13 +17,14 @@ type usageView struct {
 	wire.Usage
 }
 
-// measure streams an opened snapshot, so that it is safe beside a node whose memory is
-// full. It returns nil for one that can't be read: reporting that is the job of verify.
+// measure returns the size of the state in a snapshot. It streams the snapshot, so it is
+// safe to run next to a node that is short of memory. It returns nil if the snapshot is
+// unreadable, which is left to verify to report.
 func measure(r *persist.SnapshotReader, err error) *usageView {
 	if err != nil {
 		return nil
 	}
-	defer r.Close() //nolint:errcheck // only read
+	defer r.Close()
 	bytes, objects, err := luafsm.Measure(r, wire.UsageObjectsMax)
 	if err != nil {
 		return nil
@@ -55,5 +56,5 @@ func (u *usageView) write(w io.Writer) {
 	for _, o := range u.Objects {
 		fmt.Fprintf(t, "%s\t%d\n", o.Name, o.Bytes)
 	}
-	t.Flush() //nolint:errcheck // w keeps its error
+	t.Flush() // w retains any write error
 }

@@ -66,7 +66,7 @@ none of the object's state, watches or events.`,
 			return usage("%v", err)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			members, err := c.Members(ctx) // first: the secret can't be asked for again
+			members, err := c.Members(ctx) // before AddUser: a failure after it would lose the secret
 			if err != nil {
 				return err
 			}
@@ -83,8 +83,8 @@ none of the object's state, watches or events.`,
 	return cmd
 }
 
-// addrsForOthers are the addresses given, then those of the other voters. What only
-// this machine can reach is left out when the voters have better ones.
+// addrsForOthers returns the addresses for a connection string: those given, then those of
+// the other voters. Loopback addresses are omitted unless there are no others.
 func addrsForOthers(given []string, members []client.Member) []string {
 	all := slices.Clone(given)
 	for _, m := range members {

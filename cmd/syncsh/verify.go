@@ -58,7 +58,7 @@ digest with that of a running node in 'syncsh status'.`,
 	return cmd
 }
 
-// verify is verifyPath, and reports a download under its URL.
+// verify calls verifyPath. For a downloaded backup, the report names the original URL.
 func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 	v, err := verifyPath(b.path, fs)
 	if err != nil || b.path == b.location {

@@ -11,8 +11,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// version of the build: set by the linker (-X main.version=...), else what the
-// module knows.
+// version is set by the linker (-X main.version=...), or else taken from the build info.
 var version string
 
 func init() {

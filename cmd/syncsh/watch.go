@@ -66,7 +66,7 @@ have a kind: picture (the initial value), change, removed, event or lagged.`,
 	return cmd
 }
 
-// watchAll prints what all watches tell until ctx ends or one fails.
+// watchAll prints the events of all watches until ctx is done or a watch fails.
 func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, json bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

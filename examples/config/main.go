@@ -1,6 +1,5 @@
-// Command config is a program that is changed while it runs: it watches the
-// settings of the object config and prints their changes. When the node
-// that it watches at is lost, the watch goes on at another.
+// Command config shows how to reconfigure a running program. It watches the settings of the
+// config object and prints each change. If its node fails, the watch resumes on another.
 //
 //	go run ./examples/config -c 127.0.0.1:7400,127.0.0.1:7401
 package main
@@ -20,7 +19,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// patience is for how long no node may be there.
+// patience is how long the watch keeps retrying while no node is reachable.
 const patience = time.Minute
 
 func main() {
@@ -40,7 +39,7 @@ func run(ctx context.Context, addrs []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	s := settings{values: map[string]any{}, out: out}
 	for e, err := range c.Watch(ctx, client.WatchOptions{Object: "config", Path: []any{"settings"}, Timeout: patience}) {
 		if err != nil {
@@ -52,19 +51,19 @@ func run(ctx context.Context, addrs []string, out io.Writer) error {
 		case client.WatchChanged:
 			s.change(e.Changes)
 		}
-		// A watch that was too slow is told client.WatchLagged, and then the whole value.
+		// A slow watcher receives client.WatchLagged, followed by the whole value.
 	}
 	return nil
 }
 
-// settings are those that are in force.
+// settings holds the current configuration.
 type settings struct {
 	values map[string]any
 	out    io.Writer
 }
 
-// replace takes a picture: the first one, or a new one after a node was lost. Only
-// what differs from the settings in force is news.
+// replace applies a complete value: the initial one, or a new one after a failover. Only
+// settings that differ from the current ones are set.
 func (s settings) replace(picture any) {
 	now, _ := picture.(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
@@ -79,7 +78,7 @@ func (s settings) replace(picture any) {
 	}
 }
 
-// change takes what one call has changed.
+// change applies the changes made by one call.
 func (s settings) change(changes []client.Change) {
 	for _, c := range changes {
 		if len(c.Path) == 0 {
@@ -90,7 +89,7 @@ func (s settings) change(changes []client.Change) {
 	}
 }
 
-// set is where a program would take a new value over; nil takes it away.
+// set is where a real program would apply a new value. A nil value removes the setting.
 func (s settings) set(name string, value any) {
 	if value == nil {
 		delete(s.values, name)

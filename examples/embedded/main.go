@@ -1,5 +1,5 @@
-// Command embedded is a web service whose own copies are the cluster. They share a count of
-// visits, and a lock that lets one copy at a time run the report.
+// Command embedded is a web service whose instances form the cluster. They share a visit
+// counter, and a lock that lets one instance at a time run the report.
 package main
 
 import (

@@ -1,10 +1,10 @@
-// Package bench is the load generator behind `syncsh bench`: many connections,
-// each with several calls in flight, a latency histogram, and at the end a check
-// that what was acknowledged has happened exactly once.
+// Package bench is the load generator for `syncsh bench`. It keeps several calls in flight
+// on each of many connections, records a latency histogram, and finally checks that every
+// acknowledged call was applied exactly once.
 //
-// Calls are issued by the callback of the call before, so a run costs two
-// goroutines a connection and no allocation a call: the client shares its
-// machine with the nodes it measures.
+// The client often shares a host with the nodes it measures, so it must be cheap. Each call
+// is issued from the previous call's callback, which costs two goroutines per connection
+// and no allocations per call.
 package bench
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Limits of Options, and what `syncsh bench` has by default.
+// Defaults and limits for Options.
 const (
 	ClientsDefault  = 64
 	ClientsMax      = 4096
@@ -33,37 +33,37 @@ const (
 	PipelineMax     = 4096
 	DurationDefault = 10 * time.Second
 
-	// Latencies are in microseconds with three digits; longer ones count as this.
+	// Latencies are in microseconds, to three significant digits, up to latencyMax.
 	latencyMax    = int64(10 * time.Minute / time.Microsecond)
 	latencyDigits = 3
-	// After an answer that says that nothing happened, its slot pauses: else a
-	// run without a leader would only count refusals.
+	// pauseRefused is how long a slot waits after its call is rejected without effect.
+	// Otherwise a run without a leader would spin on rejections.
 	pauseRefused = 10 * time.Millisecond
 )
 
-// ErrCheck is returned when the object did not grow by what was acknowledged.
+// ErrCheck is returned when the counter's growth does not match the acknowledged calls.
 var ErrCheck = errors.New("bench: acknowledged calls and the object's value do not match")
 
 // ErrNothing is returned, wrapped around the last error, when no call succeeded.
 var ErrNothing = errors.New("bench: no call succeeded")
 
-// ErrOptions is returned, wrapped, for Options that no run is possible with.
+// ErrOptions is returned, wrapped, for invalid Options.
 var ErrOptions = errors.New("bench: invalid options")
 
-// Options of a run.
+// Options configures a run.
 type Options struct {
-	client.Config // client number i begins with the i-th address, modulo their number
+	client.Config // client i starts with address i mod len(Addrs)
 	Object        string
 	Method        string // replicated or query
 	Args          []any
 	Clients       int  // connections
-	Pipeline      int  // calls in flight on each
-	HTTP          bool // in batches of Pipeline calls, to a cluster without a key
+	Pipeline      int  // calls in flight per connection
+	HTTP          bool // send batches of Pipeline calls; requires a cluster without a key
 	Duration      time.Duration
 	Progress      func(Progress) // called several times a second, unless nil
 }
 
-// Progress is how far a run is.
+// Progress is a periodic update on a run.
 type Progress struct {
 	Elapsed      time.Duration
 	Acknowledged uint64  // so far
@@ -71,7 +71,6 @@ type Progress struct {
 	Errors       uint64  // so far
 }
 
-// progressPeriod is how often Progress is called.
 const progressPeriod = 200 * time.Millisecond
 
 func (o *Options) check() error {
@@ -95,8 +94,8 @@ func (o *Options) check() error {
 	return nil
 }
 
-// Run makes the load until the duration or ctx ends. A report comes with a nil
-// error, with ErrCheck and with ErrNothing.
+// Run generates load until o.Duration has elapsed or ctx is done. It returns a report if
+// the error is nil, ErrCheck or ErrNothing.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -118,7 +117,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if skip != "" {
 		return report, nil
 	}
-	// Also after an interrupt: what was acknowledged until then is checked.
+	// Check the acknowledged calls even after an interrupt.
 	after, skip := r.value(context.WithoutCancel(ctx))
 	if skip != "" {
 		report.CheckDetail = "value after the run: " + skip
@@ -131,20 +130,20 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return report, nil
 }
 
-// A run under way.
+// run is the state of a running benchmark.
 type run struct {
 	o       Options
 	op      wire.Op
 	payload []byte
-	step    float64 // by how much one call lets the counter grow; 0: unknown
+	step    float64 // counter increment per call; 0 if unknown
 	workers []*worker
 	started time.Time
 	stopped atomic.Bool
 	open    sync.WaitGroup // calls in flight
 }
 
-// A worker is one connection. Its callbacks run on the client's reader, some on
-// its keeper: mu is all but free.
+// A worker is one connection. Nearly all its callbacks run on the client's reader
+// goroutine, so mu is rarely contended.
 type worker struct {
 	r *run
 	c *client.Client
@@ -152,17 +151,17 @@ type worker struct {
 	mu       sync.Mutex
 	latency  *hdrhistogram.Histogram
 	acked    uint64
-	inWindow uint64 // of acked: before the end of the duration
+	inWindow uint64 // acknowledged before the duration elapsed
 	unknown  uint64
 	errors   map[client.Code]uint64
 	last     error
 }
 
-// A slot is one place in a worker's pipeline.
+// A slot keeps one call of a worker's pipeline in flight.
 type slot struct {
 	w     *worker
 	began time.Duration
-	done  func(command.Result, error) // made once: a closure a call would be an allocation a call
+	done  func(command.Result, error) // bound once, to avoid allocating a closure per call
 }
 
 func (r *run) connect(ctx context.Context) error {
@@ -187,7 +186,7 @@ func (r *run) close() {
 	}
 }
 
-// prepare finds the method and encodes the call, once for all.
+// prepare looks up the method and encodes the payload that all calls share.
 func (r *run) prepare(ctx context.Context) error {
 	d, err := r.workers[0].c.Describe(ctx)
 	if err != nil {
@@ -217,7 +216,7 @@ func (r *run) prepare(ctx context.Context) error {
 	return nil
 }
 
-// step is by how much a call lets a counter grow: inc() by 1, inc(n) by n.
+// step returns the counter increment per call: 1 for inc(), n for inc(n), and 0 if unknown.
 func step(o Options) float64 {
 	if o.Method != "inc" || len(o.Args) > 1 {
 		return 0
@@ -232,8 +231,8 @@ func step(o Options) float64 {
 	return n
 }
 
-// exact tells whether sums of such numbers are not rounded: else a counter would
-// be said to have grown by more or less than what was acknowledged.
+// exact reports whether n is an integer that float64 represents exactly. Rounding would
+// make the final check fail spuriously.
 func exact(n float64) bool { return n == math.Trunc(n) && math.Abs(n) <= 1<<53 }
 
 func number(v any) (float64, bool) {
@@ -248,7 +247,7 @@ func number(v any) (float64, bool) {
 	return 0, false
 }
 
-// value reads the counter, or says why the check is skipped.
+// value returns the counter's value, or the reason for skipping the check.
 func (r *run) value(ctx context.Context) (v float64, skip string) {
 	if r.step == 0 {
 		return 0, fmt.Sprintf("%s.%s is not inc with a positive integer step", r.o.Object, r.o.Method)
@@ -269,7 +268,7 @@ func (r *run) value(ctx context.Context) (v float64, skip string) {
 	return 0, fmt.Sprintf("%s.get does not return a single number", r.o.Object)
 }
 
-// load runs the calls and collects what came of them.
+// load runs the calls and collects their results.
 func (r *run) load(ctx context.Context) *Report {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Duration)
 	defer cancel()
@@ -301,7 +300,7 @@ func (s *slot) issue(now time.Duration) {
 	s.w.c.Do(s.w.r.op, client.Linearizable, 0, s.w.r.payload, s.done)
 }
 
-// ended takes an answer and issues the next call.
+// ended records a response and issues the next call.
 func (s *slot) ended(_ command.Result, err error) {
 	w := s.w
 	now := time.Since(w.r.started)
@@ -313,7 +312,7 @@ func (s *slot) ended(_ command.Result, err error) {
 		if !stopped {
 			w.inWindow++
 		}
-		_ = w.latency.RecordValue(min(int64((now-s.began)/time.Microsecond), latencyMax)) // in range by the min
+		_ = w.latency.RecordValue(min(int64((now-s.began)/time.Microsecond), latencyMax)) // min keeps the value in range
 	} else {
 		w.errors[code]++
 		w.last = err
@@ -332,7 +331,7 @@ func (s *slot) ended(_ command.Result, err error) {
 	}
 }
 
-// lastError is one that a call ended with, nil if none did.
+// lastError returns the last error of some worker, or nil if no call has failed.
 func (r *run) lastError() error {
 	for _, w := range r.workers {
 		w.mu.Lock()
@@ -345,7 +344,7 @@ func (r *run) lastError() error {
 	return nil
 }
 
-// watch waits for the end and tells progress.
+// watch reports progress until ctx is done.
 func (r *run) watch(ctx context.Context) {
 	if r.o.Progress == nil {
 		<-ctx.Done()

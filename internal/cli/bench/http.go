@@ -14,8 +14,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// post sends the calls of a worker over HTTP until the run is over: as many as it has in
-// flight are one batch. The latency of a call is that of its batch.
+// post sends batches of Pipeline calls over HTTP until the run ends. Each call is recorded
+// with the latency of its batch.
 func (w *worker) post(ctx context.Context, addr string, transport *http.Transport) {
 	defer w.r.open.Done()
 	line, err := json.Marshal(append([]any{w.r.o.Object, w.r.o.Method}, w.r.o.Args...))
@@ -34,7 +34,7 @@ func (w *worker) post(ctx context.Context, addr string, transport *http.Transpor
 		if !w.r.stopped.Load() {
 			w.inWindow += uint64(acked)
 		}
-		_ = w.latency.RecordValues(min(int64(took/time.Microsecond), latencyMax), int64(acked)) // in range by the min
+		_ = w.latency.RecordValues(min(int64(took/time.Microsecond), latencyMax), int64(acked)) // min keeps the value in range
 		w.mu.Unlock()
 		w.failed(w.r.o.Pipeline-acked, err)
 		if err != nil && refused {
@@ -58,8 +58,8 @@ func (w *worker) failed(n int, err error) {
 	}
 }
 
-// postBatch sends a batch. The error is that of the last call that failed; refused says
-// that none of it happened.
+// postBatch sends a batch and returns the error of the last call that failed. refused
+// reports whether the whole batch was rejected.
 func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (acked int, refused bool, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/v1/calls", bytes.NewReader(body))
 	if err != nil {
@@ -89,6 +89,6 @@ func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (a
 	if lines.Err() != nil {
 		return acked, false, &client.Error{Code: client.CodeTimeout, Message: lines.Err().Error()}
 	}
-	io.Copy(io.Discard, answer.Body) //nolint:errcheck // nothing is left of it
+	io.Copy(io.Discard, answer.Body)
 	return acked, acked == 0, err
 }

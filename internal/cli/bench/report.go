@@ -12,14 +12,14 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// What the check found.
+// Values of Report.Check.
 const (
 	CheckOK      = "ok"
 	CheckFailed  = "failed"
 	CheckSkipped = "skipped"
 )
 
-// Report of a run; in JSON it is what `syncsh bench --json` prints.
+// Report is the result of a run, as printed by `syncsh bench --json`.
 type Report struct {
 	Object         string            `json:"object"`
 	Method         string            `json:"method"`
@@ -31,12 +31,12 @@ type Report struct {
 	Errors         map[string]uint64 `json:"errors"` // by code
 	Check          string            `json:"check"`  // ok, failed, skipped
 	CheckDetail    string            `json:"check_detail,omitempty"`
-	Acknowledged   uint64            `json:"acknowledged"` // calls, those of the last moment included
+	Acknowledged   uint64            `json:"acknowledged"` // includes calls that finished after Seconds
 	Grew           float64           `json:"grew"`         // the counter's growth, in calls
-	Unknown        uint64            `json:"unknown"`      // calls that may have happened
+	Unknown        uint64            `json:"unknown"`      // calls with an unknown outcome
 }
 
-// Latency of the acknowledged calls, in microseconds.
+// Latency summarises the latency of acknowledged calls, in microseconds.
 type Latency struct {
 	Mean float64 `json:"mean"`
 	P50  int64   `json:"p50"`
@@ -46,7 +46,7 @@ type Latency struct {
 	Max  int64   `json:"max"`
 }
 
-// report sums up the workers; no call is in flight any more.
+// report merges the workers' results. No calls may be in flight.
 func (r *run) report(window time.Duration) *Report {
 	out := &Report{
 		Object: r.o.Object, Method: r.o.Method, Clients: r.o.Clients, Pipeline: r.o.Pipeline,
@@ -73,8 +73,8 @@ func (r *run) report(window time.Duration) *Report {
 	return out
 }
 
-// compare holds the counter's growth against the calls. What is unknown may have
-// happened or not.
+// compare checks the counter's growth against the acknowledged calls. Calls with an unknown
+// outcome may or may not have been applied.
 func (r *Report) compare(before, after, step float64) {
 	r.Grew = (after - before) / step
 	least, most := float64(r.Acknowledged), float64(r.Acknowledged+r.Unknown)
@@ -112,8 +112,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// grewText writes the growth so that it can be compared with the calls: a float
-// is printed as 1.5e+06 from a million on.
+// grewText formats Grew without an exponent, for comparison with the call counts.
 func (r *Report) grewText() string { return strconv.FormatFloat(r.Grew, 'f', -1, 64) }
 
 func (r *Report) errorsText() string {

@@ -14,15 +14,14 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Deployer is a client.Client, or a fake.
+// Deployer is the subset of client.Client that deploys need.
 type Deployer interface {
 	Describe(ctx context.Context) (command.Description, error)
 	Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error)
 }
 
-// Run proposes scripts and returns what the leader says that will change. A
-// new script that neither defines an object nor is a module is refused: it could
-// only be a mistake.
+// Run deploys scripts and returns the leader's report of the changes. It rejects a new
+// script that neither defines an object nor is a module, which can only be a mistake.
 func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []string, err error) {
 	if err = refuseEmpty(ctx, c, scripts); err == nil {
 		report, _, err = c.Deploy(ctx, scripts)
@@ -34,8 +33,8 @@ func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []st
 	return report, nil
 }
 
-// Error is returned for scripts that were not deployed: a place in its text is
-// one in these scripts, not in those that are deployed.
+// Error is returned when a deploy fails. Source positions in its message refer to Scripts,
+// not to the deployed scripts.
 type Error struct {
 	Err     error
 	Scripts []command.Script
@@ -52,7 +51,7 @@ func (c dryRun) Deploy(ctx context.Context, scripts []command.Script) ([]string,
 	return report, 0, err
 }
 
-// DryRun returns what Run would, and deploys nothing.
+// DryRun returns the report that Run would return, without deploying anything.
 func DryRun(ctx context.Context, c *client.Client, scripts []command.Script) (report []string, err error) {
 	return Run(ctx, dryRun{c}, scripts)
 }
@@ -75,8 +74,8 @@ func refuseEmpty(ctx context.Context, c Deployer, scripts []command.Script) erro
 	return nil
 }
 
-// namesObject tells whether a script can define an object: whether it names the
-// function object anywhere. What has findings is left to the leader.
+// namesObject reports whether s mentions the object function, and so might define an
+// object. It returns true for a script with errors, which the leader will report.
 func namesObject(s command.Script) bool {
 	if len(lint.Check([]command.Script{s}, nil)) > 0 {
 		return true
@@ -98,7 +97,7 @@ func explainUpgrade(err error) {
 	}
 }
 
-// atStart is a client whose deploys are those of a node's startup files.
+// atStart is a client that deploys scripts as a node's startup files.
 type atStart struct {
 	*client.Client
 	node   string
@@ -109,8 +108,7 @@ func (c atStart) Deploy(ctx context.Context, scripts []command.Script) ([]string
 	return nil, 0, c.DeployAtStart(ctx, c.node, scripts, c.report)
 }
 
-// AtStart is Run for the files that a node was started with: see
-// client.Client.DeployAtStart.
+// AtStart is like Run, but for a node's startup files. See client.Client.DeployAtStart.
 func AtStart(ctx context.Context, c *client.Client, node string, scripts []command.Script, report func(line string)) error {
 	_, err := Run(ctx, atStart{c, node, report}, scripts)
 	return err
@@ -119,8 +117,8 @@ func AtStart(ctx context.Context, c *client.Client, node string, scripts []comma
 // IsWarning reports whether a line of a deploy's report needs attention.
 func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
 
-// Warnings are those that a deploy of scripts would report. They are about pending timers, so
-// a cluster without any is spared the dry run. Errors are left to the deploy itself.
+// Warnings returns the warnings that a deploy would report. They all concern pending
+// timers, so the dry run is skipped if there are none. Errors are left to the deploy.
 func Warnings(ctx context.Context, d Deployer, scripts []command.Script) []string {
 	c, ok := d.(interface {
 		Timers(context.Context) (client.TimerList, error)

@@ -14,9 +14,10 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// WithModules appends the modules that a script requires, directly or through others,
-// unless given has them. Module a.b is the file a/b.lua in dir, deployed as a.b.lua. A
-// module without a file is left out: it may be deployed already.
+// WithModules appends to given the modules that script requires, directly or indirectly,
+// unless they are already there. Module a.b is the file a/b.lua in dir, deployed as
+// a.b.lua. A module that is neither on disk nor in the library is skipped, since it may be
+// deployed already.
 func WithModules(given []command.Script, script command.Script, dir string) ([]command.Script, error) {
 	for _, r := range lint.Requires(script) {
 		file := filepath.Join(dir, strings.ReplaceAll(r.Module, ".", "/")+".lua")
@@ -43,9 +44,9 @@ func WithModules(given []command.Script, script command.Script, dir string) ([]c
 	return given, nil
 }
 
-// nameModules renames each module among the scripts read from files to the name under which
-// it is required or deployed: as money.lua, lib/money.lua would leave lib.money unchanged. It
-// returns the directory in which each script's own modules are.
+// nameModules renames each module in given to the name under which it is required or
+// deployed. Deploying lib/money.lua as money.lua would leave the module lib.money
+// unchanged. It returns the directory in which to look for each script's modules.
 func nameModules(given []command.Script, files, deployed []string) (dirs []string) {
 	known := slices.Clone(deployed)
 	for i, s := range given {
@@ -72,8 +73,8 @@ func nameModules(given []command.Script, files, deployed []string) (dirs []strin
 // onlyModule reports whether a script is a module that defines no object.
 func onlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObjects(s.Source) }
 
-// AsDeployed gives the modules among files the names that they have in the cluster. given is
-// what ReadScripts returned for files.
+// AsDeployed renames the modules among files to match their deployed names. given must be
+// the result of ReadScripts(files).
 func AsDeployed(ctx context.Context, c Deployer, files []string, given []command.Script) ([]command.Script, error) {
 	if !slices.ContainsFunc(given[:len(files)], onlyModule) {
 		return given, nil

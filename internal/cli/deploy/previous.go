@@ -26,7 +26,7 @@ func Named(d *command.Description, name string) (command.Script, error) {
 	return command.Script{}, &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf("no script '%s' is deployed%s", name, api.Suggest(name, ScriptNames(d.Scripts)))}
 }
 
-// Deployed returns the script of a name; its source is empty if there is none.
+// Deployed returns the named script, or an empty one and false if it is not deployed.
 func Deployed(d *command.Description, name string) (command.Script, bool) {
 	if i := slices.IndexFunc(d.Scripts, func(s command.Script) bool { return s.Name == name }); i >= 0 {
 		return d.Scripts[i], true
@@ -34,8 +34,8 @@ func Deployed(d *command.Description, name string) (command.Script, bool) {
 	return command.Script{Name: name}, false
 }
 
-// WithRequired appends a script and the modules that it requires, directly or through others,
-// unless list has them. find returns a module's script, or false to leave it out.
+// WithRequired appends to list s and the modules that it requires, directly or indirectly,
+// unless they are already there. find returns a module's script, or false to skip it.
 func WithRequired(list []command.Script, s command.Script, find func(name string) (command.Script, bool)) []command.Script {
 	if slices.Contains(list, s) {
 		return list
@@ -49,8 +49,9 @@ func WithRequired(list []command.Script, s command.Script, find func(name string
 	return list
 }
 
-// Previous returns the sources that the last deploy of the named scripts replaced, with those
-// of their modules that the same deploy replaced. d must be read before the call.
+// Previous returns the sources that the last deploy of the named scripts replaced,
+// including any of their modules that the same deploy replaced. d must be fetched before
+// the call.
 func Previous(ctx context.Context, c *client.Client, d *command.Description, names []string) (scripts []command.Script, err error) {
 	list, err := c.Deployments(ctx, true)
 	if err != nil {
@@ -78,10 +79,10 @@ func Previous(ctx context.Context, c *client.Client, d *command.Description, nam
 	return scripts, nil
 }
 
-// lowered matches the state machine's refusal of a script with an earlier object version.
+// lowered matches the state machine's error for a script that lowers an object's version.
 var lowered = regexp.MustCompile(`object (\w+) has version (\d+), the script says \d+$`)
 
-// ExplainRollback says what to do if err refuses a previous source because of a version raise.
+// ExplainRollback adds a remedy to err if it rejects a rollback of an object's version.
 func ExplainRollback(err error) error {
 	var failed *command.Error
 	if !errors.As(err, &failed) {
@@ -95,7 +96,7 @@ func ExplainRollback(err error) error {
 		"the migrated state. Save it with 'syncsh scripts show --previous %[1]s', give it a version above %[2]s and a migrate that converts the state back, and deploy that", m[1], m[2])}
 }
 
-// Over is a Deployer whose deploys apply only while the scripts are as in Read.
+// Over is a Deployer whose deploys apply only if the scripts they replace still match Read.
 type Over struct {
 	*client.Client
 	Read *command.Description

@@ -19,12 +19,12 @@ type ArgumentError struct{ Text string }
 
 func (e *ArgumentError) Error() string { return e.Text }
 
-// ReadScripts reads script files; the name of a script is that of its file. Where
-// there is no such file, queue is queue.lua of the library. The modules that they require
-// follow them in the result.
+// ReadScripts reads script files and names each script after its file. If a file does not
+// exist, a name such as queue refers to queue.lua in the library. Required modules are
+// appended.
 func ReadScripts(files []string) ([]command.Script, error) { return readScripts(files, nil) }
 
-// readScripts is ReadScripts for a cluster that has scripts of the names deployed.
+// readScripts is like ReadScripts, but also matches modules against deployed names.
 func readScripts(files, deployed []string) ([]command.Script, error) {
 	out := make([]command.Script, 0, len(files))
 	for _, f := range files {
@@ -57,7 +57,6 @@ func readScripts(files, deployed []string) ([]command.Script, error) {
 	return out, nil
 }
 
-// ScriptNames are the names of scripts.
 func ScriptNames(scripts []command.Script) []string {
 	names := make([]string, len(scripts))
 	for i, sc := range scripts {
@@ -66,8 +65,8 @@ func ScriptNames(scripts []command.Script) []string {
 	return names
 }
 
-// suggestScript is Suggest for a file that is not there: scripts of the library go
-// by their names, and files beside it count if they differ by a typo.
+// suggestScript returns a "did you mean" hint for a missing file. The candidates are
+// similarly named Lua files in the same directory and the library scripts.
 func suggestScript(file string) string {
 	var names []string
 	for _, s := range scripts.All() {
@@ -77,7 +76,7 @@ func suggestScript(file string) string {
 		return fmt.Sprintf("; did you mean '%s.lua'?", file)
 	}
 	dir, base := filepath.Split(strings.TrimSuffix(file, ".lua"))
-	entries, _ := os.ReadDir(filepath.Clean(dir)) // without it, the library remains
+	entries, _ := os.ReadDir(filepath.Clean(dir)) // on error, suggest only library scripts
 	var beside []string
 	for _, e := range entries {
 		if stem, ok := strings.CutSuffix(e.Name(), ".lua"); ok {

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ScriptOf is the script of an object; without one the only script, or a
-// new one.
+// ScriptOf returns the script that defines the named object. If name is empty, it returns
+// the only deployed script, or a new empty one if none is deployed.
 func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	if name == "" {
 		if len(d.Scripts) == 1 {
@@ -36,8 +36,8 @@ func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	return command.Script{}, notFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
 }
 
-// SourceOf is the source of an object's script, or of a method with its comment
-// when name is object.method or object:method.
+// SourceOf returns the source of an object's script. If name is object.method or
+// object:method, it returns only that method and its doc comment.
 func SourceOf(d *command.Description, name string) (string, error) {
 	objectName, method, ofMethod := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
 	sc, err := ScriptOf(d, objectName)
@@ -59,11 +59,11 @@ func SourceOf(d *command.Description, name string) (string, error) {
 	return strings.Join(lines[first-1:lastLine(sc, m.Line)], "\n"), nil
 }
 
-// lastLine is the line on which the function that begins on a line ends.
+// lastLine returns the last line of the function definition that begins on line.
 func lastLine(sc command.Script, line int) int {
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(sc.Source)), sc.Name)
 	if err != nil {
-		return line // deployed under rules of another version
+		return line // deployed by a version with different syntax rules
 	}
 	for _, st := range stmts {
 		if def, ok := st.(*ast.FuncDefStmt); ok && def.Line() == line {

@@ -8,14 +8,14 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Words is what a script mentions.
+// Words holds the identifiers that a script mentions.
 type Words struct {
 	Names   map[string]bool // variables
-	Calls   map[string]bool // functions by their plain names
-	Objects map[string]bool // those that it defines: object "name"
+	Calls   map[string]bool // functions called by an unqualified name
+	Objects map[string]bool // objects defined with object "name"
 }
 
-// WordsOf reads a script; the error is one of its syntax.
+// WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
 func WordsOf(source string) (Words, error) {
 	w := Words{map[string]bool{}, map[string]bool{}, map[string]bool{}}
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
@@ -25,8 +25,7 @@ func WordsOf(source string) (Words, error) {
 	return w, err
 }
 
-// PlainSource is a script without what may stand before its first line of Lua: a
-// byte order mark, a #! line.
+// PlainSource strips a script's byte order mark and comments out its #! line.
 func PlainSource(source string) string {
 	source = strings.TrimPrefix(source, "\ufeff")
 	if strings.HasPrefix(source, "#") {
@@ -69,7 +68,7 @@ func (w Words) note(node any) {
 			return
 		}
 		name, ok := node.Args[0].(*ast.StringExpr)
-		if ok && len(node.Args) > 1 { // options; a name makes another object like one that there is
+		if ok && len(node.Args) > 1 { // a table holds options; a string names a prototype to instantiate
 			_, ok = node.Args[1].(*ast.TableExpr)
 		}
 		if ok {
@@ -78,18 +77,17 @@ func (w Words) note(node any) {
 	}
 }
 
-// DefinesObjects tells whether a script defines objects, and so is to be
-// deployed, not run.
+// DefinesObjects reports whether a script defines objects, and so must be deployed.
 func DefinesObjects(source string) bool {
 	w, err := WordsOf(source)
-	if err != nil { // the deploy says what is wrong with it
+	if err != nil { // guess; the deploy will report the syntax error
 		return strings.Contains(source, ".replicated:") || strings.Contains(source, ".query:")
 	}
 	return len(w.Objects) > 0
 }
 
-// IsClient tells whether a script uses objects and defines none. A script with a
-// syntax error may have been meant as either: the answer is no.
+// IsClient reports whether a script never calls the object function. It returns false for a
+// script with a syntax error, which could be of either kind.
 func IsClient(source string) bool {
 	w, err := WordsOf(source)
 	return err == nil && !w.Calls["object"]

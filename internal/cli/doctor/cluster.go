@@ -17,19 +17,18 @@ import (
 )
 
 const (
-	// clockRounds is how often the clocks are read: the shortest round trip counts.
+	// clockRounds is the number of clock samples per node. The shortest round trip is used.
 	clockRounds = 3
-	// Clocks further apart than this are reported. Each leader stamps the log with its
-	// own clock, and the clock of the log never goes back.
+	// Thresholds for clock skew. Skew matters because each leader stamps the log with its
+	// own clock, and the log clock never goes back.
 	clockApart    = 500 * time.Millisecond
 	clockFarApart = 10 * time.Second
-	// pingTimeout is how long a member has to answer a packet, pingTries how often
-	// it is asked: packets get lost.
+	// A UDP ping is attempted up to pingTries times, because packets can be lost.
 	pingTimeout = 700 * time.Millisecond
 	pingTries   = 3
 )
 
-// cluster looks at the members of a running cluster.
+// cluster checks the members of a running cluster.
 func cluster(ctx context.Context, o Options) []Check {
 	at := strings.Join(o.Client.Addrs, ",")
 	var keys secure.Keys
@@ -48,7 +47,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		}
 		return []Check{{"cluster", at, Fail, err.Error(), "start the nodes, or open that TCP port in the firewall"}}
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	own, err := c.NodeStatus(ctx)
 	var s *client.Status
 	for range clockRounds {
@@ -80,8 +79,8 @@ func cluster(ctx context.Context, o Options) []Check {
 	return checks
 }
 
-// nearest keeps the answer of each node with the shortest round trip: it tells its
-// clock most exactly.
+// nearest merges two statuses. For each node it keeps the clock sample with the shorter
+// round trip, which is the more accurate one.
 func nearest(old, next *client.Status) *client.Status {
 	if old == nil {
 		return next
@@ -110,7 +109,7 @@ func health(s *client.Status) Check {
 	return c
 }
 
-// alarms are findings of the nodes themselves.
+// alarms returns a failed check for each alarm that a node has raised.
 func alarms(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		for _, a := range n.Alarms {
@@ -122,8 +121,7 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 
 const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; if others may know the key, replace it"
 
-// reach asks each member over TCP, which a status has done, and UDP, and looks at
-// what gossip says of it.
+// reach checks that each member is reachable over TCP (from s), UDP and gossip.
 func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys secure.Keys) []Check {
 	checks := make([]Check, 0, 2*len(s.Nodes))
 	for _, n := range s.Nodes {
@@ -151,7 +149,7 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 	return checks
 }
 
-// ping sends packets to a member, as gossip does.
+// ping sends gossip pings to a member over UDP.
 func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 	c := Check{Name: "reach", Of: name + " " + addr + "/udp", Status: OK}
 	var trip time.Duration
@@ -175,12 +173,12 @@ func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 	return c
 }
 
-// clocks compares the wall clocks with each other and with this machine's. What a
-// round trip leaves open counts for the clocks.
+// clocks compares the nodes' wall clocks with each other and with this host's. Each offset
+// is uncertain by half a round trip, and only skew beyond that is reported.
 func clocks(nodes []client.StatusNode) Check {
 	c := Check{Name: "clocks", Status: OK}
 	var seen []string
-	var low, high float64 // of what is certain, with this machine's at 0
+	var low, high float64 // conservative bounds on the offsets from this host's clock
 	here, between := 0.0, 0.0
 	first := true
 	for _, n := range nodes {
@@ -188,7 +186,7 @@ func clocks(nodes []client.StatusNode) Check {
 			continue
 		}
 		o, half := *n.ClockOffsetMs, n.RoundTripMs/2
-		whole := math.Round(o) + 0 // not -0
+		whole := math.Round(o) + 0 // avoid -0
 		seen = append(seen, fmt.Sprintf("%s %+.0f ms (±%.0f)", n.Name, whole, half))
 		here = max(here, o-half, -o-half)
 		if first {
@@ -214,7 +212,7 @@ func clocks(nodes []client.StatusNode) Check {
 	return c
 }
 
-// versions compares what the members run.
+// versions checks that all members run the same build and machine version.
 func versions(nodes []client.StatusNode) Check {
 	c := Check{Name: "versions", Status: OK}
 	builds := groups(nodes, func(n client.StatusNode) string { return n.Version })
@@ -234,7 +232,7 @@ func versions(nodes []client.StatusNode) Check {
 	return c
 }
 
-// architectures compares what the members run on.
+// architectures checks that all members have the same CPU architecture.
 func architectures(nodes []client.StatusNode) Check {
 	c := Check{Name: "architectures", Status: OK}
 	archs := groups(nodes, func(n client.StatusNode) string { return n.Arch })
@@ -248,8 +246,8 @@ func architectures(nodes []client.StatusNode) Check {
 	return c
 }
 
-// groups says which nodes that answered have what in common: the value alone if
-// all have the same one.
+// groups groups the live nodes by the value that of returns, and formats each group as
+// "value on nodes". If all nodes agree, it returns just the value.
 func groups(nodes []client.StatusNode, of func(client.StatusNode) string) []string {
 	var values []string
 	named := map[string][]string{}

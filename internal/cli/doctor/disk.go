@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// The disk is measured as the log uses it: small writes into a file of fixed length,
-// each followed by fdatasync. It ends after so many writes or so long a time.
+// The disk test imitates the log: small writes to a fixed-size file, each followed by
+// fdatasync. It stops after fsyncWrites writes or fsyncTime, whichever comes first.
 const (
 	fsyncWrites  = 100
 	fsyncTime    = 2 * time.Second
@@ -27,13 +27,13 @@ const (
 	fsyncStall   = 300 * time.Millisecond // half of an election timeout
 )
 
-// Space that the log, a snapshot and the next one beside it need.
+// Free space thresholds. The log and two snapshots must fit at the same time.
 const (
 	spaceLeast  = 256 << 20
 	spaceEnough = 1 << 30
 )
 
-// disk looks at the file system that holds, or will hold, a data directory.
+// disk checks the file system that holds, or will hold, a data directory.
 func disk(data string) []Check {
 	dir, err := existing(data)
 	if err != nil {
@@ -42,7 +42,7 @@ func disk(data string) []Check {
 	return []Check{fsync(persist.OSFS(), dir, data), space(dir, data)}
 }
 
-// existing is the nearest directory to path that is there.
+// existing returns path or its nearest ancestor that exists, which must be a directory.
 func existing(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -70,10 +70,10 @@ func fsync(files persist.FS, dir, data string) Check {
 	return judge(data, took)
 }
 
-// measure writes to a file of its own in dir and removes it.
+// measure times synced writes to a temporary file in dir.
 func measure(files persist.FS, dir string) (took []time.Duration, err error) {
 	var b [8]byte
-	rand.Read(b[:]) //nolint:errcheck // never fails
+	rand.Read(b[:]) // never fails
 	path := filepath.Join(dir, ".doctor-"+hex.EncodeToString(b[:]))
 	f, err := files.Create(path)
 	if err != nil {
@@ -101,7 +101,7 @@ func measure(files persist.FS, dir string) (took []time.Duration, err error) {
 	return took, nil
 }
 
-// judge says what the times mean for a log.
+// judge rates the measured sync latencies.
 func judge(data string, took []time.Duration) Check {
 	slices.Sort(took)
 	median, worst := took[len(took)/2], took[len(took)-1]
@@ -118,7 +118,7 @@ func judge(data string, took []time.Duration) Check {
 	return c
 }
 
-// space looks at what is free.
+// space checks the free disk space.
 func space(dir, data string) Check {
 	free, err := freeBytes(dir)
 	if err != nil {
@@ -135,7 +135,8 @@ func space(dir, data string) Check {
 	return judgeSpace(data, free, used-min(history, used), history)
 }
 
-// judgeSpace counts the history as free: a node takes from it before it lacks space.
+// judgeSpace rates the free space. History counts as free, because a node deletes it when
+// space runs low.
 func judgeSpace(data string, free, used, history uint64) Check {
 	c := Check{Name: "disk space", Of: data, Status: OK, Seen: fmt.Sprintf("%s free, %s used by the node", tty.Size(free), tty.Size(used))}
 	if history > 0 {
@@ -151,11 +152,11 @@ func judgeSpace(data string, free, used, history uint64) Check {
 	return c
 }
 
-// usedBytes is the size of the files in a data directory, 0 if it is not there.
+// usedBytes returns the total size of the files in a directory, or 0 if it does not exist.
 func usedBytes(data string) (sum uint64, err error) {
 	err = filepath.WalkDir(data, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil {
-			if errors.Is(err, fs.ErrNotExist) { // the node may remove files meanwhile
+			if errors.Is(err, fs.ErrNotExist) { // a running node may delete files concurrently
 				return nil
 			}
 			return err

@@ -1,9 +1,9 @@
-// Package doctor looks for what keeps a cluster from working well: on this
-// machine a port that is taken, a slow or full disk and few open files; between
-// the members clocks, versions, architectures, and which of them can't be reached.
+// Package doctor diagnoses common cluster problems. On this host it checks ports, disk
+// speed, free space and the open file limit. Across members it checks reachability, clock
+// skew, versions and architectures.
 //
-// It changes nothing but a file of 1 MiB that it writes next to the data, times,
-// and removes. Start with Run.
+// Its only side effect is a temporary 1 MiB file, written in or above the data directory to
+// measure the disk. Start with Run.
 package doctor
 
 import (
@@ -15,39 +15,39 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// Status is how a check ended.
+// Status is the outcome of a check.
 type Status string
 
 const (
 	OK   Status = "ok"
-	Warn Status = "warn" // works, not well or not for long
+	Warn Status = "warn" // works, but poorly or not for long
 	Fail Status = "fail" // will not work
 )
 
-// Check is one thing that was looked at.
+// Check is the result of one check.
 type Check struct {
 	Name   string `json:"check"`
 	Of     string `json:"of,omitempty"` // address, directory or node
 	Status Status `json:"status"`
 	Seen   string `json:"seen"`
-	Advice string `json:"advice,omitempty"` // what to do, unless all is well
+	Advice string `json:"advice,omitempty"` // the remedy; empty if Status is OK
 }
 
-// Report is all that was looked at.
+// Report holds the results of all checks.
 type Report struct {
 	OK     bool    `json:"ok"` // nothing failed
 	Checks []Check `json:"checks"`
 }
 
-// Options say what to look at.
+// Options selects what to check.
 type Options struct {
-	Client   client.Config // how nodes of a running cluster are reached; with a Timeout
-	Expected bool          // there is a cluster: none that answers is a failure
-	Addr     string        // where a node will listen, or does; empty: not looked at
-	Data     string        // where its data will be, or is; empty: not looked at
+	Client   client.Config // for connecting to the cluster; Timeout must be set
+	Expected bool          // an unreachable cluster is a failure, not a warning
+	Addr     string        // listen address to check; empty to skip
+	Data     string        // data directory to check; empty to skip
 }
 
-// Run looks at everything.
+// Run performs all checks.
 func Run(ctx context.Context, o Options) *Report {
 	r := &Report{OK: true}
 	r.add(filesHere())

@@ -6,7 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// A node keeps some files of its log and its peers open, and one for each client.
+// Thresholds for the open file limit. A node needs a few descriptors for its log and peers,
+// and one for each client.
 const (
 	filesLeast  = 256
 	filesEnough = 4096
@@ -14,8 +15,8 @@ const (
 
 const filesAdvice = "raise the open file limit (ulimit -n, or LimitNOFILE= in a systemd unit): each client uses one descriptor"
 
-// filesHere looks at what this process may open. Go has raised the soft limit to
-// the hard one already, as it does in a node.
+// filesHere checks this process's open file limit. The Go runtime has already raised the
+// soft limit to the hard limit, as it does in a node.
 func filesHere() Check { return files("this machine", node.FilesMax()) }
 
 func files(of string, most int) Check {

@@ -10,17 +10,17 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// port tells whether a node can listen at an address, or that one does.
+// port checks that addr is either free or in use by a syncsh node.
 func port(ctx context.Context, addr string, conf client.Config) []Check {
 	tcp := Check{Name: "port", Of: addr + "/tcp", Status: OK, Seen: "free"}
 	udp := Check{Name: "port", Of: addr + "/udp", Status: OK, Seen: "free"}
 	l, terr := net.Listen("tcp", addr)
 	if terr == nil {
-		l.Close() //nolint:errcheck // nobody connected
+		l.Close()
 	}
 	p, uerr := net.ListenPacket("udp", addr)
 	if uerr == nil {
-		p.Close() //nolint:errcheck // nothing was sent
+		p.Close()
 	}
 	if errors.Is(terr, syscall.EADDRINUSE) {
 		if name := nodeAt(ctx, addr, conf); name != "" {
@@ -54,7 +54,7 @@ func portError(c *Check, err error) {
 	c.Status = Fail
 }
 
-// nodeAt is the name of the node that answers at an address, empty when none does.
+// nodeAt describes the node that responds at addr, or returns "" if none does.
 func nodeAt(ctx context.Context, addr string, conf client.Config) string {
 	ctx, cancel := context.WithTimeout(ctx, conf.Timeout)
 	defer cancel()
@@ -66,7 +66,7 @@ func nodeAt(ctx context.Context, addr string, conf client.Config) string {
 	if err != nil {
 		return ""
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	s, err := c.NodeStatus(ctx)
 	if err != nil {
 		return ""

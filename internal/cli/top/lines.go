@@ -9,16 +9,16 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// Layout is what there is to show a View on.
+// Layout describes the screen on which a View is rendered.
 type Layout struct {
-	Height  int // 0: as many lines as it takes
-	Width   int // 0: as long as they are
+	Height  int // 0 for unlimited
+	Width   int // 0 for unlimited
 	Colours bool
-	Footer  string // the last line, on a screen
-	Error   string // why there is no newer picture
+	Footer  string // the last line; used only if Height is set
+	Error   string // why the last refresh failed
 }
 
-// Lines are the picture, one text a line.
+// Lines renders the view as lines of text.
 func (v *View) Lines(l Layout) []string {
 	lines := v.head(&l)
 	tables := [][]string{
@@ -51,13 +51,13 @@ func (v *View) Lines(l Layout) []string {
 	return lines
 }
 
-// tableLinesMin is the least that a table takes: a blank line, its heading and one
-// row. A table without room for that is left out.
+// tableLinesMin is the minimum height of a table: a blank line, the heading and one row. A
+// table that does not fit is omitted.
 const tableLinesMin = 3
 
-// shareLines cuts tables so that all together, with a blank line before each, have
-// room: first each gets the least, then each half of what is left, nodes before
-// calls before single calls, and then what is still there.
+// shareLines truncates tables so that they fit in room lines, including a blank line before
+// each. It makes three passes over the tables in order: each gets the minimum, then up to
+// half of the remaining lines, then as many as are left.
 func shareLines(tables [][]string, room int) {
 	given := make([]int, len(tables))
 	give := func(i, most int) {
@@ -82,7 +82,7 @@ func shareLines(tables [][]string, room int) {
 	}
 }
 
-// head are the lines about the cluster.
+// head returns the cluster summary lines.
 func (v *View) head(l *Layout) []string {
 	health := tty.Cell{Text: string(v.Health), Colour: map[client.Health]string{client.Healthy: tty.Green, client.Degraded: tty.Yellow, client.Unhealthy: tty.Red}[v.Health]}
 	leader := tty.Cell{Text: "leader " + v.Leader, Colour: tty.Bold}
@@ -118,7 +118,7 @@ func failing(perSecond float64, unit string) tty.Cell {
 	return c
 }
 
-// rate is a number in a second, short: whole from 10 on.
+// rate formats a per-second rate, with one decimal place below 10.
 func rate(v float64) string {
 	if v == 0 || v >= 10 {
 		return fmt.Sprintf("%.0f", v)
@@ -149,7 +149,7 @@ func heading(names ...string) []tty.Cell {
 
 func number(n uint64) tty.Cell { return tty.Cell{Text: fmt.Sprint(n), Right: true} }
 
-// rates are the cells of a Rate; dashes where there is none.
+// rates returns the cells for r, or dashes if the rate is unknown.
 func (v *View) rates(r Rate, known bool) []tty.Cell {
 	if !known || v.Seconds == 0 {
 		dash := tty.Cell{Text: "-", Right: true}
@@ -162,7 +162,7 @@ func (v *View) rates(r Rate, known bool) []tty.Cell {
 func (v *View) nodeRows() [][]tty.Cell {
 	rows := [][]tty.Cell{heading("NODE", "ROLE", ">TERM", ">APPLIED", ">LAG", ">CALLS/S", ">FAILED/S", ">P50 MS", ">P99 MS", "HEALTH")}
 	for i, n := range v.Nodes {
-		// Two of one name stand beside each other: see render.WriteStatus.
+		// Nodes with the same name are adjacent; add their ids, as render.WriteStatus does.
 		name := tty.Cell{Text: n.Name}
 		if i > 0 && v.Nodes[i-1].Name == n.Name || i+1 < len(v.Nodes) && v.Nodes[i+1].Name == n.Name {
 			name.Text += " " + n.ID
@@ -207,7 +207,7 @@ func (v *View) callRows() [][]tty.Cell {
 	return rows
 }
 
-// names are those of a method as people read them.
+// names returns display names for an object and method, with placeholders for empty ones.
 func names(object, method string) (string, string) {
 	switch {
 	case object == "" && method == "":
@@ -238,7 +238,7 @@ func sampleRows(title string, samples []Sample, failed bool) [][]tty.Cell {
 	return rows
 }
 
-// table aligns rows.
+// table formats rows as aligned lines.
 func (l *Layout) table(rows [][]tty.Cell) (lines []string) {
 	for _, row := range rows {
 		clean(row)
@@ -249,13 +249,13 @@ func (l *Layout) table(rows [][]tty.Cell) (lines []string) {
 	return lines
 }
 
-// line joins cells, and cuts what the terminal has no room for.
+// line joins cells and truncates them to the screen width.
 func (l *Layout) line(cells ...tty.Cell) string {
 	clean(cells)
 	return tty.Line(cells, l.Width, l.Colours)
 }
 
-// clean makes names and messages of others safe to show.
+// clean replaces control characters in cells, which may hold untrusted text.
 func clean(cells []tty.Cell) {
 	for i := range cells {
 		cells[i].Text = tty.Clean(cells[i].Text)

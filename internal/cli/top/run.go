@@ -8,10 +8,10 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// answerTimeout is how long a node has to answer before the screen shows an error.
+// answerTimeout is how long Live waits for a response before it shows an error.
 const answerTimeout = 5 * time.Second
 
-// Once asks twice, an interval apart, and returns the picture.
+// Once fetches the status twice, interval apart, and returns the resulting view.
 func Once(ctx context.Context, s Source, interval time.Duration) (*View, error) {
 	before, err := s.StatusWithCalls(ctx)
 	if err != nil {
@@ -29,8 +29,8 @@ func Once(ctx context.Context, s Source, interval time.Duration) (*View, error) 
 	return New(before, now), nil
 }
 
-// Live shows pictures on a screen until ctx ends or the person leaves. Each
-// picture is asked for an interval after the one before was there.
+// Live keeps a view on screen until ctx is done or the user quits. It waits for interval
+// between a response and the next request.
 func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -70,13 +70,13 @@ func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Durat
 	}
 }
 
-// answer is what came of a question.
+// answer is the result of a status request.
 type answer struct {
 	status *client.Status
 	err    error
 }
 
-// display is what stands on the screen.
+// display is the current content of the screen.
 type display struct {
 	screen *tty.Screen
 	keys   <-chan byte

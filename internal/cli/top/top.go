@@ -1,6 +1,6 @@
-// Package top is what `syncsh top` shows: how the members are, and what clients
-// call. Members count calls since they started (wire.Calls); what is shown is
-// the difference of two questions, so that any number of people may look.
+// Package top implements `syncsh top`, which shows member health and call statistics.
+// Members keep cumulative counters (wire.Calls) and top computes rates from two successive
+// statuses, so any number of viewers can run at once.
 package top
 
 import (
@@ -12,42 +12,42 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Source is asked for the cluster: a client.Client.
+// Source provides the cluster status. client.Client implements it.
 type Source interface {
 	StatusWithCalls(ctx context.Context) (*client.Status, error)
 }
 
-// View is one picture, in JSON as `syncsh top --json` prints it.
+// View is the data for one screen, as printed by `syncsh top --json`.
 type View struct {
 	Healthy   bool               `json:"healthy"`
 	Cluster   string             `json:"cluster"`
-	Leader    string             `json:"leader"` // empty: none
+	Leader    string             `json:"leader"` // empty if there is none
 	Term      uint64             `json:"term"`
 	Voters    int                `json:"voters"`
 	Tolerates int                `json:"tolerates"`
 	Index     client.StatusIndex `json:"index"`
-	// Seconds is the time between the two questions; 0 in the first picture, which
-	// knows no rates.
+	// Seconds is the time between the two statuses. It is 0 in the first view, which has no
+	// rates.
 	Seconds float64 `json:"seconds"`
 	Rate
 	Nodes   []Node   `json:"nodes"`
 	Calls   []Method `json:"calls"`   // most called first
 	Slowest []Sample `json:"slowest"` // of the last minute, slowest first
-	Failed  []Sample `json:"failed"`  // the last ones, newest first
+	Failed  []Sample `json:"failed"`  // newest first
 
 	Health client.Health `json:"health"`
 }
 
-// Rate is what happened between the two questions. Latencies are those that the
-// nodes saw, from the arrival of a request to its answer.
+// Rate summarises the calls between two statuses. Latencies are measured on the nodes, from
+// the arrival of a request to its response.
 type Rate struct {
 	CallsPerSecond  float64  `json:"calls_per_second"`
 	FailedPerSecond float64  `json:"failed_per_second"`
-	P50Ms           *float64 `json:"p50_ms"` // nil: no call
+	P50Ms           *float64 `json:"p50_ms"` // nil if there were no calls
 	P99Ms           *float64 `json:"p99_ms"`
 }
 
-// Node is one member. The calls are those of clients connected to it.
+// Node describes one member. Its Rate covers the clients connected to it.
 type Node struct {
 	Name     string `json:"name"`
 	ID       string `json:"id"`
@@ -56,26 +56,26 @@ type Node struct {
 	Term     uint64 `json:"term"`
 	Commit   uint64 `json:"commit"`
 	Applied  uint64 `json:"applied"`
-	Lag      uint64 `json:"lag"`   // how far it has applied less than the cluster has committed
-	Alive    bool   `json:"alive"` // it answered
+	Lag      uint64 `json:"lag"`   // the cluster's commit index minus Applied
+	Alive    bool   `json:"alive"` // responded to the status request
 	Diverged bool   `json:"diverged"`
-	Counts   bool   `json:"counts"` // it counts calls
+	Counts   bool   `json:"counts"` // reports call statistics
 	Trouble  string `json:"trouble,omitempty"`
 	Rate
 }
 
-// Method is a method of an object, of all nodes together. Without a name of a
-// method it is reads of the object's fields, without an object all calls that no
-// node had a counter for.
+// Method holds the statistics of one method, summed over all nodes. An empty Method stands
+// for reads of the object's fields, and an empty Object for calls without a counter of
+// their own.
 type Method struct {
 	Object string `json:"object"`
 	Method string `json:"method"`
 	Calls  uint64 `json:"calls"`  // since the nodes started
-	Failed uint64 `json:"failed"` // of them
+	Failed uint64 `json:"failed"` // included in Calls
 	Rate
 }
 
-// Sample is one call.
+// Sample describes one slow or failed call.
 type Sample struct {
 	Object     string  `json:"object"`
 	Method     string  `json:"method"`
@@ -86,10 +86,10 @@ type Sample struct {
 	Message    string  `json:"message,omitempty"`
 }
 
-// samplesMax bounds each list of single calls.
+// samplesMax bounds View.Slowest and View.Failed.
 const samplesMax = 32
 
-// tally is the difference of two counts.
+// tally counts the calls between two statuses.
 type tally struct {
 	calls, failed uint64
 	latency       [wire.LatencyBuckets]uint64
@@ -103,7 +103,7 @@ func (t *tally) add(o *tally) {
 	}
 }
 
-// rate is what a tally is in a second.
+// rate converts t to per-second rates and percentiles.
 func (t *tally) rate(seconds float64) Rate {
 	if seconds <= 0 {
 		return Rate{}
@@ -111,7 +111,7 @@ func (t *tally) rate(seconds float64) Rate {
 	return Rate{float64(t.calls) / seconds, float64(t.failed) / seconds, t.percentile(0.5), t.percentile(0.99)}
 }
 
-// percentile is in milliseconds; nil without calls.
+// percentile returns a latency quantile in milliseconds, or nil if there were no calls.
 func (t *tally) percentile(share float64) *float64 {
 	all := uint64(0)
 	for _, n := range t.latency {
@@ -131,8 +131,7 @@ func (t *tally) percentile(share float64) *float64 {
 	return nil
 }
 
-// New makes the picture of what was asked now and before; before is nil the
-// first time.
+// New builds a View from two successive statuses. before is nil for the first view.
 func New(before, now *client.Status) *View {
 	v := &View{
 		Healthy: now.Healthy, Health: now.Health, Cluster: now.Cluster, Leader: now.Leader, Term: now.Term, Voters: now.Voters, Tolerates: now.Tolerates,
@@ -146,8 +145,8 @@ func New(before, now *client.Status) *View {
 	return v
 }
 
-// previousStatus is the node in the status before; nil if it was not there, or has
-// restarted since, with counters at 0.
+// previousStatus returns the node's entry in before. It returns nil if the node was absent
+// or has since restarted, which resets its counters.
 func previousStatus(before *client.Status, now *client.StatusNode) *client.StatusNode {
 	if before == nil {
 		return nil
@@ -159,7 +158,6 @@ func previousStatus(before *client.Status, now *client.StatusNode) *client.Statu
 	return &before.Nodes[i]
 }
 
-// builder puts a View together.
 type builder struct {
 	view    *View
 	all     tally
@@ -167,8 +165,8 @@ type builder struct {
 	methods map[[2]string]*methodTally
 }
 
-// methodTally is one method of all nodes. Nodes are not asked at the same
-// moment, so each has a rate of its own and these are added.
+// methodTally accumulates one method over all nodes. Nodes are sampled at slightly
+// different times, so rates are computed per node and then summed.
 type methodTally struct {
 	Method
 	tally
@@ -203,7 +201,7 @@ func (b *builder) node(before, now *client.StatusNode) {
 	b.view.Nodes = append(b.view.Nodes, n)
 }
 
-// trouble says in a few words what is wrong with a member.
+// trouble returns a short label for a member's problem, or "" if it has none.
 func trouble(n *client.StatusNode) string {
 	switch {
 	case !n.Alive:
@@ -226,8 +224,8 @@ func trouble(n *client.StatusNode) string {
 	return ""
 }
 
-// count adds what a node says of one method to that of the others, and returns
-// what is new since before.
+// count adds one node's counters for a method to the totals, and returns the change since
+// before.
 func (b *builder) count(before *client.StatusNode, now *wire.CallCount, seconds float64) (d tally) {
 	key := [2]string{now.Object, now.Method}
 	m := b.methods[key]
@@ -242,7 +240,7 @@ func (b *builder) count(before *client.StatusNode, now *wire.CallCount, seconds 
 	}
 	d.calls, d.failed = now.Calls, now.Failed
 	if wire.AddLatency(&d.latency, now.Latency) != nil {
-		d.latency = [wire.LatencyBuckets]uint64{} // of a node that counts in another way
+		d.latency = [wire.LatencyBuckets]uint64{} // the node uses incompatible buckets
 	}
 	d.subtract(before, now)
 	r := d.rate(seconds)
@@ -252,8 +250,8 @@ func (b *builder) count(before *client.StatusNode, now *wire.CallCount, seconds 
 	return d
 }
 
-// subtract takes away what the node had counted before. Counts are below those
-// of before when a method gave its place to others and came back: it began at 0.
+// subtract subtracts the node's earlier counters from t. It does nothing if they were
+// higher, which means that the method's counter was evicted and has restarted at 0.
 func (t *tally) subtract(before *client.StatusNode, now *wire.CallCount) {
 	i := slices.IndexFunc(before.Calls.Counts, func(c wire.CallCount) bool { return c.Object == now.Object && c.Method == now.Method })
 	if i < 0 || before.Calls.Counts[i].Calls > now.Calls {
@@ -271,7 +269,7 @@ func (t *tally) subtract(before *client.StatusNode, now *wire.CallCount) {
 	}
 }
 
-// samples takes the single calls of a node.
+// samples collects a node's slowest and failed calls.
 func (b *builder) samples(n *client.StatusNode) {
 	take := func(to *[]Sample, from []wire.CallSample) {
 		for _, s := range from {

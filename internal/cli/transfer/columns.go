@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// The types of columns.
+// Column types.
 const (
 	typeString  = "string"
 	typeNumber  = "number"
@@ -26,7 +26,7 @@ const (
 	typeJSON    = "json"
 )
 
-// TypeNames are the values of Options.Types.
+// TypeNames lists the valid values of Options.Types.
 var TypeNames = []string{typeString, typeNumber, typeInteger, typeBoolean, typeJSON}
 
 // column converts the cells of one column of a CSV file.
@@ -34,14 +34,14 @@ type column struct {
 	index    int
 	name     string
 	typ      string
-	required bool   // by an annotation: an empty cell is an error, unless it is a string
-	decimal  string // the separator; empty: either one, where that is unambiguous
+	required bool   // an annotation requires a value, so only a string cell may be empty
+	decimal  string // decimal separator; if empty, either is accepted when unambiguous
 }
 
 // columnsOf returns the named columns of a header, and the key column.
 func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 	decimal := o.Decimal
-	if decimal == "" && l.delimiter == ',' { // others are used where the comma is the decimal separator
+	if decimal == "" && l.delimiter == ',' { // other delimiters are common in locales with a decimal comma
 		decimal = "."
 	}
 	byName := map[string]int{}
@@ -53,7 +53,7 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 			columns = append(columns, column{index: i, name: name, typ: typeString, decimal: decimal})
 		}
 	}
-	// find renames a column whose name differs only in case to the one that is asked for.
+	// find looks up a column, falling back to a case-insensitive match, which it renames.
 	find := func(name string) (int, bool) {
 		if i, ok := byName[name]; ok {
 			return i, true
@@ -102,7 +102,7 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 	return columns, key, nil
 }
 
-// typeOf is the type of a column with an annotation. Whatever may be a string stays one.
+// typeOf returns the column type for an annotation, preferring string if it is allowed.
 func typeOf(t signature.Type, declared signature.Types, depth int) string {
 	switch t = declared.Resolve(t); t.Kind {
 	case signature.Number:
@@ -161,7 +161,7 @@ func (c *column) appendCell(b []byte, cell string) ([]byte, error) {
 		var args []byte
 		if v, err = jsonvalue.Parse([]byte(text)); err == nil {
 			if args, err = client.EncodeArgs(v); err == nil {
-				return append(b, args[1:]...), nil // without the header of an array of one
+				return append(b, args[1:]...), nil // strip the one-element array header
 			}
 		}
 		err = fmt.Errorf("is not JSON: %w", err)
@@ -178,7 +178,7 @@ var booleans = map[string]bool{"true": true, "yes": true, "1": true, "false": fa
 
 var (
 	decimalNumber = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)
-	// groupedOrDecimal is about 1 in some countries, and about 1000 in others.
+	// groupedOrDecimal matches numbers such as 1,234, whose meaning depends on the locale.
 	groupedOrDecimal = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}[.,]\d{3}$`)
 )
 

@@ -16,10 +16,10 @@ import (
 type csvFile struct {
 	layout
 	reader  *csv.Reader
-	limit   *io.LimitedReader // of the row being read
-	line    int               // of the last record
+	limit   *io.LimitedReader // bounds the size of the current row
+	line    int               // line of the last record
 	columns []column
-	key     column // its index is that of Options.Key, or -1
+	key     column // the Options.Key column; index is -1 if there is none
 	from    int
 	note    func(string)
 	total   bool // a row of totals was reported
@@ -57,7 +57,8 @@ func (f *csvFile) next() (Row, error) {
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a quote left open?", errRowSize)}
 		}
-		// A quote left open in a skipped row would swallow rows that are wanted.
+		// Report an unclosed quote in a skipped row if it would swallow rows to be
+		// imported.
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && (filled(cells) == 0 || f.repeatsHeader(cells)) {
 			continue
 		}
@@ -80,7 +81,7 @@ func isTotal(cell string) bool {
 	return slices.ContainsFunc([]string{"total", "total:", "totals", "grand total", "subtotal", "sum"}, func(word string) bool { return strings.EqualFold(cell, word) })
 }
 
-// repeatsHeader recognises the header of a further file that was appended.
+// repeatsHeader reports whether cells repeat the header, as in concatenated files.
 func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// ErrNoTable is returned when the path of an export leads to something else.
+// ErrNoTable is returned when the value at the export path is not a table.
 var ErrNoTable = errors.New("is not a table")
 
 // Export writes the entries of a table, all from one version of the state.
@@ -20,7 +20,7 @@ type Export struct {
 	Source scan.Source
 	Object string
 	Path   command.Path
-	// Progress, if set, is called for each entry with their number so far and in all.
+	// Progress, if set, is called after each entry with the number written and the total.
 	Progress func(done, total int)
 
 	// Index is set to the log index of the version that was written.
@@ -30,13 +30,14 @@ type Export struct {
 // table is the version of a table that is exported.
 type table struct {
 	size int
-	// peek visits the entries and keeps the version; entries visits them for the last time.
+	// peek visits the entries without releasing the version. entries iterates over them for
+	// the final pass.
 	peek    func(yield func(command.Entry) error) error
 	entries func() (command.Entry, error)
 	close   func()
 }
 
-// open reads the first page, or from an old node the whole table.
+// open reads the first page, or the whole table if the node does not support pagination.
 func (x *Export) open() (*table, error) {
 	c, q := x.Source.Open(x.Object), scan.All(x.Path)
 	page, err := c.Page(q)

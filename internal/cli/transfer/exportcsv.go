@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// The columns for an entry's key, and for a value that is no record.
+	// Column names for an entry's key, and for a value that is not a record.
 	keyColumn   = "key"
 	valueColumn = "value"
-	// columnsMax is what spreadsheets open.
+	// columnsMax is the most columns that spreadsheets can open.
 	columnsMax = 16384
-	// surveysMax bounds how often the search for the columns starts over on a new version.
+	// surveysMax bounds the column scans, which restart if the version is lost.
 	surveysMax = 5
 )
 
@@ -130,7 +130,7 @@ func isRecord(value []byte) bool {
 	return true
 }
 
-// cellOf is a string as it is, and any other value as JSON.
+// cellOf formats a UTF-8 string as spreadsheet-safe text, and any other value as JSON.
 func cellOf(value []byte) (string, error) {
 	if r := codec.NewReader(value); r.Peek() == codec.KindString {
 		if text := r.String(); utf8.ValidString(text) {

@@ -15,8 +15,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// The fields of a line that Export writes. Like jsonvalue's forms they start with a $,
-// so that a row with the columns key and value remains a row.
+// Field names in the lines that Export writes. Like jsonvalue's special forms they start
+// with $, so that an ordinary row with key and value columns is not mistaken for an
+// exported entry.
 const (
 	keyField   = "$key"
 	valueField = "$value"
@@ -83,8 +84,7 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 	return typedArgs(o, key, row)
 }
 
-// typedArgs encodes arguments after it has converted them, and the fields of the row, to the
-// types that the method declares.
+// typedArgs converts args and the row's fields to their declared types and encodes them.
 func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 	for i, param := range o.Params[:min(len(args), len(o.Params))] {
 		if args[i], err = convert(args[i], param, o.Declared); err != nil {
@@ -105,12 +105,12 @@ func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 	return client.EncodeArgs(args...)
 }
 
-// convert gives a JSON value the type of a field. A string is read like a cell of CSV, and an
-// integer may become a string; other mismatches are errors.
+// convert converts a JSON value to the type of f. A string is parsed like a CSV cell, and
+// an integer may become a string; other mismatches are errors.
 func convert(v any, f signature.Field, declared signature.Types) (any, error) {
 	c := column{name: f.Name, typ: typeOf(f.Type, declared, 0), required: !f.Optional, decimal: "."}
 	if c.typ == typeString && !declared.Only(f.Type, signature.String) {
-		return v, nil // of any type
+		return v, nil // any type is accepted
 	}
 	fits := c.typ == typeJSON && declared.Resolve(f.Type).Kind == signature.Union
 	switch v := v.(type) {

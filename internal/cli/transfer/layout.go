@@ -14,13 +14,13 @@ import (
 
 const (
 	delimiters = ",;\t|"
-	// sampleRecords are compared with a header to tell whether its delimiter fits.
+	// sampleRecords is the number of records examined to detect the delimiter.
 	sampleRecords = 100
-	// titlesMax bounds the rows above the header that are skipped unasked.
+	// titlesMax bounds the rows above the header that are skipped automatically.
 	titlesMax = 10
 )
 
-// layout is how a CSV file is written.
+// layout describes the delimiter and header of a CSV file.
 type layout struct {
 	delimiter  rune
 	padded     bool // a space follows each delimiter
@@ -28,8 +28,8 @@ type layout struct {
 	header     []string
 
 	titles   []record // above the header
-	fitting  int      // records of the sample that are as wide as the header, itself included
-	unfit    int      // the others below it
+	fitting  int      // sample records as wide as the header, including the header
+	unfit    int      // sample records below the header with a different width
 	detached bool     // a blank line follows the header
 }
 
@@ -45,11 +45,10 @@ func (l *layout) reader(file io.Reader) *csv.Reader {
 	return r
 }
 
-// separatorLine is Excel's way to name the delimiter.
+// separatorLine matches the "sep=" line with which Excel declares the delimiter.
 var separatorLine = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
 
-// findLayout picks the delimiter under which most rows of a file's start are as wide as
-// the header.
+// findLayout picks the delimiter that makes the most sample rows as wide as the header.
 func findLayout(sample []byte, o *Options) (best layout, err error) {
 	candidates, firstLine := delimiters, 1
 	if m := separatorLine.FindSubmatch(sample); m != nil {
@@ -70,13 +69,13 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 func (l *layout) betterThan(other *layout) bool {
 	if wide, otherWide := len(l.header) > 1, len(other.header) > 1; wide != otherWide {
 		return wide
-	} else if !wide { // rather an error for rows that have a delimiter than a file read as one column
+	} else if !wide { // prefer an error about stray delimiters to reading the file as one column
 		return l.unfit > other.unfit
 	}
 	return l.fitting > other.fitting || l.fitting == other.fitting && len(l.header) > len(other.header)
 }
 
-// records parses the sample leniently, from a line on.
+// records parses the sample leniently, starting at firstLine.
 func (l *layout) records(sample []byte, firstLine int) (records []record) {
 	r := l.reader(bytes.NewReader(sample))
 	for r.LazyQuotes = true; len(records) < sampleRecords; {
@@ -107,7 +106,7 @@ func (l *layout) findHeader(records []record, o *Options) {
 	l.take(records, at)
 }
 
-// take makes a record the header; false if there is none at that position.
+// take makes records[at] the header, and reports whether at is in range.
 func (l *layout) take(records []record, at int) bool {
 	if at < 0 || at >= len(records) {
 		return false
@@ -126,7 +125,7 @@ func (l *layout) take(records []record, at int) bool {
 		}
 	}
 	l.detached = at+1 < len(records) && records[at+1].line > head.line+1
-	if l.padded { // a quote counts only at the start of a cell
+	if l.padded { // the reader ignores quotes that follow a space
 		for i, name := range l.header {
 			l.header[i] = strings.Trim(name, `"`)
 		}
@@ -134,7 +133,7 @@ func (l *layout) take(records []record, at int) bool {
 	return true
 }
 
-// check rejects a header that is probably none, and reports the titles.
+// check rejects an implausible header, and reports skipped titles.
 func (l *layout) check(sample []byte, o *Options) error {
 	switch {
 	case l.header == nil && o.HeaderLine != 0:

@@ -17,14 +17,14 @@ import (
 const (
 	// windowBytesMax bounds the rows in flight, which are kept for retries.
 	windowBytesMax = 8 << 20
-	// The window shrinks while a call waits longer than queueDelayMax behind the
-	// others, so that a slow method neither times out nor holds up other clients.
+	// The window shrinks while calls queue for longer than queueDelayMax, so that a slow
+	// method neither times out nor holds up other clients.
 	queueDelayMax = 100 * time.Millisecond
-	// rowsAhead are parsed while earlier ones are sent.
+	// rowsAhead is the number of rows parsed ahead of sending.
 	rowsAhead = 16
 )
 
-// Cluster is a client.Client.
+// Cluster is the subset of client.Client that a Loader needs.
 type Cluster interface {
 	Do(op client.Op, mode client.Mode, timeout time.Duration, payload []byte, done func(client.Result, error))
 	Exec(ctx context.Context, op client.Op, mode client.Mode, payload []byte) (client.Result, error)
@@ -69,35 +69,35 @@ type Stopped struct {
 func (e *Stopped) Error() string { return fmt.Sprintf("line %d: %v", e.Resume.Line, e.Err) }
 func (e *Stopped) Unwrap() error { return e.Err }
 
-// Loader calls a method for each row, in order and once, and stops at the first call
-// that fails.
+// Loader calls a method exactly once for each row, in order, and stops at the first
+// failure.
 //
-// Calls are pipelined in an ordered session, where the cluster runs one only after its
-// predecessor has succeeded. After any failure the loader settles the oldest call and
-// sends the later ones again. The client's own session won't do: its retries reorder
-// calls, and calls after a failed one would still run.
+// Calls are pipelined in an ordered session, where the cluster runs a call only after its
+// predecessor has succeeded. After any failure the loader resolves the outcome of the
+// oldest call and resends the later ones. The client's own session is unsuitable: its
+// retries reorder calls, and calls after a failed one would still run.
 type Loader struct {
 	Cluster        Cluster
 	Object, Method string
-	Timeout        time.Duration // for which a row is retried
+	Timeout        time.Duration // how long to keep retrying a row
 	// Started, if set, is called before the first row is sent. If the process dies,
 	// resuming from that position is safe. pipelined is false on machine version 1,
 	// which has no ordered sessions: rows are then sent one at a time.
 	Started func(from Position, pipelined bool)
 	// Progress, if set, is called when Applied has grown.
 	Progress func()
-	// Applied counts the rows that were.
+	// Applied is the number of rows applied so far.
 	Applied int
 
 	session  uint64
-	acked    uint64 // the serial before that of window[0]
+	acked    uint64 // sequence number preceding that of window[0]
 	window   []Row  // sent and not known to be applied
-	bytes    int    // of the window
-	size     int    // to which the window may grow now
+	bytes    int    // total size of the rows in window
+	size     int    // current limit on len(window)
 	sizeMax  int
-	unknown  uint64 // calls up to this serial may have been applied by an attempt without a response
+	unknown  uint64 // calls up to this sequence number may have been applied without a response
 	inFlight int
-	fastest  time.Duration // response so far
+	fastest  time.Duration // shortest response time so far
 	answers  chan answer
 }
 
@@ -158,10 +158,11 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 	return &Stopped{l.position(nextLine, l.acked >= l.unknown || l.unknown == anySerial && ctx.Err() == nil), end}
 }
 
-// anySerial is Loader.unknown after resuming: the earlier run may have got anywhere.
+// anySerial is the value of Loader.unknown after resuming, when the earlier run may have
+// applied any number of rows.
 const anySerial = 1 << 53
 
-// position is where to resume at the first row that is not known to be applied.
+// position returns the resume position for line, the first row not known to be applied.
 func (l *Loader) position(line int, certain bool) Position {
 	if certain {
 		return Position{Line: line}
@@ -184,7 +185,7 @@ func readAhead(ctx context.Context, rows Rows) <-chan parsed {
 	return ahead
 }
 
-// open opens the session, or takes up that of an earlier run.
+// open opens a session, or resumes the session of an earlier run.
 func (l *Loader) open(ctx context.Context, from Position) error {
 	r, err := l.Cluster.Exec(ctx, client.OpPropose, client.Linearizable, command.AppendOpenOrdered(nil))
 	if err != nil {
@@ -206,7 +207,7 @@ func (l *Loader) open(ctx context.Context, from Position) error {
 	return nil
 }
 
-// call is the command for a row of the window.
+// call encodes the command for window[i].
 func (l *Loader) call(i int) []byte {
 	args := l.window[i].Args
 	b := make([]byte, 0, command.HeadBytesMax+len(l.Object)+len(l.Method)+len(args)+4)
@@ -239,9 +240,9 @@ func (l *Loader) take(a answer) bool {
 	return true
 }
 
-// record notes the outcome of an attempt and reports whether the call was applied. If
-// so, all earlier ones were too. The cluster forgets only calls that were acknowledged,
-// here by the run that is resumed.
+// record notes the outcome of an attempt and reports whether the call was applied. If so,
+// all earlier calls were too. CodeForgotten counts as applied: the cluster forgets only
+// results that were acknowledged, in this case by the run being resumed.
 func (l *Loader) record(serial uint64, err error) bool {
 	if code := client.CodeOf(err); err != nil && code != command.CodeHappened && code != command.CodeForgotten {
 		if code.Outcome() == command.Unknown {

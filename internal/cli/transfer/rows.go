@@ -1,9 +1,9 @@
-// Package transfer moves rows between files and a cluster, in constant memory: it is
-// syncsh import and syncsh export.
+// Package transfer implements `syncsh import` and `syncsh export`, which move rows between
+// files and a cluster in constant memory.
 //
-// NewRows turns CSV or JSON Lines into the arguments of calls. Where a file is
-// ambiguous it fails with the line and the flag that settles it, rather than guess.
-// A Loader makes the calls, in order and once each. Export writes a table.
+// NewRows turns CSV or JSON Lines into call arguments. It does not guess at ambiguous
+// input, but fails with the line number and the flag that resolves the ambiguity. A Loader
+// makes the calls in order, exactly once each. Export writes a table.
 package transfer
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// Formats of files.
+// File formats.
 const (
 	CSV       = "csv"
 	JSONLines = "jsonl"
@@ -27,24 +27,24 @@ const (
 	// rowBytesMax bounds a row, which has to fit into a message. Without it, a quote
 	// that is never closed would pull the whole file into memory.
 	rowBytesMax = 64 << 20
-	// sampleBytes of a file are examined for its format, delimiter and header.
+	// sampleBytes is how much input is read to detect the format, delimiter and header.
 	sampleBytes = 64 << 10
 )
 
-// Options say how to read a file. The zero value detects what it can.
+// Options configures how a file is read. The zero value detects the format and layout.
 type Options struct {
 	Format string // CSV or JSONLines
 	Key    string // the column that is passed first
-	NoKey  bool   // of exported entries only the value is passed
+	NoKey  bool   // pass only the value of exported entries
 	From   int    // rows that start before this line are skipped
 
 	// For CSV:
 	Delimiter  rune
 	HeaderLine int
 	Decimal    string            // the decimal separator, "." or ","
-	Types      map[string]string // of columns, by the names in TypeNames
+	Types      map[string]string // column name to one of TypeNames
 
-	// Params are those of the method, and Declared the types that they may name.
+	// Params are the method's parameters, and Declared the named types they may refer to.
 	Params   []signature.Field
 	Declared signature.Types
 
@@ -52,13 +52,13 @@ type Options struct {
 	Note func(text string)
 }
 
-// Row is the arguments of one call.
+// Row holds the arguments of one call.
 type Row struct {
-	Line int    // where it starts, from 1
+	Line int    // line on which the row starts, 1-based
 	Args []byte // an encoded array
 }
 
-// Rows returns the next row of a file, io.EOF after the last. Any error ends it.
+// Rows returns the next row of a file, or io.EOF after the last. Any error is final.
 type Rows func() (Row, error)
 
 // RowError is returned for a row that can't be read.
@@ -72,7 +72,7 @@ func (e *RowError) Unwrap() error { return e.Err }
 
 var errRowSize = fmt.Errorf("the row is larger than %d MiB", rowBytesMax>>20)
 
-// NewRows starts to read a file.
+// NewRows returns an iterator over the rows of file.
 func NewRows(file io.Reader, o Options) (Rows, error) {
 	text, err := textfile.NewReader(file)
 	if err != nil {
@@ -100,7 +100,7 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 	return jsonRows(file, o), nil
 }
 
-// firstLine is the text up to one byte after its first CR.
+// firstLine returns text through the byte after its first CR.
 func firstLine(text []byte) []byte {
 	return text[:min(bytes.IndexByte(text, '\r')+2, len(text))]
 }

@@ -1,5 +1,4 @@
-// Package chaos tests clusters of real processes under faults: it builds the
-// binary with -tags chaos, starts `syncsh node`, kills, pauses and cuts off
-// nodes, makes their disks and clocks fail, and checks what the clients saw. It
-// has no code of its own.
+// Package chaos tests clusters of real processes under faults. It builds the binary with
+// -tags chaos, then kills, pauses and partitions nodes, injects disk and clock faults, and
+// checks what the clients observed. It contains only tests.
 package chaos

@@ -43,7 +43,7 @@ func (t *testbed) etcdCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer all.Close() //nolint:errcheck // only read
+	defer all.Close()
 	var b etcdBank
 	err = t.await("etcd", func(ctx context.Context) error {
 		for _, addr := range clients {

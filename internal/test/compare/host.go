@@ -23,7 +23,7 @@ func describeHost(dir string) string {
 		cpu = m[1]
 	}
 	var info unix.Sysinfo_t
-	unix.Sysinfo(&info) //nolint:errcheck // fails only for a bad pointer
+	unix.Sysinfo(&info) // fails only for a bad pointer
 	text := fmt.Sprintf("%d cores (%s), %.0f GiB of memory, Linux, load average %.1f at the start", runtime.NumCPU(), cpu,
 		float64(info.Totalram)*float64(info.Unit)/(1<<30), float64(info.Loads[0])/(1<<unix.SI_LOAD_SHIFT))
 	if seconds, err := syncTime(dir); err == nil {
@@ -43,7 +43,7 @@ func syncTime(dir string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close() //nolint:errcheck // temporary
+	defer f.Close()
 	times := make([]float64, 101)
 	for i := range times {
 		start := time.Now()
@@ -71,7 +71,7 @@ func awaitIdle(limit time.Duration) {
 	}
 }
 
-// busyTicks is the user, nice and system time of all cores.
+// busyTicks returns the user, nice and system time of all cores, in clock ticks.
 func busyTicks() (sum int) {
 	fields := strings.Fields(readProc("stat"))
 	for i := 1; i < min(4, len(fields)); i++ {

@@ -19,7 +19,7 @@ const (
 	counter  workload = "counter"
 	transfer workload = "transfer"
 	read     workload = "read"
-	// localRead reads in the client's memory, which only the Python columns do.
+	// localRead reads from the client's memory. Only the Python systems support it.
 	localRead workload = "local read"
 )
 
@@ -77,7 +77,7 @@ type driver struct {
 type ledger interface {
 	// open creates the accounts from first up to, but not including, end.
 	open(ctx context.Context, first, end int) error
-	// audit returns the checksum of such a range.
+	// audit returns the checksum of the accounts in [first, end).
 	audit(ctx context.Context, first, end int) (int64, error)
 	count(ctx context.Context) (int64, error)
 }

@@ -25,8 +25,8 @@ import (
 var workloadFiles embed.FS
 
 const (
-	// roundsEnd is when the last round must be over, counted from the start. It leaves time to
-	// verify the state within ten minutes.
+	// roundsEnd is the deadline for the last round, measured from the start. It leaves time
+	// to verify the state within ten minutes.
 	roundsEnd = 8*time.Minute + 30*time.Second
 	// giveUp ends an unattended run in which a server has stopped responding.
 	giveUp = 20 * time.Minute

@@ -66,7 +66,7 @@ func syncshLeader(ctx context.Context, addrs []string, object string) (string, e
 	if err != nil {
 		return "", err
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	if _, err := c.Get(ctx, object, "count"); err != nil {
 		return "", err
 	}

@@ -24,7 +24,7 @@ type testbed struct {
 	ctx      context.Context
 	dir      string
 	children []*exec.Cmd
-	addrs    map[string]bool // handed out
+	addrs    map[string]bool // already allocated
 }
 
 func newTestbed(ctx context.Context, o options) (*testbed, error) {
@@ -46,8 +46,8 @@ func newTestbed(ctx context.Context, o options) (*testbed, error) {
 // close kills the children and deletes their data. After a failure it prints the end of their logs.
 func (t *testbed) close(failed bool) {
 	for _, cmd := range t.children {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) //nolint:errcheck // it may have exited
-		cmd.Wait()                                      //nolint:errcheck // killed
+		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails if the child has already exited
+		cmd.Wait()
 	}
 	if failed && t.ctx.Err() == nil {
 		logs, _ := filepath.Glob(t.path("*.log"))
@@ -81,7 +81,7 @@ func (t *testbed) start(name string, cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // the child has its own descriptor
+	defer file.Close() // the child has its own descriptor
 	if cmd.Stderr = file; cmd.Stdout == nil {
 		cmd.Stdout = file
 	}
@@ -110,7 +110,7 @@ func (t *testbed) freeAddrs(n int) (addrs []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		defer tcp.Close() //nolint:errcheck // unused
+		defer tcp.Close()
 		addr := tcp.Addr().String()
 		if udp, err := net.ListenPacket("udp", addr); err == nil && udp.Close() == nil && !t.addrs[addr] {
 			t.addrs[addr] = true

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Clock is a wall clock that can be set wrong. The zero value is right.
+// Clock is a wall clock with an adjustable offset. The zero value shows the real time.
 type Clock struct{ offset atomic.Int64 }
 
-// Now is the time on this clock.
 func (c *Clock) Now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
-// Set sets how far the clock is ahead of the right time.
+// Set sets the clock's offset from the real time.
 func (c *Clock) Set(ahead time.Duration) { c.offset.Store(int64(ahead)) }

@@ -11,49 +11,49 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// sectorBytes is what a disk writes whole.
+// sectorBytes is the unit that a disk writes atomically.
 const sectorBytes = 512
 
 // Disk is a file system that fails on command.
 type Disk struct {
 	persist.FS
 
-	mu       sync.Mutex // held for the whole of an operation: a power cut comes between two
+	mu       sync.Mutex // held throughout each operation, so power cuts fall between operations
 	rng      *rand.Rand
-	min, max time.Duration // of a sync, beside its own time
+	min, max time.Duration // range of the delay added to each sync
 	failing  bool
 	full     bool
 	files    map[string]*unsynced
 }
 
-// unsynced is what a file would lose with the power.
+// unsynced records what a file could lose in a power cut.
 type unsynced struct {
 	writes []write
 	size   int64 // at the last sync
 }
 
-// write is one that was not synced.
+// write records an unsynced write, so that it can be undone.
 type write struct {
 	at    int64
-	old   []byte // what was there before, up to the old end of the file
+	old   []byte // the overwritten bytes, up to the old end of the file
 	bytes int64
 }
 
-// NewDisk puts faults on top of a file system. The seed decides what is lost.
+// NewDisk adds fault injection to a file system. The seed determines the lost writes.
 func NewDisk(under persist.FS, seed uint64) *Disk {
 	return &Disk{FS: under, rng: rand.New(rand.NewPCG(seed, 0)), files: map[string]*unsynced{}}
 }
 
-// Heal ends the faults.
+// Heal clears all faults.
 func (d *Disk) Heal() { d.set(0, 0, false, false) }
 
-// Slow has each sync take a time between min and max longer.
+// Slow delays each sync by a random duration between min and max.
 func (d *Disk) Slow(min, max time.Duration) { d.set(min, max, false, false) }
 
-// FailSyncs has each sync fail and lose what was written before it.
+// FailSyncs makes every sync fail, and may discard the writes it should have made durable.
 func (d *Disk) FailSyncs() { d.set(0, 0, true, false) }
 
-// Fill lets no file grow.
+// Fill simulates a full disk: files can't be created or grow.
 func (d *Disk) Fill() { d.set(0, 0, false, true) }
 
 func (d *Disk) set(min, max time.Duration, failing, full bool) {
@@ -62,27 +62,27 @@ func (d *Disk) set(min, max time.Duration, failing, full bool) {
 	d.min, d.max, d.failing, d.full = min, max, failing, full
 }
 
-// PowerCut loses what was not synced, then calls then. The Disk can't be used
-// any more: nothing is written, or called durable, after the cut.
+// PowerCut randomly discards unsynced writes and then calls then. It leaves the Disk
+// locked, so nothing can be written or reported durable afterwards.
 func (d *Disk) PowerCut(then func()) {
 	d.mu.Lock()
 	names := make([]string, 0, len(d.files))
 	for name := range d.files {
 		names = append(names, name)
 	}
-	slices.Sort(names) // the seed decides, not the map
+	slices.Sort(names) // map order would make runs irreproducible
 	for _, name := range names {
 		f, err := d.FS.Open(name)
 		if err != nil {
 			continue
 		}
-		d.lose(f, d.files[name]) //nolint:errcheck // what is not lost is kept, which a disk may do
+		d.lose(f, d.files[name]) // on error the writes survive, which is also a valid outcome
 		f.Close()
 	}
 	then()
 }
 
-// wait makes a sync slow. It holds no lock: a slow disk does not delay commands.
+// wait sleeps for the sync delay without the lock, so fault commands are not delayed.
 func (d *Disk) wait() {
 	d.mu.Lock()
 	min, max := d.min, d.max
@@ -93,7 +93,7 @@ func (d *Disk) wait() {
 	time.Sleep(min)
 }
 
-// lose undoes some of a file's writes, the last one first.
+// lose undoes a random subset of a file's unsynced writes, newest first.
 func (d *Disk) lose(f persist.File, u *unsynced) error {
 	for _, w := range slices.Backward(u.writes) {
 		kept := int64(0)
@@ -117,13 +117,11 @@ func (d *Disk) lose(f persist.File, u *unsynced) error {
 	return err
 }
 
-// Open is part of persist.FS.
 func (d *Disk) Open(path string) (persist.File, error) {
 	f, err := d.FS.Open(path)
 	return d.watch(path, f, err)
 }
 
-// Create is part of persist.FS.
 func (d *Disk) Create(path string) (persist.File, error) {
 	d.mu.Lock()
 	full := d.full
@@ -135,7 +133,7 @@ func (d *Disk) Create(path string) (persist.File, error) {
 	return d.watch(path, f, err)
 }
 
-// watch remembers what is written to a file from now on, if it could be opened.
+// watch wraps the result of Open or Create to track the file's unsynced writes.
 func (d *Disk) watch(path string, f persist.File, err error) (persist.File, error) {
 	if err != nil {
 		return nil, err
@@ -155,7 +153,6 @@ func (d *Disk) watch(path string, f persist.File, err error) (persist.File, erro
 	return &file{File: f, disk: d, path: path, lost: u}, nil
 }
 
-// Rename is part of persist.FS.
 func (d *Disk) Rename(oldpath, newpath string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -170,7 +167,6 @@ func (d *Disk) Rename(oldpath, newpath string) error {
 	return nil
 }
 
-// Remove is part of persist.FS.
 func (d *Disk) Remove(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -178,7 +174,6 @@ func (d *Disk) Remove(path string) error {
 	return d.FS.Remove(path)
 }
 
-// SyncDir is part of persist.FS.
 func (d *Disk) SyncDir(path string) error {
 	d.wait()
 	d.mu.Lock()
@@ -197,7 +192,6 @@ type file struct {
 	lost *unsynced
 }
 
-// WriteAt is part of persist.File.
 func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	d := f.disk
 	d.mu.Lock()
@@ -217,7 +211,8 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return f.write(p, at, room)
 }
 
-// write remembers what it overwrites; the file has room bytes behind at.
+// write writes p and records the bytes it overwrites. room is the file's length after
+// offset at.
 func (f *file) write(p []byte, at, room int64) (int, error) {
 	w := write{at: at, old: make([]byte, min(room, int64(len(p)))), bytes: int64(len(p))}
 	if len(w.old) > 0 {
@@ -229,7 +224,6 @@ func (f *file) write(p []byte, at, room int64) (int, error) {
 	return f.File.WriteAt(p, at)
 }
 
-// Sync is part of persist.File.
 func (f *file) Sync() error {
 	d := f.disk
 	d.wait()
@@ -252,7 +246,6 @@ func (f *file) Sync() error {
 	return nil
 }
 
-// Truncate is part of persist.File.
 func (f *file) Truncate(size int64) error {
 	d := f.disk
 	d.mu.Lock()

@@ -1,13 +1,11 @@
-// Package fault makes the disk and the wall clock of a real process fail on
-// command. Only a binary built with -tags chaos has it: see internal/test/chaos.
+// Package fault injects disk and wall clock faults into a real process. It is linked only
+// into binaries built with -tags chaos; see internal/test/chaos.
 //
-// # What a Disk can do
+// A Disk can be slow, fill up, fail its syncs or lose power. It tracks unsynced writes, and
+// when a sync fails or power is lost, each one is kept, discarded or torn at a sector
+// boundary, depending on the seed. A failed fsync can do the same on Linux, which marks
+// pages clean although they never reached the disk. That is why a process must stop after
+// one.
 //
-// It is slow, fills up, fails its syncs, or loses power. What was written and
-// not synced is remembered: when a sync fails, or the power goes, each of those
-// writes stays, vanishes, or stays up to a sector in its middle, as the seed
-// says. That is what a failed fsync may do on Linux, whose page cache then calls
-// pages clean that never reached the disk, and why a process must not go on.
-//
-// Creations, renames and removals are not undone: the simulator's disk does that.
+// File creations, renames and removals are never undone; the simulator's disk covers those.
 package fault

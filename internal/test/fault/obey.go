@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// ExitCode is that of a process that lost its power, or its commander.
+// ExitCode is the exit code after a simulated power cut or the end of the command input.
 const ExitCode = 86
 
-// ErrCommand is returned by Obey for a line that is no command.
+// ErrCommand is returned by Obey for an invalid command.
 var ErrCommand = errors.New("not a fault command")
 
-// Obey carries out commands, one a line, until there are no more:
+// Obey executes fault commands from r, one per line, until EOF:
 //
-//	disk ok             all is well again
-//	disk slow MIN MAX   each sync takes so many milliseconds longer
-//	disk fail           each sync fails with EIO and loses what was not synced
-//	disk full           files can't grow: ENOSPC
-//	clock MS            the wall clock is so many milliseconds ahead
-//	power               what was not synced is lost and the process ends
+//	disk ok             clear all disk faults
+//	disk slow MIN MAX   delay each sync by MIN to MAX milliseconds
+//	disk fail           fail each sync with EIO, losing unsynced writes
+//	disk full           fail with ENOSPC when a file would grow
+//	clock MS            set the wall clock MS milliseconds ahead
+//	power               lose unsynced writes and exit
 func Obey(r io.Reader, d *Disk, c *Clock) error {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {

@@ -1,10 +1,10 @@
-// Package mutant has bugs that are planted into the code of production, so that the
-// simulator can show that it finds them (make mutants).
+// Package mutant injects deliberate bugs into production code, to show that the simulator
+// finds them (make mutants).
 //
-// Each is a file of bugs/: what is wrong, then pairs of texts, the lines of a source
-// file and what becomes of them. PLANTED is true there while that bug is the planted
-// one. The code of production knows nothing of it: the changed sources are built by
-// go build -overlay, all bugs in one program (internal/test/simulator).
+// Each file in bugs/ holds a description, followed by pairs of source lines and their
+// replacement. In a replacement, PLANTED is true while that mutant is active. Production
+// sources are not modified: go build -overlay compiles all mutants into one program
+// (internal/test/simulator).
 package mutant
 
 import (
@@ -17,24 +17,24 @@ import (
 //go:embed bugs/*.txt
 var bugs embed.FS
 
-// importPath is that of this package, for sources that ask On.
+// importPath is the import that mutated sources need in order to call On.
 const importPath = "github.com/syncsh/syncsh/internal/test/mutant"
 
 const ownFile = "internal/test/mutant/mutant.go"
 
-// Built tells whether the bugs are in this program: Sources makes it true.
+// Built reports whether this program includes the mutants. Sources rewrites it to true.
 const Built = false
 
 var planted string
 
-// On tells whether a bug is planted.
+// On reports whether the named mutant is active.
 func On(bug string) bool { return planted == bug }
 
-// Plant plants a bug and takes out the one before; "" is none. It is called while
-// nothing else runs.
+// Plant makes bug the only active mutant; "" selects none. It is not safe for concurrent
+// use.
 func Plant(bug string) { planted = bug }
 
-// Names lists the bugs.
+// Names returns the names of all mutants.
 func Names() []string {
 	files, err := bugs.ReadDir("bugs")
 	if err != nil {
@@ -52,7 +52,7 @@ type edit struct {
 	bug, file, old, text string
 }
 
-// edits are those of a bug.
+// edits parses the edits of a mutant.
 func edits(bug string) ([]edit, error) {
 	b, err := bugs.ReadFile("bugs/" + bug + ".txt")
 	if err != nil {
@@ -74,8 +74,9 @@ func edits(bug string) ([]edit, error) {
 	return list, nil
 }
 
-// Sources returns the source files, by their paths below the module's root, with all
-// bugs in them. read gives a file as it is. Each text to replace must be in it once.
+// Sources returns the source files with all mutants applied, keyed by path relative to the
+// module root. read returns an original file, in which each text to replace must occur
+// exactly once.
 func Sources(read func(file string) ([]byte, error)) (map[string]string, error) {
 	byFile := map[string][]edit{}
 	for _, bug := range Names() {
@@ -122,7 +123,7 @@ func change(source string, list []edit) (string, error) {
 		end = at(e) + len(e.old)
 	}
 	out.WriteString(source[end:])
-	// On the line of the package clause: the others keep their numbers up to a bug.
+	// Put the import on the package line, to preserve line numbers up to the first mutant.
 	before, after, found := strings.Cut("\n"+out.String(), "\npackage ")
 	name, rest, _ := strings.Cut(after, "\n")
 	if !found {

@@ -30,7 +30,7 @@ func Build(file string, flags ...string) error {
 	return nil
 }
 
-// Main is for TestMain: it builds the command, stores its path in binary and runs the tests.
+// Main implements TestMain. It builds the command, sets *binary and runs the tests.
 func Main(m *testing.M, binary *string, flags ...string) {
 	dir, err := os.MkdirTemp("", "syncsh-test")
 	if err != nil {
@@ -47,7 +47,7 @@ func Main(m *testing.M, binary *string, flags ...string) {
 
 // Status runs a `syncsh status --json` command. It returns nil if no node responds.
 func Status(cmd *exec.Cmd) *client.Status {
-	out, _ := cmd.Output() // an alarm sets the exit code too
+	out, _ := cmd.Output() // an unhealthy cluster exits non-zero but still prints its status
 	var s client.Status
 	if json.Unmarshal(out, &s) != nil {
 		return nil

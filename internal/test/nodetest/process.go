@@ -83,7 +83,7 @@ func (p *Process) Start(env ...string) error {
 	return nil
 }
 
-// Starts returns how often the node has been started.
+// Starts returns the number of times the node has been started.
 func (p *Process) Starts() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,7 +134,7 @@ func (p *Process) Crash() error {
 	return fmt.Errorf("%s exited unexpectedly (%v): %s", p.Name, p.run.cmd.ProcessState, cause(p.log.String()))
 }
 
-// cause returns the head of the runtime's crash report, or else the end of the log.
+// cause returns the start of the runtime's crash report, or else the end of the log.
 func cause(log string) string {
 	at := crashReport.FindStringIndex(log)
 	if at == nil {
