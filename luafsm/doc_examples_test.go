@@ -327,7 +327,7 @@ func (d *docRun) setting(name string, v float64) []string {
 	}
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SETTING\tVALUE\tDEFAULT\tLEAST\tMOST")
+	fmt.Fprintln(w, "SETTING\tVALUE\tDEFAULT\tMIN\tMAX")
 	for _, s := range settings {
 		if s.name == name {
 			fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\n", s.name, *s.field(d.rig.m.limits), s.def, s.min, s.max)
