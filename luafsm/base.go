@@ -24,30 +24,6 @@ func badArgument(L *lua.LState, n int, format string) {
 	throwf(L, "bad argument #%d to '%s' (%s)", n, name, format)
 }
 
-// callsPerStep: gopher-lua finds the name of a call by going through all calls
-// of the function that makes it, of which a script may have 16,000.
-const callsPerStep = 64
-
-// calledAs is the name by which the library function that runs was called, as
-// the script has it; empty if gopher-lua knows none.
-func (x *exec) calledAs() string {
-	if caller, ok := x.L.GetStack(1); ok {
-		if v, err := x.L.GetInfo("f", caller, lua.LNil); err == nil {
-			if f, ok := v.(*lua.LFunction); ok && !f.IsG {
-				x.must(x.Steps(len(f.Proto.DbgCalls) / callsPerStep))
-			}
-		}
-	}
-	dbg, ok := x.L.GetStack(0)
-	if !ok {
-		return ""
-	}
-	if _, err := x.L.GetInfo("n", dbg, lua.LNil); err != nil || dbg.Name == "" || dbg.Name[0] == '(' {
-		return ""
-	}
-	return dbg.Name
-}
-
 // Arguments, as the library reads them: see luastd.
 func checkAny(L *lua.LState, n int) lua.LValue     { return luastd.Any(hostOf(L), L, n) }
 func wrongType(L *lua.LState, n int, want string)  { luastd.WrongType(hostOf(L), L, n, want) }
@@ -229,7 +205,7 @@ func basePairs(L *lua.LState) int {
 	if x.mode == modeLoad {
 		L.Push(nextFunction)
 	} else {
-		L.Push(iterate(t, x.view))
+		L.Push(newTraversal(t, x.view))
 	}
 	L.Push(t.UserData())
 	L.Push(lua.LNil)
@@ -238,24 +214,54 @@ func basePairs(L *lua.LState) int {
 
 var nextFunction = goFunction(baseNext)
 
-func iterate(t *state.Table, view *state.Version) lua.LValue {
-	it := t.Iter(view)
-	var last lua.LValue = lua.LNil
-	return iterator(func(L *lua.LState) int {
-		x := execOf(L)
-		key := L.Get(2)
-		x.key(key)
-		if of, _ := state.TableOf(L.Get(1)); of != t || key != last {
-			return baseNext(L)
-		}
-		x.must(x.Steps(iterSteps))
-		k, v, ok := it.Next()
-		last = k
-		if !ok {
-			return luastd.Push(L, lua.LNil)
-		}
-		return luastd.Push(L, k, v)
-	})
+// A traversal is the iterator that pairs returns. It is the value of its function's only
+// upvalue, where the vm finds it.
+type traversal struct {
+	fn       lua.LFunction
+	self     lua.Upvalue
+	upvalues [1]*lua.Upvalue
+
+	table *state.Table
+	iter  state.Iter
+	last  lua.LValue // the key that it returned last
+}
+
+func (*traversal) String() string       { return "traversal" }
+func (*traversal) Type() lua.LValueType { return lua.LTUserData }
+
+func newTraversal(t *state.Table, view *state.Version) *lua.LFunction {
+	it := &traversal{table: t, iter: t.Iter(view), last: lua.LNil}
+	it.self.SetValue(it)
+	it.upvalues[0] = &it.self
+	it.fn = lua.LFunction{IsG: true, Env: iteratorEnv, GFunction: it.next, Upvalues: it.upvalues[:]}
+	return &it.fn
+}
+
+// traversalOf returns the traversal whose function f is, or nil.
+func traversalOf(f *lua.LFunction) *traversal {
+	if !f.IsG || len(f.Upvalues) == 0 {
+		return nil
+	}
+	return f.Upvalues[0].Value().(*traversal)
+}
+
+func (it *traversal) next(L *lua.LState) int {
+	x, key := execOf(L), L.Get(2)
+	x.key(key)
+	if t, _ := state.TableOf(L.Get(1)); t != it.table || key != it.last {
+		return baseNext(L)
+	}
+	if v, ok := it.advance(x); ok {
+		return luastd.Push(L, it.last, v)
+	}
+	return luastd.Push(L, lua.LNil)
+}
+
+// advance moves last to the next key, and returns its value.
+func (it *traversal) advance(x *exec) (v lua.LValue, ok bool) {
+	x.must(x.Steps(iterSteps))
+	it.last, v, ok = it.iter.Next()
+	return v, ok
 }
 
 var ipairsNext = goFunction(func(L *lua.LState) int {

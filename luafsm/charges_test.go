@@ -42,7 +42,7 @@ func TestCharges(t *testing.T) {
 		{"gsub of nothing", `(("a"):rep(1000)):gsub("", "")`, 4000},
 		{"escapes", `json.encode(("\1"):rep(16000))`, 6000},
 		{"key", `local k, t = ("x"):rep(250), {} for i = 1, 1000 do local x = t[k] end`, 9000},
-		{"comparison", `local a, b = ("x"):rep(250) .. 1, ("x"):rep(250) .. 2 for i = 1, 1000 do local x = a < b end`, 11_000},
+		{"comparison", `local a, b = ("x"):rep(320) .. 1, ("x"):rep(320) .. 2 for i = 1, 1000 do local x = a < b end`, 1000 * 320 / compareBytes},
 		{"tables put into the state", `local l = {} for i = 1, 1000 do l[i] = {} end self.l = l`, 1000 * (freshSteps + tableSteps + 5)},
 		{"numbers that become text", `local n = 0.5 for i = 1, 1000 do local x = n .. n .. n .. n end`, 1000 * 4 * luastd.TextSteps / 2},
 		{"numbers as texts", `local n = 0.5 for i = 1, 1000 do string.len(n) end`, 1000 * (luastd.TextSteps + 3)},
@@ -65,7 +65,6 @@ func TestCharges(t *testing.T) {
 		{"long key of a string", `local s, k = "x", ("x"):rep(16000) for i = 1, 10 do local f = s[k] end`, 10 * 16000 / compareBytes},
 		{"long key of a definition", `local k = ("x"):rep(16000) for i = 1, 10 do local f = T[k] f = T.query[k] end`, 20 * 16000 / compareBytes},
 		{"ipairs", `local t = {} for i = 1, 1000 do t[i] = i end for i, v in ipairs(t) do end`, 1000 * (4 + lookupSteps)},
-		{"error in a function of many calls", `local f = rawget local function g() if false then ` + strings.Repeat("f() ", 6400) + `end f(1) end for i = 1, 10 do pcall(g) end`, 10 * (6400/callsPerStep + pcallErrorSteps)},
 	} {
 		if got := charged(t, c.name, c.body); got.Steps < c.steps {
 			t.Errorf("%s: %d steps were charged, not %d", c.name, got.Steps, c.steps)

@@ -60,11 +60,7 @@ func objectFunction(L *lua.LState) int {
 		throwf(L, "object: %s", why)
 	}
 	d := &definition{name: string(name), version: 1, script: p.loading.Name, methods: map[string]*method{}}
-	if dbg, ok := L.GetStack(1); ok {
-		if _, err := L.GetInfo("l", dbg, lua.LNil); err == nil {
-			d.line = dbg.CurrentLine
-		}
-	}
+	_, d.line = x.position(1)
 	d.doc = p.loading.docs[d.line]
 	if other := p.defs[d.name]; other != nil {
 		throwf(L, "object %s is already defined at %s:%d", d.name, other.script, other.line)

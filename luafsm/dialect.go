@@ -9,10 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// dialect is the Lua of replicated code. Its tables are ours, and what may take
-// long is a function that is charged for. gopher-lua's own tables, concatenation,
-// power and modulo never come into being. init fills it, as its functions refer
-// back to the compiler.
+// dialect is the Lua of replicated code. Its tables are those of package state, and what may
+// take long is a function that is charged for. init fills it, because its functions refer back
+// to the compiler.
 var dialect luacode.Dialect
 
 func init() {
@@ -20,23 +19,16 @@ func init() {
 	dialect = luacode.Dialect{
 		Table: goFunction(makeTable), More: goFunction(growTable),
 		Concat: goFunction(basics[".."]), Bound: goFunction(basics["for"]),
-		Closure: goFunction(closure), Rest: goFunction(rest),
-		Operators: map[string]lua.LValue{
-			"^": goFunction(basics["^"]), "%": goFunction(basics["%"]),
-			"==": comparison((*lua.LState).Equal),
-			"<":  comparison((*lua.LState).LessThan),
-			">":  comparison(func(L *lua.LState, a, b lua.LValue) bool { return L.LessThan(b, a) }),
-			"<=": comparison(notMore),
-			">=": comparison(func(L *lua.LState, a, b lua.LValue) bool { return notMore(L, b, a) }),
-		},
+		Rest: goFunction(rest),
 	}
+	setIntrinsics()
 }
 
 // dialectOf is the dialect of the version in force.
 func dialectOf(lim *limits) *luacode.Dialect {
 	d := dialect
-	if !lim.has(quirkTailCallOwner) {
-		d.Tail = goFunction(tailCall)
+	if lim.has(quirkGopherVM) {
+		gopherDialect(&d, lim)
 	}
 	d.Known = func(table, name string) lua.LValue {
 		switch global := table == "" || table == "_G"; {
@@ -70,28 +62,20 @@ func known(table, name string) lua.LValue {
 	return nil
 }
 
-// closure is a function that was just made, charged for with its variables: each
-// is an object of its own, found, or put, in the list of those that are open.
-func closure(L *lua.LState) int {
-	x := execOf(L)
-	f := L.Get(1)
-	n := len(f.(*lua.LFunction).Upvalues)
+// chargeClosure charges for a new function with n upvalues, while open variables are shared with
+// closures.
+func (x *exec) chargeClosure(n, open, extraSteps int) {
+	const closureSteps = 2
 	x.must(x.memory(tableBytes + slotBytes*n))
-	open := luacode.Shared(L, openUpvaluesMax+1)
 	if open > openUpvaluesMax {
 		x.raise(errUpvalues)
 	}
-	x.must(x.Steps(closureSteps + n + n*open/openPerStep))
-	return 0
+	x.must(x.Steps(closureSteps + n + extraSteps))
 }
 
-const (
-	closureSteps = 2
-	openPerStep  = 64 // open variables that gopher-lua goes through for a step
-	// openUpvaluesMax bounds variables of functions under way that closures share:
-	// gopher-lua goes through all of them at the end of each function and block.
-	openUpvaluesMax = 200
-)
+// openUpvaluesMax bounds the variables of running functions that closures share, which the
+// interpreter searches.
+const openUpvaluesMax = 200
 
 // rest is the ... of a list.
 func rest(L *lua.LState) int {
@@ -138,6 +122,11 @@ func (x *exec) fillTable(t *state.Table, items int, layout string, arg int) {
 			}
 		}
 	}
-	x.must(x.Steps(arg))
+	x.chargeFields(arg)
+}
+
+// chargeFields charges for a constructor that has set its fields from n values.
+func (x *exec) chargeFields(n int) {
+	x.must(x.Steps(n))
 	x.must(x.settle())
 }

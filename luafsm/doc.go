@@ -32,6 +32,8 @@
 //     define.go and modules.go load them. exec.go holds the budget and context of a running
 //     call, meta.go the operators, and owner.go the object that a call acts for. strict.go checks
 //     arguments against annotations. raise.go, errors.go and remedy.go turn failures into results.
+//   - Interpreters: interpreter.go is their interface. vm*.go run the bytecode, and gophervm.go
+//     replays entries of machine versions 1 and 2.
 //   - Library: sandbox.go is the allowlist. base.go, tables.go, ordered.go, json.go and own.go
 //     implement the functions that need the state or the call, and host.go connects the pure
 //     ones in internal/lua.

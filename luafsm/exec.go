@@ -2,7 +2,6 @@ package luafsm
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -21,11 +20,11 @@ const (
 	modeQuery                      // reads one version
 )
 
-// exec is what one Lua state executes at the moment: budget, clock, and where
-// tables are read and made. It is the state's context, because gopher-lua asks a
-// context once per VM instruction whether it is done: that is the budget, exact
-// and equal everywhere. Go functions find it with execOf.
+// exec is what one Lua state is executing: its budget and clock, and where tables are read and
+// made. It is the state's context, through which Go functions find it (execOf) and through which
+// gopher-lua's interpreter counts instructions (Done).
 type exec struct {
+	interpreter
 	L      *lua.LState
 	prog   *program
 	store  *state.Store   // makes tables; writes go to its tables only
@@ -48,8 +47,7 @@ type exec struct {
 	given       struct{ steps, bytes int } // what of them is not in spent yet
 	spent       *Charges                   // nil: nobody asks
 	fatal       *failure
-	depth       int          // pcalls under way
-	replaced    []activation // by tail calls, outermost first; see owner.go
+	depth       int // pcalls under way
 
 	index   uint64
 	clock   int64
@@ -113,7 +111,7 @@ func (x *exec) start(m mode, steps int) {
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
 	x.events, x.reserve, x.credit, x.remedy, x.blocker = x.events[:0], 0, 0, remedyCall, ""
-	x.replaced = slices.Delete(x.replaced, 0, len(x.replaced)) // it would retain deleted tables
+	x.forgetCalls()
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes, x.store.Overwritten = 0, 0, 0, 0, 0
 	luacode.Forget(x.L)
 }
@@ -300,9 +298,13 @@ func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 
 // newTable makes a table for the script.
 func (x *exec) newTable(array, hash int) *state.Table {
+	x.chargeTable()
+	return x.store.NewTable(array, hash)
+}
+
+func (x *exec) chargeTable() {
 	x.must(x.memory(tableBytes))
 	x.must(x.Steps(tableSteps))
-	return x.store.NewTable(array, hash)
 }
 
 // must raises an error of a meter or of lib in the Lua state.

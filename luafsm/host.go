@@ -18,6 +18,8 @@ var basics = luastd.Basics(hostOf)
 // toString is tostring(v).
 func (x *exec) toString(v lua.LValue) string { return luastd.ToString(host{x}, x.L, v) }
 
+func (h host) Call(nargs, nresults int)         { h.call(nargs, nresults) }
+func (h host) Place(level int) string           { return placeAt(h.position(level)) }
 func (h host) Memory(n int) error               { return h.memory(n) }
 func (h host) Must(err error)                   { h.must(err) }
 func (h host) Raise(v lua.LValue)               { throw(h.L, v) }

@@ -473,7 +473,7 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 	if err != nil {
 		return m.refuse(b, argumentCode(err), "%s", argumentMessage(o, mt, err))
 	}
-	L.Call(n+1, lua.MultRet)
+	x.call(n+1, lua.MultRet)
 	start := len(b)
 	b = command.AppendOKHead(b, m.current.index)
 	if b, err = x.appendValues(b); err != nil {

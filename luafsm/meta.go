@@ -86,7 +86,7 @@ func invoke(L *lua.LState, f lua.LValue, n int, args ...lua.LValue) {
 	for _, a := range args {
 		L.Push(a)
 	}
-	L.Call(len(args), n)
+	execOf(L).call(len(args), n)
 }
 
 func tableIndex(L *lua.LState) int {
@@ -203,21 +203,27 @@ func (x *exec) setIndex(t *state.Table, k, v lua.LValue) {
 
 func (x *exec) rawSet(t *state.Table, k, v lua.LValue) {
 	x.writable(t)
+	x.chargeWrite(t)
+	if s, ok := k.(lua.LString); ok && x.prog.names[string(s)] && v != lua.LNil {
+		x.checkField(t, string(s))
+	}
+	x.moving(t, k, v)
+	x.written(t.Set(k, v))
+}
+
+// chargeWrite charges for an assignment, before it is made.
+func (x *exec) chargeWrite(t *state.Table) {
 	if t.InState() {
 		x.must(x.Steps(writeSteps))
 	} else {
 		x.must(x.Steps(lookupSteps))
 	}
-	if s, ok := k.(lua.LString); ok && x.prog.names[string(s)] && v != lua.LNil {
-		x.checkField(t, string(s))
-	}
-	x.moving(t, k, v)
-	if err := t.Set(k, v); err != nil {
-		x.raise(err)
-	}
-	if err := x.settle(); err != nil {
-		x.raise(err)
-	}
+}
+
+// written raises the error of an assignment, or charges for what it has added.
+func (x *exec) written(err error) {
+	x.must(err)
+	x.must(x.settle())
 }
 
 // writable refuses tables that the running code may only read.
@@ -237,7 +243,7 @@ func (x *exec) checkField(t *state.Table, name string) {
 	}
 	if d := x.prog.class(o); d != nil && d.methods[name] != nil {
 		hint := ""
-		if _, key := luacode.Operand(x.L, 2); key != "" { // self[key], not self.name
+		if _, key := x.operand(2); key != "" { // self[key], not self.name
 			hint = ownTableHint
 		}
 		throwf(x.L, "%s.%s can't be assigned: %s has a method of that name%s", o.name, name, o.name, hint)
@@ -286,7 +292,7 @@ func callValue(L *lua.LState) int {
 	v := L.Get(1)
 	h := x.metamethod(v, "__call")
 	if h == lua.LNil {
-		_, what := luacode.Operand(L, luacode.Called)
+		_, what := x.operand(luacode.Called)
 		if v == lua.LNil && isRequire(what) && !x.limits.has(quirkNoModules) {
 			return luastd.Push(L, x.prog.require(L.Get(2)))
 		}
@@ -298,7 +304,7 @@ func callValue(L *lua.LState) int {
 	n := L.GetTop()
 	x.must(x.Steps(n))
 	L.Insert(h, 1)
-	L.Call(n, lua.MultRet)
+	x.call(n, lua.MultRet)
 	x.must(x.Steps(L.GetTop()))
 	return L.GetTop()
 }
@@ -335,11 +341,7 @@ func typeName(v lua.LValue) string {
 	return v.Type().String()
 }
 
-// Comparisons, but those with a number, a short text, nil or a boolean in the
-// script itself, which stay instructions: two equal strings of 16 MiB take a
-// millisecond, and a loop compares them a million times.
-
-// comparing charges for the comparison of a and b.
+// comparing charges for the comparison of a and b: two equal strings of 16 MiB take a millisecond.
 func (x *exec) comparing(a, b lua.LValue) {
 	s, ok := a.(lua.LString)
 	if !ok || len(s) < compareBytes {
@@ -350,35 +352,11 @@ func (x *exec) comparing(a, b lua.LValue) {
 	}
 }
 
-// comparison is an operator that is charged for what it compares.
-func comparison(holds func(L *lua.LState, a, b lua.LValue) bool) *lua.LFunction {
-	return goFunction(func(L *lua.LState) int {
-		a, b := L.Get(1), L.Get(2)
-		if _, ok := a.(lua.LString); ok {
-			execOf(L).comparing(a, b)
-		}
-		return luastd.Push(L, lua.LBool(holds(L, a, b)))
-	})
-}
-
-// notMore is a <= b. gopher-lua has no function for it that scripts' NaNs and
-// metatables agree with.
-func notMore(L *lua.LState, a, b lua.LValue) bool {
-	switch a := a.(type) {
-	case lua.LNumber:
-		if b, ok := b.(lua.LNumber); ok {
-			return a <= b
-		}
-	case lua.LString:
-		if b, ok := b.(lua.LString); ok {
-			return a <= b
-		}
-	}
+// checkComparable raises an error if a and b have different types.
+func checkComparable(L *lua.LState, a, b lua.LValue) {
 	if typeName(a) != typeName(b) {
 		L.RaiseError("attempt to compare %s with %s", typeName(a), typeName(b))
 	}
-	call(L, lessEqualMeta, 1, a, b)
-	return lua.LVAsBool(luastd.Pop(L))
 }
 
 // lessEqualMeta is <= of values that are neither numbers nor strings.

@@ -3,49 +3,27 @@ package luafsm
 import (
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
 // after and emit act for the object whose code calls them. That is read from the stack, so
-// calls cost nothing extra, but a tail call takes its caller off the stack: the compiler
-// announces each one, and exec keeps what it replaces.
+// calls cost nothing extra. A tail call takes its caller off the stack, so the interpreter
+// remembers the calls that it replaces.
 
-// activation is a call of a Lua function.
+// An activation is a call of a Lua function.
 type activation struct {
-	fn    *lua.LFunction
-	self  lua.LValue
-	depth int // of its frame
+	fn   *lua.LFunction
+	self lua.LValue
 }
 
 const (
 	// replacedMax bounds the functions that are remembered for one frame; a loop of tail
 	// calls repeats few.
 	replacedMax = 8
-	// tailCallSteps are the instructions that call tailCall. They are refunded.
-	tailCallSteps = 2
 	// framesPerStep is how many frames are looked at, or compared, for one step.
 	framesPerStep = 16
 )
-
-// tailCall notes the function that is about to give up its frame.
-func tailCall(L *lua.LState) int {
-	x, f := execOf(L), luacode.Caller(L)
-	x.steps += tailCallSteps
-	a, list := activation{f.Function(), f.Self(), f.Depth()}, x.replaced
-	for n := len(list); n > 0 && (list[n-1].depth > a.depth || list[n-1].depth == a.depth && !f.Reused()); n-- {
-		list = slices.Delete(list, n-1, n) // of a frame that has returned
-	}
-	for i := len(list) - 1; i >= 0 && list[i].depth == a.depth; i-- {
-		if list[i].fn.Proto == a.fn.Proto || len(list)-i == replacedMax {
-			list = slices.Delete(list, i, i+1)
-			break
-		}
-	}
-	x.replaced = append(list, a)
-	return 0
-}
 
 // objectOf is the object of which a is a method call, or nil.
 func (x *exec) objectOf(a activation) *object {
@@ -67,7 +45,7 @@ func (x *exec) owner() *object {
 		return x.innermostMethod()
 	}
 	var helpers, methods []activation // innermost first; helpers are inside of all methods
-	replaced, work := x.replaced, 0
+	work := 0
 	note := func(a activation) {
 		if work++; x.objectOf(a) != nil {
 			methods = append(methods, a)
@@ -75,18 +53,7 @@ func (x *exec) owner() *object {
 			helpers = append(helpers, a)
 		}
 	}
-	for f := luacode.Caller(x.L); f.Exists() && (len(methods) == 0 || len(helpers) > 0); f = f.Parent() {
-		if f.Function().IsG {
-			continue
-		}
-		note(activation{fn: f.Function(), self: f.Self()})
-		for n := len(replaced); n > 0 && replaced[n-1].depth >= f.Depth(); n-- {
-			if a := replaced[n-1]; a.depth == f.Depth() && f.Reused() {
-				note(a)
-			}
-			replaced = replaced[:n-1]
-		}
-	}
+	x.walk(note, func() bool { return len(methods) == 0 || len(helpers) > 0 })
 	x.must(x.Steps(levelSteps + (work+len(helpers)*len(methods))/framesPerStep))
 	if len(methods) == 0 {
 		return x.roots.named(x.object)
@@ -113,21 +80,4 @@ func claimant(helpers, methods []activation) activation {
 		return methods[own]
 	}
 	return methods[0]
-}
-
-// innermostMethod is owner under quirkTailCallOwner.
-func (x *exec) innermostMethod() *object {
-	for level := 0; ; level++ {
-		dbg, ok := x.L.GetStack(level)
-		if !ok {
-			return x.roots.named(x.object)
-		}
-		x.must(x.Steps(levelSteps + level)) // gopher-lua finds a level by going through those above it
-		_, self := x.L.GetLocal(dbg, 1)
-		fn, _ := x.L.GetInfo("f", dbg, lua.LNil)
-		f, _ := fn.(*lua.LFunction)
-		if o := x.objectOf(activation{fn: f, self: self}); o != nil {
-			return o
-		}
-	}
 }

@@ -103,7 +103,11 @@ func (p *program) newState() {
 	L.G.MainThread, L.G.CurrentThread = L, L
 	L.Panic = onPanic
 	L.SetContext(p.x)
-	p.x.L = L
+	if p.x.L = L; p.x.limits.has(quirkGopherVM) {
+		p.x.interpreter = &gopherVM{exec: p.x}
+	} else {
+		p.x.interpreter = &vm{exec: p.x, routines: map[*lua.FunctionProto]*routine{}}
+	}
 }
 
 // renew gives p the Lua state of a new program. What calls may have left is in
@@ -140,6 +144,9 @@ func (p *program) load(c *code) (err error) {
 	}
 	if p.broken {
 		p.renew()
+	}
+	if m, ok := p.x.interpreter.(*vm); ok {
+		clear(m.routines) // chunks don't run again, and the rest was decoded before names was complete
 	}
 	p.x.mode = 0
 	if err := p.finish(); err != nil {
@@ -314,13 +321,6 @@ func (z *freezer) value(v lua.LValue) {
 	})
 }
 
-// Parts of gopher-lua's instructions.
-const (
-	opBits      = 26
-	opArgBMask  = 0x1ff
-	opArgBxMask = 0x3ffff
-)
-
 // assigned is the upvalues, by number, that a function or one within it assigns
 // to. The code is gone through once, however many functions are made of it.
 func (z *freezer) assigned(p *lua.FunctionProto) map[int]bool {
@@ -330,18 +330,18 @@ func (z *freezer) assigned(p *lua.FunctionProto) map[int]bool {
 	out := map[int]bool{}
 	z.sets[p] = out
 	for pc := 0; pc < len(p.Code); pc++ {
-		inst := p.Code[pc]
-		switch int(inst >> opBits) {
+		inst := luacode.Instruction(p.Code[pc])
+		switch inst.Op() {
 		case lua.OP_SETUPVAL:
-			out[int(inst&opArgBMask)] = true
+			out[inst.B()] = true
 		case lua.OP_CLOSURE:
-			child := p.FunctionPrototypes[inst&opArgBxMask]
+			child := p.FunctionPrototypes[inst.Bx()]
 			inner := z.assigned(child)
 			for i := range len(child.DbgUpvalues) { // one pseudo instruction each says what is captured
 				pc++
-				inst := p.Code[pc]
-				if int(inst>>opBits) == lua.OP_GETUPVAL && inner[i] {
-					out[int(inst&opArgBMask)] = true
+				inst := luacode.Instruction(p.Code[pc])
+				if inst.Op() == lua.OP_GETUPVAL && inner[i] {
+					out[inst.B()] = true
 				}
 			}
 		}

@@ -53,7 +53,15 @@ type generated struct {
 	restore int // the entry before which a machine is replaced by one made of its dump
 }
 
+// upgradeEntry raises a generated program's machine to its version, with the first state in place.
+const upgradeEntry = 2
+
+// generate returns a program for one of the machine versions, half of them for the current one.
 func generate(seed uint64) generated {
+	return generateAt(seed, min(1+int(seed%(2*MachineVersion-2)), MachineVersion))
+}
+
+func generateAt(seed uint64, machine int) generated {
 	g := newGenerator(seed)
 	version := 1
 	var p generated
@@ -70,6 +78,7 @@ func generate(seed uint64) generated {
 	add(clock, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "o2.lua", Source: g.script("o2", 1, nil)}, {Name: "o1.lua", Source: g.script("o1", 1, []string{"o2"})}}),
 		command.AppendCreate(nil, 0, 0, "i1", "o1"), command.AppendOpen(nil))
 	g.session = uint64(p.entries[len(p.entries)-1].Index)
+	add(clock, command.AppendUpgrade(nil, machine))
 	for len(p.entries) < entriesOfProgram {
 		clock += int64(g.IntN(1500))
 		var cmds [][]byte

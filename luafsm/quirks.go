@@ -50,6 +50,8 @@ const (
 const (
 	// A long string that a call deletes or overwrites counts against call_bytes.
 	quirkDeletesTakeMemory quirk = 3
+	// gopher-lua's interpreter runs the code, which takes more instructions: see gopherVM.
+	quirkGopherVM quirk = 3
 	// The migration steps of one tick all draw the same random numbers.
 	quirkSharedStepSeed quirk = 3
 	// A migration step may use other objects that are being migrated, and a deploy's init and

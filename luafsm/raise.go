@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -28,13 +27,14 @@ func throw(L *lua.LState, v lua.LValue) {
 
 // throwf raises a message with the position of the Lua code that runs.
 func throwf(L *lua.LState, format string, args ...any) {
-	throw(L, lua.LString(where(L, 1)+fmt.Sprintf(format, args...)))
+	throw(L, lua.LString(execOf(L).where()+fmt.Sprintf(format, args...)))
 }
 
 // blame is throwf for an operand of what the Lua code does, which it names.
 func blame(L *lua.LState, operand int, format string, args ...any) {
-	at, what := luacode.Operand(L, operand)
-	throw(L, lua.LString(cmp.Or(at, where(L, 1))+fmt.Sprintf(format, args...)+what))
+	x := execOf(L)
+	at, what := x.operand(operand)
+	throw(L, lua.LString(cmp.Or(at, x.where())+fmt.Sprintf(format, args...)+what))
 }
 
 // raise raises an error of a meter, of lib or of state.
@@ -52,47 +52,6 @@ func (x *exec) raise(err error) {
 	throwf(x.L, "%s", err.Error())
 }
 
-// where is the position "script:line: " of the innermost Lua function at level
-// or above it; empty if there is none.
-func where(L *lua.LState, level int) string {
-	for ; ; level++ {
-		if _, ok := L.GetStack(level); !ok {
-			return ""
-		}
-		if at := luastd.Place(L, level); at != "" {
-			return at
-		}
-	}
-}
-
-// traceback lists the Lua functions under way, innermost first.
-func traceback(L *lua.LState) string {
-	const linesMax = 20
-	var b strings.Builder
-	lines := 0
-	for level := 0; lines < linesMax; level++ {
-		dbg, ok := L.GetStack(level)
-		if !ok {
-			break
-		}
-		if _, err := L.GetInfo("Sln", dbg, lua.LNil); err != nil || dbg.CurrentLine <= 0 {
-			continue
-		}
-		name := "function " + shown(dbg.Name)
-		if dbg.Name == "" || dbg.Name[0] == '(' || dbg.Name[0] == '<' || dbg.Name == "?" || dbg.Name == "main chunk" {
-			name = fmt.Sprintf("function at line %d", dbg.LineDefined)
-			if dbg.LineDefined == 0 {
-				name = "script"
-			}
-		}
-		if lines++; lines > 1 {
-			b.WriteByte('\n')
-		}
-		fmt.Fprintf(&b, "%s:%d: in %s", dbg.Source, dbg.CurrentLine, name)
-	}
-	return b.String()
-}
-
 // onPanic is the Panic function of our Lua states: all errors pass here on
 // their way up, as a value on the stack.
 func onPanic(L *lua.LState) {
@@ -103,7 +62,7 @@ func onPanic(L *lua.LState) {
 	}
 	err := &lua.ApiError{Type: lua.ApiErrorRun, Object: v, StackTrace: " "}
 	if x.depth == 0 || x.fatal != nil && x.trace == "" {
-		x.trace = traceback(L)
+		x.trace = x.traceback()
 	}
 	panic(err)
 }
@@ -120,10 +79,10 @@ func (x *exec) own(v lua.LValue) *lua.LUserData {
 		default:
 			// The message begins with the position that gopher-lua found: where
 			// names the script, which is no part of the text.
-			at := where(x.L, 0)
+			at := x.where()
 			text = strings.TrimPrefix(strings.TrimPrefix(text, strings.TrimSuffix(at, " ")), " ")
 			if operand := luastd.ComparedNil(text); operand > 0 {
-				place, what := luacode.Operand(x.L, operand)
+				place, what := x.operand(operand)
 				at, text = cmp.Or(place, at), text+what
 			}
 			r.value = lua.LString(at + strings.ReplaceAll(text, "userdata", "table"))
@@ -137,9 +96,11 @@ func (x *exec) own(v lua.LValue) *lua.LUserData {
 func (x *exec) pcall(nargs int) *raised {
 	L := x.L
 	L.Insert(guardFunction, L.GetTop()-nargs)
+	outer := x.guard()
 	x.depth++
 	err := luacode.PCall(L, nargs+1, lua.MultRet, nil)
 	x.depth--
+	x.release(outer)
 	if err == nil {
 		return nil
 	}
@@ -188,18 +149,18 @@ var guardFunction = goFunction(func(L *lua.LState) int {
 		execOf(L).body()
 		return 0
 	}
-	L.Call(n-1, lua.MultRet)
+	execOf(L).call(n-1, lua.MultRet)
 	return L.GetTop()
 })
 
 // protect runs body in the Lua state, so that it may call Lua functions.
 func (x *exec) protect(body func()) (r *raised) {
-	outer := x.body
+	outer, before := x.body, x.guard()
 	x.body = body
 	defer func() {
 		x.body = outer
-		x.replaced = slices.Delete(x.replaced, 0, len(x.replaced)) // they refer to the state
-		if v := recover(); v != nil {                              // PCall itself panicked
+		x.release(before)
+		if v := recover(); v != nil { // PCall itself panicked
 			r = x.fault(fmt.Sprint(v))
 		}
 	}()

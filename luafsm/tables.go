@@ -159,10 +159,8 @@ func tableSort(L *lua.LState) int {
 		if before.Type() != lua.LTFunction {
 			wrongType(L, 2, "function")
 		}
-		less = func(a, b lua.LValue) (bool, error) {
-			invoke(L, before, 1, a, b) // MergeSort charges
-			return lua.LVAsBool(luastd.Pop(L)), nil
-		}
+		compare := x.comparator(before)
+		less = func(a, b lua.LValue) (bool, error) { return compare(a, b), nil } // MergeSort charges
 	}
 	x.must(lualib.MergeSort(x, list, less))
 	for i, v := range list {

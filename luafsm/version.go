@@ -294,7 +294,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 			out = refuse(argumentCode(err), "%s", argumentMessage(o, mt, err))
 			return
 		}
-		x.L.Call(n+1, lua.MultRet)
+		x.call(n+1, lua.MultRet)
 		out = command.AppendOKHead(dst, uint64(v.index))
 		if out, err = x.appendValues(out); err != nil {
 			out = refuse(command.CodeScript, "%s:%s: result: %s", o.name, mt.name, x.advise(err.Error()))

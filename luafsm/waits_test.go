@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-func rigAt(t *testing.T, version int) *rig {
+func rigAt(t testing.TB, version int) *rig {
 	r := newRigV1(t)
 	r.cmd(command.AppendUpgrade(nil, version))
 	return r

@@ -260,11 +260,13 @@ func (t *Table) Moves(k, v lua.LValue, most int) int {
 	return n
 }
 
-func (t *Table) assign(k key, i int, v lua.LValue) error {
+func (t *Table) assign(k key, i int, v lua.LValue) error { return t.put(k, i, stored(v)) }
+
+// put assigns a value in its stored form to k, which is index i if that isn't 0.
+func (t *Table) put(k key, i int, v lua.LValue) error {
 	if t.frozen {
 		return ErrFrozen
 	}
-	v = stored(v)
 	s := t.store
 	s.Bytes += longBytes(v) + uint64(len(k.s)&^(longMin-1))
 	if !t.inState {

@@ -58,6 +58,17 @@ func (h host) Must(err error) {
 	}
 }
 
+func (h host) Place(level int) string {
+	dbg, ok := h.GetStack(level)
+	if !ok {
+		return ""
+	}
+	if _, err := h.GetInfo("Sl", dbg, lua.LNil); err != nil || dbg.CurrentLine <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d: ", dbg.Source, dbg.CurrentLine)
+}
+
 func (h host) Raise(v lua.LValue)               { h.Error(v, 0) }
 func (h host) Throw(format string, args ...any) { h.RaiseError(format, args...) }
 func (h host) Blame(operand int, format string, args ...any) {

@@ -89,6 +89,24 @@ const (
 	constantBit             = 1 << 8
 )
 
+// An Instruction is an element of lua.FunctionProto.Code.
+type Instruction uint32
+
+// Op returns the operation, such as lua.OP_MOVE.
+func (i Instruction) Op() int { return int(i >> opShift) }
+
+// A, B, C and Bx return the operands.
+func (i Instruction) A() int  { return int(i >> aShift & 0xff) }
+func (i Instruction) B() int  { return int(i & (1<<cShift - 1)) }
+func (i Instruction) C() int  { return i.Bx() >> cShift }
+func (i Instruction) Bx() int { return int(i & bxMask) }
+
+// Jump returns the distance from the next instruction to the target of a jump.
+func (i Instruction) Jump() int { return i.Bx() - jumpZero }
+
+// Constant returns the number of the constant that an operand names, if it is not a register.
+func Constant(operand int) (int, bool) { return operand &^ constantBit, operand&constantBit != 0 }
+
 func (f *function) emit(op, a, b, c, line int) int {
 	p := f.proto
 	p.Code = append(p.Code, uint32(op)<<opShift|uint32(a)<<aShift|uint32(c)<<cShift|uint32(b))

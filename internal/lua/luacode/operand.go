@@ -33,7 +33,7 @@ func Operand(L *lua.LState, n int) (place, what string) {
 		}
 		v, err := L.GetInfo("f", dbg, lua.LNil)
 		if f, ok := v.(*lua.LFunction); err == nil && ok && !f.IsG {
-			return operandOf(f.Proto, pcOf(dbg)-1, n)
+			return OperandAt(f.Proto, pcOf(dbg)-1, n)
 		}
 		if n == Called && level > 0 { // called by a function of Go
 			break
@@ -64,7 +64,8 @@ func Operated(L *lua.LState) lua.LValue {
 	return lua.LNil
 }
 
-func operandOf(p *lua.FunctionProto, pc, n int) (place, what string) {
+// OperandAt is Operand for the instruction at pc.
+func OperandAt(p *lua.FunctionProto, pc, n int) (place, what string) {
 	o := findOperand(p, pc, n)
 	if o.at.Column > 0 {
 		place = fmt.Sprintf("%s:%d:%d: ", p.SourceName, o.at.Line, o.at.Column)

@@ -1,25 +1,10 @@
 package luastd
 
 import (
-	"fmt"
-
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
-
-// Place is where the function at a level of the stack is, as "script:line: "; empty
-// when it isn't Lua.
-func Place(l *lua.LState, level int) string {
-	dbg, ok := l.GetStack(level)
-	if !ok {
-		return ""
-	}
-	if _, err := l.GetInfo("Sl", dbg, lua.LNil); err != nil || dbg.CurrentLine <= 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s:%d: ", dbg.Source, dbg.CurrentLine)
-}
 
 // levelsMax bounds the level that error is given, as looking for it takes time.
 const levelsMax = 1000
@@ -28,7 +13,7 @@ const levelsMax = 1000
 func raise(h Host, l *lua.LState) int {
 	v, level := l.Get(1), OptInt(h, l, 2, 1)
 	if s, ok := v.(lua.LString); ok && level > 0 && level <= levelsMax {
-		at := Place(l, int(level))
+		at := h.Place(int(level))
 		h.Must(h.Bytes(len(at) + len(s)))
 		v = lua.LString(at) + s
 	}

@@ -16,6 +16,10 @@ import (
 // Host is the side on which a function runs.
 type Host interface {
 	lualib.Meter
+	// Call is lua.LState.Call.
+	Call(nargs, nresults int)
+	// Place returns "script:line: " for a level of the stack, or "" if it is not a Lua function.
+	Place(level int) string
 	// Memory charges for what isn't a string.
 	Memory(bytes int) error
 	// Must raises an error of lualib or of the budget; nil is none.
@@ -96,7 +100,7 @@ func call(h Host, l *lua.LState, f lua.LValue, args ...lua.LValue) {
 	for _, a := range args {
 		l.Push(a)
 	}
-	l.Call(len(args), 1)
+	h.Call(len(args), 1)
 }
 
 // Push pushes the results of a function and returns how many they are.

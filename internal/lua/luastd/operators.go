@@ -24,8 +24,7 @@ func concat(h Host, l *lua.LState) int {
 			return concatValues(h, l, n)
 		}
 	}
-	h.Must(h.Steps(TextSteps / 2 * numbers)) // no call, and no text of its own
-	h.Must(h.Bytes(total))
+	h.Must(ChargeConcat(h, total, numbers))
 	buf := slices.Grow(make([]byte, 0, 128), total) // on the stack if it is short
 	for i := 1; i <= n; i++ {
 		switch v := l.Get(i).(type) {
@@ -36,6 +35,15 @@ func concat(h Host, l *lua.LState) int {
 		}
 	}
 	return Push(l, lua.LString(buf))
+}
+
+// ChargeConcat charges for joining strings and numbers into at most size bytes. A number costs
+// less than in tostring, because it gets no string of its own.
+func ChargeConcat(m lualib.Meter, size, numbers int) error {
+	if err := m.Steps(TextSteps / 2 * numbers); err != nil {
+		return err
+	}
+	return m.Bytes(size)
 }
 
 // concatValues is concat of values that may have __concat.

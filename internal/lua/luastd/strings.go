@@ -141,7 +141,7 @@ func stringGsub(h Host, l *lua.LState) int {
 	case *lua.LFunction:
 		with = func(m lualib.Match) (string, bool, error) {
 			l.Push(repl)
-			l.Call(pushCaptures(h, l, s, m.Values()), 1)
+			h.Call(pushCaptures(h, l, s, m.Values()), 1)
 			return replacement(h, Pop(l))
 		}
 	default:

@@ -1,0 +1,209 @@
+package luafsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// gopherVM is the interpreter of machine versions 1 and 2: gopher-lua's own. Their entries must
+// replay exactly, so nothing here may change a result or a charge.
+//
+// gopher-lua charges nothing itself. It polls exec.Done once per instruction, and whatever an
+// instruction could do without bound is compiled as a call of a function: see gopherDialect.
+type gopherVM struct {
+	*exec
+	replaced []framedActivation // by tail calls, outermost first
+}
+
+type framedActivation struct {
+	activation
+	depth int // of its frame
+}
+
+// gopherDialect adds to d the functions that gopherVM needs.
+func gopherDialect(d *luacode.Dialect, lim *limits) {
+	d.Closure, d.Operators = goFunction(chargeClosure), gopherOperators
+	if !lim.has(quirkTailCallOwner) {
+		d.Tail = goFunction(tailCall)
+	}
+}
+
+// gopherOperators replace instructions that are unbounded or depend on the CPU. A comparison
+// with a number, a short string, nil or a boolean in the script itself stays an instruction.
+var gopherOperators map[string]lua.LValue
+
+func init() {
+	gopherOperators = map[string]lua.LValue{
+		"^": goFunction(basics["^"]), "%": goFunction(basics["%"]),
+		"==": comparison((*lua.LState).Equal),
+		"<":  comparison((*lua.LState).LessThan),
+		">":  comparison(func(L *lua.LState, a, b lua.LValue) bool { return L.LessThan(b, a) }),
+		"<=": comparison(notMore),
+		">=": comparison(func(L *lua.LState, a, b lua.LValue) bool { return notMore(L, b, a) }),
+	}
+}
+
+// comparison returns an operator that is charged for the strings it compares.
+func comparison(holds func(L *lua.LState, a, b lua.LValue) bool) *lua.LFunction {
+	return goFunction(func(L *lua.LState) int {
+		a, b := L.Get(1), L.Get(2)
+		execOf(L).comparing(a, b)
+		return luastd.Push(L, lua.LBool(holds(L, a, b)))
+	})
+}
+
+// notMore is a <= b. gopher-lua exports no function that gets NaNs and metatables right.
+func notMore(L *lua.LState, a, b lua.LValue) bool {
+	switch a := a.(type) {
+	case lua.LNumber:
+		if b, ok := b.(lua.LNumber); ok {
+			return a <= b
+		}
+	case lua.LString:
+		if b, ok := b.(lua.LString); ok {
+			return a <= b
+		}
+	}
+	checkComparable(L, a, b)
+	call(L, lessEqualMeta, 1, a, b)
+	return lua.LVAsBool(luastd.Pop(L))
+}
+
+// chargeClosure charges for a function that was just made. gopher-lua searches a list of the
+// open upvalues for each of its variables.
+func chargeClosure(L *lua.LState) int {
+	const openPerStep = 64
+	n, open := len(L.Get(1).(*lua.LFunction).Upvalues), luacode.Shared(L, openUpvaluesMax+1)
+	execOf(L).chargeClosure(n, open, n*open/openPerStep)
+	return 0
+}
+
+// tailCall notes the function that is about to give up its frame.
+func tailCall(L *lua.LState) int {
+	const instructions = 2 // that call tailCall; they are refunded
+	g, f := execOf(L).interpreter.(*gopherVM), luacode.Caller(L)
+	g.steps += instructions
+	a, list := framedActivation{activation{f.Function(), f.Self()}, f.Depth()}, g.replaced
+	for n := len(list); n > 0 && (list[n-1].depth > a.depth || list[n-1].depth == a.depth && !f.Reused()); n-- {
+		list = slices.Delete(list, n-1, n) // of a frame that has returned
+	}
+	for i := len(list) - 1; i >= 0 && list[i].depth == a.depth; i-- {
+		if list[i].fn.Proto == a.fn.Proto || len(list)-i == replacedMax {
+			list = slices.Delete(list, i, i+1)
+			break
+		}
+	}
+	g.replaced = append(list, a)
+	return 0
+}
+
+func (g *gopherVM) call(nargs, nresults int) { g.L.Call(nargs, nresults) }
+
+func (g *gopherVM) comparator(f lua.LValue) func(a, b lua.LValue) bool {
+	return func(a, b lua.LValue) bool {
+		invoke(g.L, f, 1, a, b)
+		return lua.LVAsBool(luastd.Pop(g.L))
+	}
+}
+
+func (g *gopherVM) guard() checkpoint { return checkpoint{} }
+
+func (g *gopherVM) release(checkpoint) {
+	if _, inCall := g.L.GetStack(0); !inCall {
+		g.forgetCalls()
+	}
+}
+
+func (g *gopherVM) forgetCalls() { g.replaced = slices.Delete(g.replaced, 0, len(g.replaced)) }
+
+func (g *gopherVM) position(level int) (script string, line int) {
+	dbg, ok := g.L.GetStack(level)
+	if ok {
+		g.L.GetInfo("Sl", dbg, lua.LNil)
+	}
+	return dbg.Source, dbg.CurrentLine
+}
+
+func (g *gopherVM) where() string {
+	for level := 0; ; level++ {
+		if _, ok := g.L.GetStack(level); !ok {
+			return ""
+		}
+		if at := placeAt(g.position(level)); at != "" {
+			return at
+		}
+	}
+}
+
+func (g *gopherVM) operand(n int) (place, what string) { return luacode.Operand(g.L, n) }
+
+func (g *gopherVM) calledAs() string {
+	// gopher-lua searches all calls of the calling function, of which a script may have 16,000.
+	const callsPerStep = 64
+	if caller, ok := g.L.GetStack(1); ok {
+		if v, err := g.L.GetInfo("f", caller, lua.LNil); err == nil {
+			if f, ok := v.(*lua.LFunction); ok && !f.IsG {
+				g.must(g.Steps(len(f.Proto.DbgCalls) / callsPerStep))
+			}
+		}
+	}
+	dbg, ok := g.L.GetStack(0)
+	if !ok {
+		return ""
+	}
+	if _, err := g.L.GetInfo("n", dbg, lua.LNil); err != nil || dbg.Name == "" || dbg.Name[0] == '(' {
+		return ""
+	}
+	return dbg.Name
+}
+
+func (g *gopherVM) traceback() string {
+	var lines []string
+	for level := 0; len(lines) < tracebackLinesMax; level++ {
+		dbg, ok := g.L.GetStack(level)
+		if !ok {
+			break
+		}
+		if _, err := g.L.GetInfo("Sln", dbg, lua.LNil); err == nil && dbg.CurrentLine > 0 {
+			lines = append(lines, tracebackLine(dbg.Source, dbg.CurrentLine, dbg.LineDefined, dbg.Name))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (g *gopherVM) walk(note func(activation), more func() bool) {
+	replaced := g.replaced
+	for f := luacode.Caller(g.L); f.Exists() && more(); f = f.Parent() {
+		if f.Function().IsG {
+			continue
+		}
+		note(activation{f.Function(), f.Self()})
+		for n := len(replaced); n > 0 && replaced[n-1].depth >= f.Depth(); n-- {
+			if a := replaced[n-1]; a.depth == f.Depth() && f.Reused() {
+				note(a.activation)
+			}
+			replaced = replaced[:n-1]
+		}
+	}
+}
+
+// innermostMethod is owner under quirkTailCallOwner.
+func (x *exec) innermostMethod() *object {
+	for level := 0; ; level++ {
+		dbg, ok := x.L.GetStack(level)
+		if !ok {
+			return x.roots.named(x.object)
+		}
+		x.must(x.Steps(levelSteps + level)) // gopher-lua finds a level by walking those above it
+		_, self := x.L.GetLocal(dbg, 1)
+		fn, _ := x.L.GetInfo("f", dbg, lua.LNil)
+		f, _ := fn.(*lua.LFunction)
+		if o := x.objectOf(activation{f, self}); o != nil {
+			return o
+		}
+	}
+}

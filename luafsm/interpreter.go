@@ -1,0 +1,62 @@
+package luafsm
+
+import (
+	"fmt"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// An interpreter executes the bytecode of one program and describes the functions in progress.
+// From machine version 3 it is a vm; earlier entries replay on a gopherVM.
+//
+// Either way, library functions take their arguments from the stack of exec.L, and errors
+// travel as its panics.
+type interpreter interface {
+	// call is lua.LState.Call.
+	call(nargs, nresults int)
+	// comparator returns a function that calls f for table.sort. It may empty exec.L's stack.
+	comparator(f lua.LValue) func(a, b lua.LValue) bool
+	// guard starts a protected call, and release ends it, whether or not it has failed.
+	guard() checkpoint
+	release(checkpoint)
+	// forgetCalls drops what earlier calls have left, which would retain deleted tables.
+	forgetCalls()
+
+	// position returns the script and line of a level of the stack, numbered as for error().
+	// The line is -1 for a Go function.
+	position(level int) (script string, line int)
+	// where returns "script:line: " for the innermost Lua function, or "" if there is none.
+	where() string
+	// operand is luacode.Operand.
+	operand(n int) (place, what string)
+	// calledAs returns the name by which a script called the running library function, or "".
+	calledAs() string
+	// traceback lists the Lua functions in progress, innermost first.
+	traceback() string
+	// walk passes note the calls of Lua functions in progress, innermost first, including those
+	// that tail calls have replaced. It stops before a frame once more reports false.
+	walk(note func(activation), more func() bool)
+}
+
+// placeAt returns "script:line: " for a level of the stack, or "" if it is not a Lua function.
+func placeAt(script string, line int) string {
+	if line <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d: ", script, line)
+}
+
+// tracebackLinesMax bounds a traceback.
+const tracebackLinesMax = 20
+
+// tracebackLine describes a function that was called by a name, which may be unknown.
+func tracebackLine(script string, line, defined int, name string) string {
+	switch {
+	case name != "" && !strings.ContainsAny(name[:1], "(<") && name != "?" && name != "main chunk":
+		return fmt.Sprintf("%s:%d: in function %s", script, line, shown(name))
+	case defined == 0:
+		return fmt.Sprintf("%s:%d: in script", script, line)
+	}
+	return fmt.Sprintf("%s:%d: in function at line %d", script, line, defined)
+}

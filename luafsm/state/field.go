@@ -1,0 +1,103 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// This file has the forms of Get, Set and NewTable that an interpreter uses when it knows more
+// about a key. They differ only in speed. The values that they take must not be numbers, unless
+// Number made them.
+
+// Number returns f as tables hold it.
+func Number(f float64) lua.LValue { return number(f) }
+
+// A Field is a string key that remembers where a record had it last. It is not safe for
+// concurrent use.
+type Field struct {
+	layout *layout // never a private one, whose keys are data that it would keep alive
+	slot   int
+	key    key
+}
+
+// NewField returns the Field for a key.
+func NewField(name string) Field { return Field{key: stringKey(name)} }
+
+// Field returns the value of a field. If it returns nil, the caller must use Get.
+func (t *Table) Field(v *Version, f *Field) lua.LValue {
+	if t.is(forked) {
+		return nil
+	}
+	c := t.at(v)
+	switch {
+	case c.layout == f.layout:
+		return c.vals[f.slot]
+	case c.wide:
+		return c.tree.get(f.key)
+	}
+	slot := c.find(f.key)
+	if slot < 0 {
+		return nil
+	}
+	if !c.private {
+		f.layout, f.slot = c.layout, slot
+	}
+	return c.vals[slot]
+}
+
+// Item returns the value at an index. If it returns nil, the caller must use Get.
+func (t *Table) Item(v *Version, index float64) lua.LValue {
+	if i := floatIndex(index); i > 0 && !t.is(forked) {
+		return t.at(v).index(i)
+	}
+	return nil
+}
+
+// SetField is Set of a field.
+func (t *Table) SetField(f *Field, v lua.LValue) error { return t.put(f.key, 0, present(v)) }
+
+// SetItem is Set of a number that is not NaN.
+func (t *Table) SetItem(k float64, v lua.LValue) error {
+	return t.put(numberKey(k), floatIndex(k), present(v))
+}
+
+func present(v lua.LValue) lua.LValue {
+	if _, absent := v.(*lua.LNilType); absent {
+		return nil
+	}
+	return v
+}
+
+// A Template is the shape of the records that have certain keys.
+type Template struct {
+	Keys   []string
+	Slots  []int // for each key, the position of its value
+	layout *layout
+}
+
+// Template returns that of t, if t is a record with exactly these distinct keys; otherwise nil.
+func (t *Table) Template(keys []lua.LValue) *Template {
+	c := t.at(nil)
+	if c.wide || c.private || len(c.keys) != len(keys) || len(c.vals) != len(keys) {
+		return nil
+	}
+	p := &Template{layout: c.layout}
+	for _, k := range keys {
+		s, ok := k.(lua.LString)
+		if !ok || len(s) >= longMin {
+			return nil
+		}
+		p.Keys, p.Slots = append(p.Keys, string(s)), append(p.Slots, c.find(stringKey(string(s))))
+	}
+	return p
+}
+
+// NewRecord is NewTable and a Set for each key of a template. It takes ownership of values,
+// which are in the order of the template's slots and are not nil.
+func (s *Store) NewRecord(p *Template, values []lua.LValue) *Table {
+	t := s.NewTable(0, 0)
+	c := t.mut()
+	c.layout, c.vals = p.layout, values
+	s.Slots += uint64(len(values))
+	for _, v := range values {
+		s.Bytes += longBytes(v)
+	}
+	return t
+}

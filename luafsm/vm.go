@@ -1,0 +1,299 @@
+package luafsm
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// vm is the interpreter from machine version 3 on. It runs the bytecode of luacode on a stack
+// of unboxed numbers, and knows the tables of package state.
+//
+// This file has the stack and calls. vmcode.go decodes functions, vmloop.go executes them,
+// vmops.go has the general form of the instructions, and vmframes.go describes the stack.
+//
+// A vm belongs to one goroutine, and so do its caches. No result or charge may depend on them:
+// each fast path charges what the general form would, and leaves errors to it.
+type vm struct {
+	*exec
+	routines map[*lua.FunctionProto]*routine
+	boxes    luacode.Boxes
+
+	stack []value // grows; at least window longer than used
+	used  int     // the part of stack that may have been written
+	top   int     // where a call from Go may build its frame
+
+	frames   [callDepthMax]frame
+	calls    int          // frames in use
+	replaced []activation // by tail calls, outermost first
+
+	open      []*openVariable // in the order of their registers
+	openFloor int             // how many were open when the innermost protected call began
+}
+
+// A value is a Lua value in a register.
+type value struct {
+	ref lua.LValue // nil: the number n
+	n   float64
+}
+
+func (v *value) set(to lua.LValue) {
+	if n, ok := to.(lua.LNumber); ok {
+		v.setNumber(float64(n))
+	} else {
+		v.ref = to
+	}
+}
+
+func (v *value) setNumber(n float64) {
+	if v.n = n; v.ref != nil { // avoids a write barrier
+		v.ref = nil
+	}
+}
+
+// box returns v as gopher-lua represents it.
+func (m *vm) box(v *value) lua.LValue {
+	if v.ref != nil {
+		return v.ref
+	}
+	return m.boxes.Number(v.n)
+}
+
+// stored returns v as a table holds it, which has no -0.
+func (v *value) stored() lua.LValue {
+	if v.ref != nil {
+		return v.ref
+	}
+	return state.Number(v.n)
+}
+
+func (v *value) isNil() bool {
+	_, is := v.ref.(*lua.LNilType)
+	return is
+}
+
+func (v *value) isTrue() bool {
+	b, isBool := v.ref.(lua.LBool)
+	return bool(b) || !isBool && !v.isNil()
+}
+
+// window is the number of registers that an instruction can address.
+const window = 256
+
+// A frame is a function in progress. Go functions have one too, because the levels of error()
+// count them.
+type frame struct {
+	fn       *lua.LFunction
+	pc       int // of the next instruction
+	base     int // of its registers
+	tails    int // tail calls that have reused the frame
+	replaced int // where its part of vm.replaced begins
+}
+
+// goFrame stands for Go code that calls Lua without being a function itself, such as an operator.
+var goFrame = &lua.LFunction{IsG: true}
+
+func (m *vm) push(fn *lua.LFunction) *frame {
+	if m.calls == len(m.frames) {
+		m.raise(errStack)
+	}
+	f := &m.frames[m.calls]
+	m.calls++
+	f.fn, f.tails, f.replaced = fn, 0, len(m.replaced)
+	return f
+}
+
+// reserve makes room for the values below end. The stack may move.
+func (m *vm) reserve(end int) {
+	if end > m.used {
+		m.grow(end)
+	}
+}
+
+func (m *vm) grow(end int) {
+	if end > registersMax {
+		m.raise(errStack)
+	}
+	if m.used = end; len(m.stack) < end+window {
+		m.stack = append(m.stack, make([]value, min(2*end, registersMax)+window-len(m.stack))...)
+	}
+}
+
+// A checkpoint is the state of a vm to which a protected call returns.
+type checkpoint struct{ calls, top, replaced, openFloor int }
+
+func (m *vm) guard() checkpoint {
+	c := checkpoint{m.calls, m.top, len(m.replaced), m.openFloor}
+	m.push(goFrame)
+	m.openFloor = len(m.open)
+	return c
+}
+
+func (m *vm) release(c checkpoint) {
+	m.closeVariables(c.top)
+	m.forgetReplaced(c.replaced)
+	if m.calls, m.top, m.openFloor = c.calls, c.top, c.openFloor; m.calls == 0 {
+		m.forgetCalls()
+	}
+}
+
+func (m *vm) forgetCalls() {
+	clear(m.stack[:m.used])
+	m.used = 0
+	for i := m.calls; i < len(m.frames) && m.frames[i].fn != nil; i++ {
+		m.frames[i].fn = nil
+	}
+}
+
+func (m *vm) forgetReplaced(from int) { m.replaced = slices.Delete(m.replaced, from, len(m.replaced)) }
+
+// call implements interpreter. Library functions expect only their own arguments on the stack of
+// L, so if the caller has other values there, the call gets a new frame of L.
+func (m *vm) call(nargs, nresults int) {
+	L := m.L
+	if L.GetTop() > nargs+1 {
+		L.Insert(inNewFrame, L.GetTop()-nargs)
+		L.Call(nargs+1, nresults)
+		return
+	}
+	at, calls := m.top, m.calls
+	if !m.frames[calls-1].fn.IsG {
+		m.push(goFrame)
+	}
+	m.reserve(at + 1 + nargs)
+	m.takeValues(at, nargs+1)
+	n := m.invoke(at, nargs)
+	for i := range n {
+		L.Push(m.box(&m.stack[at+i]))
+	}
+	if nresults != lua.MultRet {
+		L.SetTop(nresults)
+	}
+	m.top, m.calls = at, calls
+}
+
+var inNewFrame = goFunction(func(L *lua.LState) int {
+	execOf(L).call(L.GetTop()-1, lua.MultRet)
+	return L.GetTop()
+})
+
+// takeValues moves the last n values of L's stack to at, and empties that stack.
+func (m *vm) takeValues(at, n int) {
+	for i := range n {
+		m.stack[at+i].set(m.L.Get(i - n))
+	}
+	m.L.SetTop(0)
+}
+
+func (m *vm) comparator(f lua.LValue) func(a, b lua.LValue) bool {
+	m.L.SetTop(0)
+	at, fn := m.top, f.(*lua.LFunction)
+	m.reserve(at + 3)
+	var code *routine
+	if !fn.IsG {
+		code = m.routine(fn.Proto)
+	}
+	return func(a, b lua.LValue) bool {
+		s := m.stack[at : at+3]
+		s[0].ref = f
+		s[1].set(a)
+		s[2].set(b)
+		if code == nil {
+			return m.callGo(fn, at, 2) > 0 && m.stack[at].isTrue()
+		}
+		return m.execute(fn, code, at, 2) > 0 && m.stack[at].isTrue()
+	}
+}
+
+// invoke calls the value at a position with the arguments after it. The results replace them,
+// and it returns how many there are.
+func (m *vm) invoke(at, nargs int) int {
+	fn, ok := m.stack[at].ref.(*lua.LFunction)
+	switch {
+	case !ok:
+		m.reserve(at + nargs + 2)
+		copy(m.stack[at+1:], m.stack[at:at+1+nargs])
+		return m.callGo(callNonFunction, at, nargs+1)
+	case fn.IsG:
+		return m.callGo(fn, at, nargs)
+	}
+	return m.execute(fn, m.routine(fn.Proto), at, nargs)
+}
+
+var callNonFunction = goFunction(callValue)
+
+// callGo is invoke for a Go function.
+func (m *vm) callGo(fn *lua.LFunction, at, nargs int) int {
+	m.push(fn)
+	for i := range nargs {
+		m.L.Push(m.box(&m.stack[at+1+i]))
+	}
+	m.top = at
+	n := fn.GFunction(m.L)
+	m.reserve(at + n)
+	m.takeValues(at, n)
+	m.calls--
+	return n
+}
+
+// enter turns the arguments after at into the registers of a function, and returns their base.
+// The arguments for ... stay where they are, below it.
+func (m *vm) enter(code *routine, at, nargs int) (base int) {
+	base = at + 1
+	if code.variadic {
+		base += nargs
+	}
+	m.reserve(base + code.registers)
+	if code.variadic {
+		copy(m.stack[base:], m.stack[at+1:at+1+min(nargs, code.params)])
+	}
+	for i := nargs; i < code.params; i++ {
+		m.stack[base+i].ref = lua.LNil
+	}
+	return base
+}
+
+// replace notes that a tail call takes over a frame, because owner needs the call that it ends.
+func (m *vm) replace(f *frame) {
+	f.tails++
+	own := m.replaced[f.replaced:]
+	i := slices.IndexFunc(own, func(a activation) bool { return a.fn.Proto == f.fn.Proto })
+	if i >= 0 || len(own) == replacedMax {
+		i = f.replaced + max(i, 0)
+		m.replaced = slices.Delete(m.replaced, i, i+1)
+	}
+	m.replaced = append(m.replaced, m.activation(f))
+}
+
+// An openVariable is a local variable that closures share with the function that declares it.
+// While that is running, the value of the upvalue is the openVariable itself, which points to
+// the register.
+type openVariable struct {
+	upvalue lua.Upvalue
+	at      int
+}
+
+func (*openVariable) String() string       { return "variable" }
+func (*openVariable) Type() lua.LValueType { return lua.LTUserData }
+
+// share returns the upvalue for a register.
+func (m *vm) share(at int) *lua.Upvalue {
+	i, found := slices.BinarySearchFunc(m.open, at, func(v *openVariable, at int) int { return v.at - at })
+	if !found {
+		v := &openVariable{at: at}
+		v.upvalue.SetValue(v)
+		m.open = slices.Insert(m.open, i, v)
+	}
+	return &m.open[i].upvalue
+}
+
+// closeVariables gives closures their own copy of the registers from a position on.
+func (m *vm) closeVariables(from int) {
+	for n := len(m.open); n > 0 && m.open[n-1].at >= from; n-- {
+		v := m.open[n-1]
+		v.upvalue.SetValue(m.box(&m.stack[v.at]))
+		m.open[n-1], m.open = nil, m.open[:n-1]
+	}
+}

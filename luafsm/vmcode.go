@@ -1,0 +1,138 @@
+package luafsm
+
+import (
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A routine is a function's bytecode, decoded for one vm on its first call. Its instructions
+// keep their positions, so the compiler's lines and operand names apply.
+type routine struct {
+	proto     *lua.FunctionProto
+	code      []instruction
+	params    int
+	registers int
+	variadic  bool
+}
+
+type instruction struct {
+	op      uint8
+	a, b, c uint8
+	jump    int32  // relative to the next instruction; of opClosure, the function's number
+	kb, kc  *value // constants that replace the registers b and c
+	site    *site
+}
+
+// operands returns the values of b and c.
+func (in *instruction) operands(r *[window]value) (b, c *value) {
+	if b = in.kb; b == nil {
+		b = &r[in.b]
+	}
+	if c = in.kc; c == nil {
+		c = &r[in.c]
+	}
+	return b, c
+}
+
+// A site is what one instruction knows in advance or remembers. It never refers to a table or a
+// closure, which would keep garbage alive.
+type site struct {
+	field state.Field // opGetField and opSetField
+
+	// opGetField: the string method of that name. Calls: the constant that is probably called.
+	fn        *lua.LFunction
+	intrinsic intrinsic // of fn
+	callee    *routine  // the Lua function that was called last
+
+	record *state.Template // of a table constructor
+	tried  bool            // to make record
+}
+
+// The operations are those of gopher-lua that luacode emits, and two more.
+const (
+	opMove, opMoveN, opLoadK      = uint8(lua.OP_MOVE), uint8(lua.OP_MOVEN), uint8(lua.OP_LOADK)
+	opLoadBool, opLoadNil         = uint8(lua.OP_LOADBOOL), uint8(lua.OP_LOADNIL)
+	opGetUpvalue, opSetUpvalue    = uint8(lua.OP_GETUPVAL), uint8(lua.OP_SETUPVAL)
+	opGetGlobal, opSetGlobal      = uint8(lua.OP_GETGLOBAL), uint8(lua.OP_SETGLOBAL)
+	opGetTable, opSetTable        = uint8(lua.OP_GETTABLE), uint8(lua.OP_SETTABLE)
+	opAdd, opSub, opMul           = uint8(lua.OP_ADD), uint8(lua.OP_SUB), uint8(lua.OP_MUL)
+	opDiv, opMod, opPow           = uint8(lua.OP_DIV), uint8(lua.OP_MOD), uint8(lua.OP_POW)
+	opNegate, opNot, opLen        = uint8(lua.OP_UNM), uint8(lua.OP_NOT), uint8(lua.OP_LEN)
+	opEqual, opLess, opLessEqual  = uint8(lua.OP_EQ), uint8(lua.OP_LT), uint8(lua.OP_LE)
+	opJump, opTest, opTestSet     = uint8(lua.OP_JMP), uint8(lua.OP_TEST), uint8(lua.OP_TESTSET)
+	opForPrep, opForLoop, opForIn = uint8(lua.OP_FORPREP), uint8(lua.OP_FORLOOP), uint8(lua.OP_TFORLOOP)
+	opCall, opTailCall, opReturn  = uint8(lua.OP_CALL), uint8(lua.OP_TAILCALL), uint8(lua.OP_RETURN)
+	opClosure, opClose            = uint8(lua.OP_CLOSURE), uint8(lua.OP_CLOSE)
+	opVarArg, opNop               = uint8(lua.OP_VARARG), uint8(lua.OP_NOP)
+
+	// opGetTable and opSetTable with a short constant string as the key.
+	opGetField, opSetField = opNop + 1, opNop + 2
+)
+
+func (m *vm) routine(p *lua.FunctionProto) *routine {
+	r := m.routines[p]
+	if r == nil {
+		r = m.decode(p)
+		m.routines[p] = r
+	}
+	return r
+}
+
+func (m *vm) decode(p *lua.FunctionProto) *routine {
+	constants := make([]value, len(p.Constants))
+	for i, c := range p.Constants {
+		constants[i].set(c)
+	}
+	var loaded [window]*lua.LFunction // the function constant that each register got last
+	code := make([]instruction, len(p.Code))
+	for pc, word := range p.Code {
+		w, in := luacode.Instruction(word), &code[pc]
+		*in = instruction{op: uint8(w.Op()), a: uint8(w.A()), b: uint8(w.B()), c: uint8(w.C())}
+		switch in.op {
+		case opLoadK:
+			in.kb = &constants[w.Bx()]
+			loaded[in.a], _ = in.kb.ref.(*lua.LFunction)
+		case opGetGlobal, opSetGlobal:
+			in.kb = &constants[w.Bx()]
+		case opClosure:
+			in.jump = int32(w.Bx())
+		case opJump, opForPrep, opForLoop:
+			in.jump = int32(w.Jump())
+		case opCall, opTailCall:
+			in.site = &site{}
+			if fast := intrinsics[loaded[in.a]]; fast != nil {
+				in.site.fn, in.site.intrinsic = loaded[in.a], fast
+			}
+		default:
+			if i, ok := luacode.Constant(w.B()); ok {
+				in.kb = &constants[i]
+			}
+			if i, ok := luacode.Constant(w.C()); ok {
+				in.kc = &constants[i]
+			}
+		}
+		switch in.op {
+		case opEqual, opLess, opLessEqual, opTest, opTestSet, opForIn: // they perform the jump that follows
+			in.jump = int32(1 + luacode.Instruction(p.Code[pc+1]).Jump())
+		case opGetTable:
+			if name, ok := fieldName(in.kc); ok {
+				in.op, in.site = opGetField, &site{field: state.NewField(name), fn: stringMethods[name]}
+			}
+		case opSetTable:
+			if name, ok := fieldName(in.kb); ok && !m.prog.names[name] { // it might hide a method
+				in.op, in.site = opSetField, &site{field: state.NewField(name)}
+			}
+		}
+	}
+	return &routine{p, code, int(p.NumParameters), int(p.NumUsedRegisters), p.IsVarArg != 0}
+}
+
+// fieldName returns a constant key if it is a string too short to be charged for.
+func fieldName(k *value) (string, bool) {
+	if k == nil {
+		return "", false
+	}
+	s, ok := k.ref.(lua.LString)
+	return string(s), ok && len(s) < compareBytes
+}

@@ -1,0 +1,107 @@
+package luafsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	lua "github.com/yuin/gopher-lua"
+)
+
+func (f *frame) position() (script string, line int) {
+	if f.fn.IsG {
+		return "", -1
+	}
+	return f.fn.Proto.SourceName, f.fn.Proto.DbgSourcePositions[f.pc-1]
+}
+
+// callName returns the name of what the frame is calling, or "" if it has none.
+func (f *frame) callName() string {
+	if f.fn.IsG {
+		return ""
+	}
+	calls := f.fn.Proto.DbgCalls
+	if i, ok := slices.BinarySearchFunc(calls, f.pc-1, func(c lua.DbgCall, pc int) int { return c.Pc - pc }); ok {
+		return calls[i].Name
+	}
+	return ""
+}
+
+// innermost returns the frame of the innermost Lua function, or nil.
+func (m *vm) innermost() *frame {
+	for i := m.calls - 1; i >= 0; i-- {
+		if !m.frames[i].fn.IsG {
+			return &m.frames[i]
+		}
+	}
+	return nil
+}
+
+// position counts the functions that tail calls have replaced as levels without a position.
+func (m *vm) position(level int) (script string, line int) {
+	i := m.calls - 1
+	for ; level > 0 && i >= 0; i-- {
+		level -= 1 + m.frames[i].tails
+	}
+	if level != 0 || i < 0 {
+		return "", -1
+	}
+	return m.frames[i].position()
+}
+
+func (m *vm) where() string {
+	if f := m.innermost(); f != nil {
+		return placeAt(f.position())
+	}
+	return ""
+}
+
+func (m *vm) operand(n int) (place, what string) {
+	f := m.innermost()
+	if f == nil || n == luacode.Called && f != &m.frames[m.calls-2] { // Go code made the call
+		return "", ""
+	}
+	return luacode.OperandAt(f.fn.Proto, f.pc-1, n)
+}
+
+func (m *vm) calledAs() string {
+	if m.calls < 2 {
+		return ""
+	}
+	return m.frames[m.calls-2].callName()
+}
+
+func (m *vm) traceback() string {
+	var lines []string
+	for i := m.calls - 1; i > 0 && len(lines) < tracebackLinesMax; i-- { // the first frame is guard's
+		f, name := &m.frames[i], ""
+		if f.tails == 0 {
+			name = m.frames[i-1].callName()
+		}
+		if script, line := f.position(); line > 0 {
+			lines = append(lines, tracebackLine(script, line, f.fn.Proto.LineDefined, name))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (m *vm) activation(f *frame) activation {
+	if f.fn.Proto.NumParameters == 0 || m.stack[f.base].ref == nil {
+		return activation{f.fn, lua.LNil}
+	}
+	return activation{f.fn, m.stack[f.base].ref}
+}
+
+func (m *vm) walk(note func(activation), more func() bool) {
+	replaced := m.replaced
+	for i := m.calls - 1; i >= 0 && more(); i-- {
+		f := &m.frames[i]
+		if !f.fn.IsG {
+			note(m.activation(f))
+		}
+		for _, a := range slices.Backward(replaced[f.replaced:]) {
+			note(a)
+		}
+		replaced = replaced[:f.replaced]
+	}
+}

@@ -1,0 +1,276 @@
+package luafsm
+
+import (
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// execute is invoke for a Lua function: the dispatch loop. An instruction costs one step.
+//
+// A case handles the common operands and continues. For any others it leaves the switch, and
+// general executes the instruction.
+func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
+	x, base := m.exec, m.enter(rt, at, nargs)
+	f := m.push(fn)
+	f.base = base
+	r, code := (*[window]value)(m.stack[base:]), rt.code
+	end := 0 // of a list of values whose length is not known in advance
+	for pc := 0; ; {
+		in := &code[pc]
+		pc++
+		f.pc = pc
+		if x.steps--; x.steps < 0 && !x.refill(0) {
+			x.raise(errInstructions)
+		}
+		switch in.op {
+		case opMove:
+			r[in.a] = r[in.b]
+			continue
+		case opMoveN:
+			for _, move := range code[pc-1 : pc+int(in.c)] {
+				r[move.a] = r[move.b]
+			}
+			pc += int(in.c)
+			continue
+		case opLoadK:
+			r[in.a] = *in.kb
+			continue
+		case opLoadBool:
+			r[in.a].ref = lua.LBool(in.b != 0)
+			pc += int(in.c)
+			continue
+		case opLoadNil:
+			for i := in.a; i <= in.b; i++ {
+				r[i].ref = lua.LNil
+			}
+			continue
+		case opGetUpvalue:
+			v := fn.Upvalues[in.b].Value()
+			if open, ok := v.(*openVariable); ok {
+				r[in.a] = m.stack[open.at]
+			} else {
+				r[in.a].set(v)
+			}
+			continue
+
+		case opGetField:
+			if t, ok := state.TableOf(r[in.b].ref); ok && x.steps >= lookupSteps {
+				if v := t.Field(x.view, &in.site.field); v != nil {
+					x.steps -= lookupSteps
+					r[in.a].set(v)
+					continue
+				}
+			} else if _, ok := r[in.b].ref.(lua.LString); ok && in.site.fn != nil && x.steps >= lookupSteps {
+				x.steps -= lookupSteps
+				r[in.a].ref = in.site.fn
+				continue
+			}
+		case opGetTable:
+			o, k := in.operands(r)
+			if t, ok := state.TableOf(o.ref); ok && k.ref == nil && x.steps >= lookupSteps {
+				if v := t.Item(x.view, k.n); v != nil {
+					x.steps -= lookupSteps
+					r[in.a].set(v)
+					continue
+				}
+			}
+		case opSetField:
+			if t := m.plainTable(&r[in.a]); t != nil {
+				_, v := in.operands(r)
+				m.chargeWrite(t)
+				m.written(t.SetField(&in.site.field, v.stored()))
+				continue
+			}
+		case opSetTable:
+			if k, v := in.operands(r); k.ref == nil && k.n == k.n {
+				if t := m.plainTable(&r[in.a]); t != nil {
+					m.chargeWrite(t)
+					m.written(t.SetItem(k.n, v.stored()))
+					continue
+				}
+			}
+		case opLen:
+			v, _ := in.operands(r)
+			if s, ok := v.ref.(lua.LString); ok {
+				r[in.a].setNumber(float64(len(s)))
+				continue
+			} else if t, ok := state.TableOf(v.ref); ok {
+				x.must(x.Steps(lookupSteps))
+				r[in.a].setNumber(float64(t.Len(x.view)))
+				continue
+			}
+
+		// Adding 0 turns -0 into 0. The conversions keep it from being fused with the operation.
+		case opAdd:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				r[in.a].setNumber(float64(b.n+c.n) + 0)
+				continue
+			}
+		case opSub:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				r[in.a].setNumber(float64(b.n-c.n) + 0)
+				continue
+			}
+		case opMul:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				r[in.a].setNumber(float64(b.n*c.n) + 0)
+				continue
+			}
+		case opDiv:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				r[in.a].setNumber(float64(b.n/c.n) + 0)
+				continue
+			}
+		case opMod:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				r[in.a].setNumber(lualib.Modulo(b.n, c.n))
+				continue
+			}
+		case opNegate:
+			if b, _ := in.operands(r); b.ref == nil {
+				r[in.a].setNumber(-b.n)
+				continue
+			}
+		case opNot:
+			r[in.a].ref = lua.LBool(!r[in.b].isTrue())
+			continue
+
+		case opNop:
+			continue
+		case opJump:
+			pc += int(in.jump)
+			continue
+		case opEqual:
+			if b, c := in.operands(r); b.ref == nil || c.ref == nil {
+				pc += in.branch((b.ref == nil && c.ref == nil && b.n == c.n) == (in.a != 0))
+				continue
+			} else if c.isNil() {
+				pc += in.branch(b.isNil() == (in.a != 0))
+				continue
+			}
+		case opLess:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				pc += in.branch((b.n < c.n) == (in.a != 0))
+				continue
+			}
+		case opLessEqual:
+			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
+				pc += in.branch((b.n <= c.n) == (in.a != 0))
+				continue
+			}
+		case opTest:
+			pc += in.branch(r[in.a].isTrue() == (in.c != 0))
+			continue
+		case opTestSet:
+			taken := r[in.b].isTrue() == (in.c != 0)
+			if taken {
+				r[in.a] = r[in.b]
+			}
+			pc += in.branch(taken)
+			continue
+		case opForPrep: // the compiler has made numbers of the index, limit and step
+			r[in.a].n -= r[in.a+2].n
+			pc += int(in.jump)
+			continue
+		case opForLoop:
+			limit, step := r[in.a+1].n, r[in.a+2].n
+			i := float64(r[in.a].n+step) + 0
+			if r[in.a].n = i; step > 0 && i <= limit || step <= 0 && i >= limit {
+				r[in.a+3].setNumber(i)
+				pc += int(in.jump)
+			}
+			continue
+		case opForIn:
+			more := m.iterate(base+int(in.a), int(in.c))
+			r = (*[window]value)(m.stack[base:])
+			pc += in.branch(more)
+			continue
+
+		case opVarArg:
+			end = m.loadVarArgs(base+int(in.a), int(in.b)-1, at+1+min(nargs, rt.params), base)
+			r = (*[window]value)(m.stack[base:])
+			continue
+		case opReturn:
+			if in.b == 2 && len(m.open) == 0 && f.tails == 0 {
+				m.stack[at] = r[in.a]
+				m.calls--
+				return 1
+			}
+			if in.b != 0 {
+				end = base + int(in.a) + int(in.b) - 1
+			}
+			return m.leave(f, at, base+int(in.a), end)
+		case opCall, opTailCall:
+			from, n, s := base+int(in.a), int(in.b)-1, in.site
+			if n < 0 {
+				n = end - from - 1
+			}
+			switch callee, _ := r[in.a].ref.(*lua.LFunction); {
+			case callee == nil:
+				n = m.invoke(from, n)
+			case callee == s.fn:
+				n = s.intrinsic(m, s, from, n)
+			case callee.IsG:
+				n = m.callGo(callee, from, n)
+			default:
+				if s.callee == nil || s.callee.proto != callee.Proto {
+					s.callee = m.routine(callee.Proto)
+				}
+				if in.op == opCall {
+					n = m.execute(callee, s.callee, from, n)
+					break
+				}
+				m.replace(f)
+				m.closeVariables(base)
+				copy(m.stack[at+1:], m.stack[from+1:from+1+n])
+				fn, rt, nargs, base = callee, s.callee, n, m.enter(s.callee, at, n)
+				f.fn, f.base, pc = fn, base, 0
+				r, code = (*[window]value)(m.stack[base:]), rt.code
+				continue
+			}
+			if end = from + n; in.op == opTailCall {
+				return m.leave(f, at, from, end)
+			}
+			r = (*[window]value)(m.stack[base:])
+			for ; n < int(in.c)-1; n++ {
+				r[in.a+uint8(n)].ref = lua.LNil
+			}
+			continue
+		}
+		m.top = base + rt.registers
+		pc += m.general(f, in)
+		r = (*[window]value)(m.stack[base:])
+	}
+}
+
+// branch returns the distance to the instruction that follows a test.
+func (in *instruction) branch(taken bool) int {
+	if taken {
+		return int(in.jump)
+	}
+	return 1
+}
+
+// leave ends a call whose results are the values from first to end. They move to at.
+func (m *vm) leave(f *frame, at, first, end int) int {
+	m.closeVariables(f.base)
+	if f.tails > 0 {
+		m.forgetReplaced(f.replaced)
+	}
+	m.calls--
+	return copy(m.stack[at:], m.stack[first:end])
+}
+
+// loadVarArgs copies n of the values from first to last, or all if n is negative, to a position.
+// It returns where they end.
+func (m *vm) loadVarArgs(to, n, first, last int) int {
+	if n < 0 {
+		n = last - first
+	}
+	m.reserve(to + n)
+	for i := copy(m.stack[to:to+n], m.stack[first:last]); i < n; i++ {
+		m.stack[to+i].ref = lua.LNil
+	}
+	return to + n
+}

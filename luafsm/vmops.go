@@ -1,0 +1,167 @@
+package luafsm
+
+import (
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// general executes an instruction with any operands, and returns how far to jump. It may call
+// Lua code, which may move the stack.
+func (m *vm) general(f *frame, in *instruction) (jump int) {
+	a := f.base + int(in.a)
+	b, c := in.operands((*[window]value)(m.stack[f.base:]))
+	var result lua.LValue
+	switch in.op {
+	case opGetGlobal:
+		result = m.L.GetTable(f.fn.Env, b.ref)
+	case opSetGlobal:
+		m.L.SetTable(f.fn.Env, b.ref, m.box(&m.stack[a]))
+	case opGetTable, opGetField:
+		if t, ok := state.TableOf(b.ref); ok {
+			result = m.index1(t, m.box(c))
+		} else {
+			result = m.L.GetTable(m.box(b), m.box(c))
+		}
+	case opSetTable, opSetField:
+		if t, ok := state.TableOf(m.stack[a].ref); ok {
+			m.setIndex(t, m.box(b), m.box(c))
+		} else {
+			m.L.SetTable(m.box(&m.stack[a]), m.box(b), m.box(c))
+		}
+	case opSetUpvalue:
+		u := f.fn.Upvalues[in.b]
+		if open, ok := u.Value().(*openVariable); ok {
+			m.stack[open.at] = m.stack[a]
+		} else {
+			u.SetValue(m.box(&m.stack[a]))
+		}
+	case opEqual, opLess, opLessEqual:
+		return in.branch(m.compare(in.op, m.box(b), m.box(c)) == (in.a != 0))
+	case opClose:
+		m.closeVariables(a)
+	case opClosure:
+		closure := m.closure(f, f.fn.Proto.FunctionPrototypes[in.jump])
+		result, jump = closure, len(closure.Upvalues)
+	case opNegate, opLen:
+		result = m.operator(operatorFunctions[in.op], m.box(b), lua.LNil)
+	default:
+		result = m.operator(operatorFunctions[in.op], m.box(b), m.box(c))
+	}
+	if result != nil {
+		m.stack[a].set(result)
+	}
+	return jump
+}
+
+// operatorFunctions implement the arithmetic instructions for operands that need a conversion, a
+// metamethod or an error.
+var operatorFunctions [opNop]*lua.LFunction
+
+func init() {
+	for op, name := range map[uint8]string{opAdd: "add", opSub: "sub", opMul: "mul", opDiv: "div", opMod: "%", opPow: "^", opNegate: "unm"} {
+		operatorFunctions[op] = goFunction(basics[name])
+	}
+	operatorFunctions[opLen] = goFunction(badLen)
+}
+
+// operator calls a Go function that has one result.
+func (m *vm) operator(fn *lua.LFunction, a, b lua.LValue) lua.LValue {
+	at := m.top
+	m.reserve(at + 3)
+	m.stack[at+1].set(a)
+	m.stack[at+2].set(b)
+	m.callGo(fn, at, 2)
+	return m.box(&m.stack[at])
+}
+
+// freeCompareBytes is the length below which strings are compared for one step, as earlier
+// versions compare them with a literal.
+const freeCompareBytes = 256
+
+func (m *vm) compare(op uint8, a, b lua.LValue) bool {
+	s, isString := a.(lua.LString)
+	t, bothStrings := b.(lua.LString)
+	if bothStrings = bothStrings && isString; bothStrings && min(len(s), len(t)) >= freeCompareBytes {
+		m.comparing(a, b)
+	}
+	switch {
+	case op == opEqual && bothStrings:
+		return s == t
+	case op == opEqual:
+		return m.L.Equal(a, b)
+	case op == opLess && bothStrings:
+		return s < t
+	case op == opLess:
+		return m.L.LessThan(a, b)
+	case bothStrings:
+		return s <= t
+	}
+	checkComparable(m.L, a, b)
+	return lua.LVAsBool(m.operator(lessEqualMeta, a, b))
+}
+
+// plainTable returns the table in v if an assignment to it needs no metamethod and is allowed.
+func (m *vm) plainTable(v *value) *state.Table {
+	if t, ok := state.TableOf(v.ref); ok && t.Store() == m.store && t.Metatable() == nil {
+		return t
+	}
+	return nil
+}
+
+// closure makes a function. One pseudo-instruction for each upvalue says what it captures.
+func (m *vm) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
+	const allocationSteps = 2
+	fn := &lua.LFunction{Env: f.fn.Env, Proto: p, Upvalues: make([]*lua.Upvalue, p.NumUpvalues)}
+	for i := range fn.Upvalues {
+		if w := luacode.Instruction(f.fn.Proto.Code[f.pc+i]); w.Op() == lua.OP_MOVE {
+			fn.Upvalues[i] = m.share(f.base + w.B())
+		} else {
+			fn.Upvalues[i] = f.fn.Upvalues[w.B()]
+		}
+	}
+	m.chargeClosure(len(fn.Upvalues), len(m.open)-m.openFloor, allocationSteps)
+	return fn
+}
+
+// iterate runs the generator of a for loop, which is at a position along with its state and
+// control variable. It sets the n variables after those, and reports whether the loop continues.
+func (m *vm) iterate(at, n int) bool {
+	s := m.stack[at : at+6]
+	generator, _ := s[0].ref.(*lua.LFunction)
+	if t, ok := state.TableOf(s[1].ref); ok && generator != nil && n <= 2 && m.steps >= iterSteps {
+		if generator == ipairsNext && s[2].ref == nil {
+			if v := t.Item(m.view, s[2].n+1); v != nil {
+				m.steps -= lookupSteps
+				s[2].n++
+				s[3].setNumber(s[2].n)
+				s[4].set(v)
+				return true
+			}
+		} else if it := traversalOf(generator); it != nil && it.table == t && s[2].is(it.last) {
+			m.key(it.last)
+			v, more := it.advance(m.exec)
+			s[2].set(it.last)
+			s[3] = s[2]
+			s[4].set(v)
+			return more
+		}
+	}
+	copy(s[3:], s)
+	for i := m.invoke(at+3, 2); i < n; i++ {
+		m.stack[at+3+i].ref = lua.LNil
+	}
+	if m.stack[at+3].isNil() {
+		return false
+	}
+	m.stack[at+2] = m.stack[at+3]
+	return true
+}
+
+// is reports whether v equals w, without metamethods.
+func (v *value) is(w lua.LValue) bool {
+	if n, ok := w.(lua.LNumber); ok {
+		return v.ref == nil && v.n == float64(n)
+	}
+	return v.ref == w
+}
