@@ -6,7 +6,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// baseFunctions are the basic functions that scripts see.
+// baseFunctions are the functions of Lua's basic library that scripts can use.
 var baseFunctions = map[string]lua.LGFunction{
 	"assert": basics["assert"], "error": basics["error"], "getmetatable": baseGetMetatable, "ipairs": baseIpairs,
 	"next": baseNext, "pairs": basePairs, "pcall": basePcall, "print": basePrint,
@@ -24,7 +24,7 @@ func badArgument(L *lua.LState, n int, format string) {
 	throwf(L, "bad argument #%d to '%s' (%s)", n, name, format)
 }
 
-// Arguments, as the library reads them: see luastd.
+// These functions read and check arguments; see luastd.
 func checkAny(L *lua.LState, n int) lua.LValue     { return luastd.Any(hostOf(L), L, n) }
 func wrongType(L *lua.LState, n int, want string)  { luastd.WrongType(hostOf(L), L, n, want) }
 func checkNumber(L *lua.LState, n int) float64     { return luastd.Number(hostOf(L), L, n) }
@@ -48,8 +48,8 @@ func baseType(L *lua.LState) int {
 	return luastd.Push(L, typeNames[v.Type()])
 }
 
-// typeNames are what type answers, by lua.LValueType: made once, as each string
-// in a lua.LValue is an allocation.
+// typeNames holds the results of type, indexed by lua.LValueType. They are built once,
+// because converting a string to a lua.LValue allocates.
 var typeNames = func() (out [lua.LTChannel + 1]lua.LValue) {
 	for t := range out {
 		out[t] = lua.LString(lua.LValueType(t).String())
@@ -57,8 +57,7 @@ var typeNames = func() (out [lua.LTChannel + 1]lua.LValue) {
 	return out
 }()
 
-// Steps charged for an error that is caught: unwinding costs that of about as
-// many instructions.
+// pcallErrorSteps is the charge for catching an error, about the cost of unwinding.
 const pcallErrorSteps = 100
 
 func basePcall(L *lua.LState) int {
@@ -73,7 +72,7 @@ func basePcall(L *lua.LState) int {
 	return L.GetTop()
 }
 
-// caught lets through what can't be caught.
+// caught re-raises a fatal error, and charges for catching any other.
 func (x *exec) caught(r *raised) {
 	if r.fatal == nil && x.fatal != nil {
 		r.fatal = x.fatal
@@ -183,7 +182,7 @@ func baseNext(L *lua.LState) int {
 	x.key(L.Get(2))
 	x.must(x.Steps(iterSteps))
 	if kind := L.Get(2).Type(); kind > lua.LTString && !x.limits.has(quirkRemovedKeys) && (t.Store() != x.store || t.InState()) {
-		x.raise(state.ErrNext) // a table that version 2 stored may still know the key
+		x.raise(state.ErrNext) // a table stored under machine version 2 may still know the key
 	}
 	k, v, ok, err := t.Next(x.view, L.Get(2))
 	x.must(err)
@@ -193,10 +192,10 @@ func baseNext(L *lua.LState) int {
 	return luastd.Push(L, k, v)
 }
 
-// basePairs returns an iterator of its own for each loop, as next can't say where
-// it is when what it stands on was removed. Asked about another entry than its last
-// one it is next; while the script is loaded it is next from the start, which a
-// function may keep.
+// basePairs returns a new iterator for each loop, because next can lose its position when
+// entries are removed. Given any key but its last one, the iterator falls back to next.
+// While a script is loading, pairs returns next itself, which is stateless and so may be
+// kept.
 func basePairs(L *lua.LState) int {
 	x := execOf(L)
 	t := checkTable(L, 1)
@@ -223,7 +222,7 @@ type traversal struct {
 
 	table *state.Table
 	iter  state.Iter
-	last  lua.LValue // the key that it returned last
+	last  lua.LValue // the last key returned
 }
 
 func (*traversal) String() string       { return "traversal" }

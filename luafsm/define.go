@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Names of the language and of functions, which no object may have.
+// reserved holds the keywords and global names that cannot be object names.
 var reserved = func() map[string]bool {
 	m := map[string]bool{}
 	for _, n := range []string{"and", "break", "do", "else", "elseif", "end", "false", "for", "function", "goto", "if", "in", "local", "nil", "not", "or",
@@ -21,7 +21,7 @@ var reserved = func() map[string]bool {
 	return m
 }()
 
-// BadName says why name can't be that of an object; empty if it can.
+// BadName returns the reason why name is not a valid object name, or "" if it is.
 func BadName(name string) string {
 	switch {
 	case name == "":
@@ -36,8 +36,8 @@ func BadName(name string) string {
 	return ""
 }
 
-// objectFunction is object(name [, options]) in a script's chunk, and object(self), the
-// object's name, in a method.
+// objectFunction implements object(name [, options]) at a script's top level, and
+// object(self), which returns the object's name, in a method.
 func objectFunction(L *lua.LState) int {
 	x := execOf(L)
 	p := x.prog
@@ -111,8 +111,8 @@ func namespaceOf(L *lua.LState) *namespace {
 	return n
 }
 
-// namespaceIndex is X.replicated, X.query and X.replicated.name: a method as a
-// function.
+// namespaceIndex implements X.replicated, X.query and X.replicated.name, which yields a
+// method as a function.
 func namespaceIndex(L *lua.LState) int {
 	x := execOf(L)
 	n := namespaceOf(L)
@@ -131,7 +131,7 @@ func namespaceIndex(L *lua.LState) int {
 	return luastd.Push(L, x.callable(n.def.name, m))
 }
 
-// namespaceNewIndex is function X.replicated:name() and its like.
+// namespaceNewIndex implements method definitions, such as function X.replicated:name().
 func namespaceNewIndex(L *lua.LState) int {
 	x := execOf(L)
 	n := namespaceOf(L)

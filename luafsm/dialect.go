@@ -9,9 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// dialect is the Lua of replicated code. Its tables are those of package state, and what may
-// take long is a function that is charged for. init fills it, because its functions refer back
-// to the compiler.
+// dialect is the Lua dialect of replicated code. It uses package state's tables, and
+// compiles potentially slow operations to metered calls. init sets it, to avoid an
+// initialisation cycle.
 var dialect luacode.Dialect
 
 func init() {
@@ -24,7 +24,7 @@ func init() {
 	setIntrinsics()
 }
 
-// dialectOf is the dialect of the version in force.
+// dialectOf returns the dialect for the machine version in effect.
 func dialectOf(lim *limits) *luacode.Dialect {
 	d := dialect
 	if lim.has(quirkGopherVM) {
@@ -42,11 +42,11 @@ func dialectOf(lim *limits) *luacode.Dialect {
 	return &d
 }
 
-// known finds functions when the script is compiled, not at each call.
+// known resolves built-in functions and constants at compile time, not on each call.
 func known(table, name string) lua.LValue {
 	l, ok := libraries[table]
 	switch f := sharedFunctions[name]; {
-	case f != nil && (table == "" || table == "_G"): // libraries read their functions from there
+	case f != nil && (table == "" || table == "_G"): // libraries often read built-ins from _G
 		return f
 	case table == "":
 		return nil
@@ -62,8 +62,8 @@ func known(table, name string) lua.LValue {
 	return nil
 }
 
-// chargeClosure charges for a new function with n upvalues, while open variables are shared with
-// closures.
+// chargeClosure charges for a new function with n upvalues. open is the total number of
+// open upvalues.
 func (x *exec) chargeClosure(n, open, extraSteps int) {
 	const closureSteps = 2
 	x.must(x.memory(tableBytes + slotBytes*n))
@@ -73,11 +73,10 @@ func (x *exec) chargeClosure(n, open, extraSteps int) {
 	x.must(x.Steps(closureSteps + n + extraSteps))
 }
 
-// openUpvaluesMax bounds the variables of running functions that closures share, which the
-// interpreter searches.
+// openUpvaluesMax limits the open upvalues, which the interpreter has to search.
 const openUpvaluesMax = 200
 
-// rest is the ... of a list.
+// rest implements Dialect.Rest: it charges for its arguments and returns them.
 func rest(L *lua.LState) int {
 	x := execOf(L)
 	n := L.GetTop()
@@ -85,7 +84,7 @@ func rest(L *lua.LState) int {
 	return n
 }
 
-// makeTable is a table constructor: the layout of its fields, then their values.
+// makeTable implements a table constructor: (layout, values...).
 func makeTable(L *lua.LState) int {
 	x := execOf(L)
 	layout := string(L.Get(1).(lua.LString))
@@ -95,15 +94,14 @@ func makeTable(L *lua.LState) int {
 	return luastd.Push(L, t.UserData())
 }
 
-// growTable adds the next fields of a long constructor: the table, how many items
-// it has, the layout, the values.
+// growTable continues a long constructor: (table, items so far, layout, values...).
 func growTable(L *lua.LState) int {
 	t, _ := state.TableOf(L.Get(1))
 	execOf(L).fillTable(t, int(L.Get(2).(lua.LNumber)), string(L.Get(3).(lua.LString)), 4)
 	return 0
 }
 
-// fillTable sets the fields whose values are on the stack from arg on.
+// fillTable sets t's fields from the values on the stack, starting at position arg.
 func (x *exec) fillTable(t *state.Table, items int, layout string, arg int) {
 	L := x.L
 	for i := range len(layout) {

@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// mode says what code may do at the moment.
+// A mode determines what the running code may do.
 type mode uint8
 
 const (
@@ -20,65 +20,65 @@ const (
 	modeQuery                      // reads one version
 )
 
-// exec is what one Lua state is executing: its budget and clock, and where tables are read and
-// made. It is the state's context, through which Go functions find it (execOf) and through which
-// gopher-lua's interpreter counts instructions (Done).
+// exec is the execution context of one Lua state: its budget, its clock, and where it reads
+// and creates tables. It is installed as the state's context.Context, through which Go
+// functions find it (execOf) and gopher-lua's interpreter counts instructions (Done).
 type exec struct {
 	interpreter
 	L      *lua.LState
 	prog   *program
-	store  *state.Store   // makes tables; writes go to its tables only
-	view   *state.Version // nil: the present state
+	store  *state.Store   // creates tables; only its tables may be written
+	view   *state.Version // nil for the current state
 	roots  *roots
 	limits *limits
 	mode   mode
 
-	reserve  int               // steps of a query that yield must grant before they are in steps
+	reserve  int               // further steps of a query, granted after each yield
 	yield    func() error      // see Querier.Yield
-	credit   int               // bytes of a query that lend must grant before they are in bytes
+	credit   int               // further bytes of a query, granted by lend
 	lend     func(n int) error // see Querier.Lend
-	remedy   string            // for running out of steps
-	stepping string            // the object whose migration step runs: see stepwise.go
-	blocker  string            // what the failed call has to wait for: see waits.go
+	remedy   string            // advice for running out of steps
+	stepping string            // the object whose migration step is running; see stepwise.go
+	blocker  string            // what blocked the failed call; see waits.go
 
-	steps       int                        // left; below 0 the call is over
-	bytes       int                        // left
-	messageLeft int                        // bytes that arguments have left for results
-	given       struct{ steps, bytes int } // what of them is not in spent yet
-	spent       *Charges                   // nil: nobody asks
+	steps       int                        // steps remaining; negative once the call is aborted
+	bytes       int                        // bytes remaining
+	messageLeft int                        // message bytes left for results, after the arguments
+	given       struct{ steps, bytes int } // the remaining budget at the last fold
+	spent       *Charges                   // nil if usage is not recorded
 	fatal       *failure
-	depth       int // pcalls under way
+	depth       int // number of pcalls in progress
 
 	index   uint64
 	clock   int64
 	seed    uint64
 	caller  uint64
 	user    string
-	object  string // whose method was called from outside
+	object  string // the object whose method was called from outside
 	rand    lualib.Rand
-	seeded  bool // rand
+	seeded  bool // rand has been seeded
 	events  []Event
 	print   func(object, text string)
 	trace   string
-	body    func()          // what guard runs
-	entries func(int) error // charges for a table that is encoded
-	copies  func(int) error // charges for a long string that is encoded
+	body    func()          // run by guardFunction
+	entries func(int) error // charges for encoding a table
+	copies  func(int) error // charges for encoding a long string
 	copied  int             // bytes that copies has charged for
-	scratch []byte          // what a value is encoded in that may be refused
-	fresh   func(int) error // charges for a table that comes into the state
-	decoded func(int) error // charges for a table of the arguments
+	scratch []byte          // buffer for encoding values that may be rejected
+	fresh   func(int) error // charges for a table that enters the state
+	decoded func(int) error // charges for decoding a table in the arguments
 }
 
-// execOf is the exec of a running Lua state.
+// execOf returns the exec of a running Lua state.
 func execOf(L *lua.LState) *exec { return L.Context().(*exec) }
 
-// Charges are what calls have used of their budgets.
+// Charges is the amount of budget that calls have used.
 type Charges struct {
-	Steps uint64 // instructions, and the work of the library counted in them
-	Bytes uint64 // of strings and tables
+	Steps uint64 // instructions, plus library work in the same unit
+	Bytes uint64 // memory for strings and tables
 }
 
-// fold adds what was used since the last time to spent.
+// fold adds the usage since the last fold to spent.
 func (x *exec) fold() {
 	if x.spent != nil {
 		x.spent.Steps += uint64(x.given.steps - x.steps)
@@ -87,7 +87,7 @@ func (x *exec) fold() {
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 }
 
-// portion runs a part of a call that has at most most steps of those left.
+// portion runs body with its share of the remaining steps capped at most.
 func (x *exec) portion(most int, remedy string, body func() error) error {
 	spare := max(x.steps-most, 0)
 	if spare > 0 {
@@ -104,7 +104,7 @@ func (x *exec) portion(most int, remedy string, body func() error) error {
 	return err
 }
 
-// start readies x for a call with a budget of steps.
+// start prepares x for a call with the given step budget.
 func (x *exec) start(m mode, steps int) {
 	x.fold()
 	x.mode, x.steps, x.bytes = m, steps, x.limits.callBytes
@@ -122,8 +122,8 @@ var closed = func() chan struct{} {
 	return c
 }()
 
-// Done implements context.Context. Once the budget is spent it answers with a
-// closed channel for ever, so that no pcall can go on.
+// Done implements context.Context. Once the budget is spent it always returns a closed
+// channel, so that no pcall can continue.
 func (x *exec) Done() <-chan struct{} {
 	if x.steps--; x.steps >= 0 || x.refill(0) {
 		return nil
@@ -134,10 +134,10 @@ func (x *exec) Done() <-chan struct{} {
 	return closed
 }
 
-// sliceSteps is how much a long query does between two calls of yield: a few milliseconds.
+// sliceSteps is the work that a long query does between yields: a few milliseconds' worth.
 const sliceSteps = 100_000
 
-// refill moves steps from the reserve, and reports whether there are n now.
+// refill takes steps from the reserve and reports whether n are now available.
 func (x *exec) refill(n int) bool {
 	if x.fatal != nil || x.reserve < n-x.steps {
 		return false
@@ -151,7 +151,7 @@ func (x *exec) refill(n int) bool {
 	return true
 }
 
-// interrupt ends a query with an error of its host.
+// interrupt aborts a query with an error from Yield or Lend.
 func (x *exec) interrupt(err error) {
 	f := &failure{command.CodeTimeout, err.Error()}
 	if e := (*command.Error)(nil); errors.As(err, &e) {
@@ -160,10 +160,10 @@ func (x *exec) interrupt(err error) {
 	x.kill(f)
 }
 
-// sliceBytes is how much a query may allocate before it borrows, and borrows at least.
+// sliceBytes is a query's initial memory allowance, and the minimum that it borrows.
 const sliceBytes = 256 << 10
 
-// borrow moves bytes from the credit, and reports whether there are n now.
+// borrow takes bytes from the credit and reports whether n are now available.
 func (x *exec) borrow(n int) bool {
 	if x.credit < n-x.bytes {
 		return false
@@ -191,7 +191,7 @@ func (x *exec) Deadline() (time.Time, bool) { return time.Time{}, false }
 // Value implements context.Context; there are none.
 func (x *exec) Value(any) any { return nil }
 
-// kill ends the call with an error that pcall can't catch.
+// kill aborts the call with an error that pcall cannot catch.
 func (x *exec) kill(f *failure) *failure {
 	if x.fatal == nil {
 		x.fatal = f
@@ -209,7 +209,7 @@ func (x *exec) Steps(n int) error {
 	return nil
 }
 
-// bytesPerStep: building strings is charged as work too.
+// bytesPerStep converts the bytes of new strings to steps, since building them takes time.
 const bytesPerStep = 256
 
 // Bytes implements lualib.Meter.
@@ -224,7 +224,7 @@ func (x *exec) Bytes(n int) error {
 	return x.Steps(n / bytesPerStep)
 }
 
-// memory charges for what isn't a string.
+// memory charges for memory other than strings.
 func (x *exec) memory(n int) error {
 	if n > x.bytes && !x.borrow(n) {
 		return x.kill(errCallBytes)
@@ -233,28 +233,28 @@ func (x *exec) memory(n int) error {
 	return nil
 }
 
-// stateBytesPerWork: a long string that is put into a table is hashed.
+// stateBytesPerWork converts stored bytes to state.Store.Work, since long strings are
+// hashed.
 const stateBytesPerWork = bytesPerStep / 4
 
-// compareBytes is how much of a string is compared for a step.
+// compareBytes is the number of string bytes compared per step.
 const compareBytes = 32
 
-// long charges for a string that is compared or looked up.
+// long charges for comparing or looking up a string of n bytes.
 func (x *exec) long(n int) {
 	if n >= compareBytes {
 		x.must(x.Steps(n / compareBytes))
 	}
 }
 
-// key charges for a lookup.
+// key charges for looking up k, if it is a long string.
 func (x *exec) key(k lua.LValue) {
 	if s, ok := k.(lua.LString); ok {
 		x.long(len(s))
 	}
 }
 
-// settle charges for the entries that were created and moved since the last
-// time.
+// settle charges for the store's counters (entries created and moved), and resets them.
 func (x *exec) settle() error {
 	slots, work, moves, bytes := x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes
 	if slots|work|moves|bytes == 0 {
@@ -285,8 +285,8 @@ func (x *exec) settle() error {
 	return nil
 }
 
-// moving refuses t[k] = v when the budget doesn't cover the entries that join or
-// leave the sequence of t, in the versions that charge for them.
+// moving aborts t[k] = v if the budget cannot cover the entries that would join or leave
+// t's sequence, in the machine versions that charge for them.
 func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 	if !x.limits.has(quirkChargedHoles) {
 		return
@@ -296,7 +296,7 @@ func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 	}
 }
 
-// newTable makes a table for the script.
+// newTable charges for and creates a table.
 func (x *exec) newTable(array, hash int) *state.Table {
 	x.chargeTable()
 	return x.store.NewTable(array, hash)
@@ -307,14 +307,14 @@ func (x *exec) chargeTable() {
 	x.must(x.Steps(tableSteps))
 }
 
-// must raises an error of a meter or of lib in the Lua state.
+// must raises err in the Lua state, unless it is nil.
 func (x *exec) must(err error) {
 	if err != nil {
 		x.raise(err)
 	}
 }
 
-// failure is an error that ends a call, with its code.
+// A failure is an error that ends a call, with its error code.
 type failure struct {
 	code command.Code
 	text string
@@ -322,7 +322,7 @@ type failure struct {
 
 func (f *failure) Error() string { return f.text }
 
-// Errors that pcall doesn't catch.
+// These errors are fatal: pcall cannot catch them.
 var (
 	errInstructions = &failure{command.CodeBudget, "instruction limit reached"}
 	errStringBytes  = &failure{command.CodeBudget, "string too long"}

@@ -16,12 +16,12 @@ import (
 // instruction could do without bound is compiled as a call of a function: see gopherDialect.
 type gopherVM struct {
 	*exec
-	replaced []framedActivation // by tail calls, outermost first
+	replaced []framedActivation // calls replaced by tail calls, outermost first
 }
 
 type framedActivation struct {
 	activation
-	depth int // of its frame
+	depth int // depth of its frame
 }
 
 // gopherDialect adds to d the functions that gopherVM needs.
@@ -56,7 +56,8 @@ func comparison(holds func(L *lua.LState, a, b lua.LValue) bool) *lua.LFunction 
 	})
 }
 
-// notMore is a <= b. gopher-lua exports no function that gets NaNs and metatables right.
+// notMore implements a <= b, for which gopher-lua exports no function that handles NaNs and
+// metatables correctly.
 func notMore(L *lua.LState, a, b lua.LValue) bool {
 	switch a := a.(type) {
 	case lua.LNumber:
@@ -82,14 +83,14 @@ func chargeClosure(L *lua.LState) int {
 	return 0
 }
 
-// tailCall notes the function that is about to give up its frame.
+// tailCall records the function whose frame a tail call is about to reuse.
 func tailCall(L *lua.LState) int {
-	const instructions = 2 // that call tailCall; they are refunded
+	const instructions = 2 // spent on calling tailCall, and refunded
 	g, f := execOf(L).interpreter.(*gopherVM), luacode.Caller(L)
 	g.steps += instructions
 	a, list := framedActivation{activation{f.Function(), f.Self()}, f.Depth()}, g.replaced
 	for n := len(list); n > 0 && (list[n-1].depth > a.depth || list[n-1].depth == a.depth && !f.Reused()); n-- {
-		list = slices.Delete(list, n-1, n) // of a frame that has returned
+		list = slices.Delete(list, n-1, n) // its frame has returned
 	}
 	for i := len(list) - 1; i >= 0 && list[i].depth == a.depth; i-- {
 		if list[i].fn.Proto == a.fn.Proto || len(list)-i == replacedMax {
@@ -191,7 +192,7 @@ func (g *gopherVM) walk(note func(activation), more func() bool) {
 	}
 }
 
-// innermostMethod is owner under quirkTailCallOwner.
+// innermostMethod implements owner under quirkTailCallOwner.
 func (x *exec) innermostMethod() *object {
 	for level := 0; ; level++ {
 		dbg, ok := x.L.GetStack(level)

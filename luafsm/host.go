@@ -6,16 +6,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// host is an exec as the functions for numbers and text see it, which client code
-// has too.
+// host adapts an exec to luastd.Host, for the library functions shared with client code.
 type host struct{ *exec }
 
 func hostOf(L *lua.LState) luastd.Host { return host{execOf(L)} }
 
-// basics are the operators of numbers and text, tostring and tonumber.
+// basics are the shared operators and basic functions; see luastd.Basics.
 var basics = luastd.Basics(hostOf)
 
-// toString is tostring(v).
 func (x *exec) toString(v lua.LValue) string { return luastd.ToString(host{x}, x.L, v) }
 
 func (h host) Call(nargs, nresults int)         { h.call(nargs, nresults) }
@@ -35,7 +33,7 @@ func (h host) Iterator(f luastd.Function) lua.LValue {
 
 func (h host) Metamethod(v lua.LValue, event string) lua.LValue { return h.metamethod(v, event) }
 
-// Show has no address of a table or function.
+// Show implements luastd.Host. It omits addresses, which differ between replicas.
 func (h host) Show(v lua.LValue) string {
 	if b, ok := v.(lua.LBool); ok {
 		return b.String()

@@ -20,7 +20,7 @@ type interpreter interface {
 	// guard starts a protected call, and release ends it, whether or not it has failed.
 	guard() checkpoint
 	release(checkpoint)
-	// forgetCalls drops what earlier calls have left, which would retain deleted tables.
+	// forgetCalls clears the remains of earlier calls, which would retain deleted tables.
 	forgetCalls()
 
 	// position returns the script and line of a level of the stack, numbered as for error().
@@ -34,8 +34,8 @@ type interpreter interface {
 	calledAs() string
 	// traceback lists the Lua functions in progress, innermost first.
 	traceback() string
-	// walk passes note the calls of Lua functions in progress, innermost first, including those
-	// that tail calls have replaced. It stops before a frame once more reports false.
+	// walk calls note for each active Lua call, innermost first, including those replaced
+	// by tail calls. It calls more before each frame, and stops if that returns false.
 	walk(note func(activation), more func() bool)
 }
 
@@ -50,7 +50,7 @@ func placeAt(script string, line int) string {
 // tracebackLinesMax bounds a traceback.
 const tracebackLinesMax = 20
 
-// tracebackLine describes a function that was called by a name, which may be unknown.
+// tracebackLine formats one line of a traceback. name is empty if unknown.
 func tracebackLine(script string, line, defined int, name string) string {
 	switch {
 	case name != "" && !strings.ContainsAny(name[:1], "(<") && name != "?" && name != "main chunk":

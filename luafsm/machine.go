@@ -13,94 +13,93 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Options of a Machine.
+// Options configures a Machine.
 type Options struct {
-	// Print receives what print of replicated code says; nil drops it. It is
-	// called while an entry is applied, also for calls that fail.
+	// Print, if not nil, receives the output of print in replicated code. It is called
+	// while an entry is applied, even for calls that then fail.
 	Print func(object, text string)
-	// TimerFailed receives the errors of timers, which no caller waits for; nil: Print
-	// does.
+	// TimerFailed receives the errors of timers, which have no caller. If nil, Print does.
 	TimerFailed func(object, method, message string)
-	// Failed receives the calls of clients that end with a script or budget error.
+	// Failed receives client calls that end with a script or budget error.
 	Failed func(Failure)
-	// Memo, if set, spares the machine work that others have done.
+	// Memo, if not nil, shares compiled scripts with other machines.
 	Memo *Memo
 }
 
-// Digest of a machine's state, a function of the logical state alone.
+// A Digest is a hash of a machine's logical state.
 type Digest = state.Digest
 
-// Machine applies entries. One goroutine at a time uses it.
+// A Machine applies log entries to the state. It is not safe for concurrent use.
 type Machine struct {
 	opts   Options
 	store  *state.Store
 	limits *limits
 	index  raft.Index
-	clock  int64 // ms; never goes back
+	clock  int64 // log clock in milliseconds; never decreases
 	code   *code
 	prog   *program
 	roots  *roots
-	shared bool // versions have roots: see ownRoots
-	// described is the index behind which a Describe has the same answer.
+	shared bool // a version shares roots; see ownRoots
+	// described is the index since which the result of a Describe query is unchanged.
 	described  uint64
 	users      *access.Users
 	voters     int   // see SetMembers
 	queryClock int64 // see SetQueryClock
 
-	watches   *watches   // nil: nobody has ever watched
-	rehearsal *rehearsal // nil: none
+	watches   *watches   // nil until the first watch
+	rehearsal *rehearsal // nil unless observing or rehearsing
 
 	charged Charges
-	runs    int   // highest version that this program runs
+	runs    int   // highest machine version that this build supports
 	err     error // see Err
 
-	// What Apply is at.
+	// The remaining fields are the working state of Apply.
 	batch   codec.Decoder
 	dec     codec.Decoder
 	current struct {
 		index  uint64
 		seed   uint64
 		caller uint64
-		user   string // the sender, empty: a member
+		user   string // the sender; empty for a cluster member
 		login  []byte // the user's public key
-		open   bool   // a transaction of the command is open
-		dry    bool   // DryRun
+		open   bool   // the command has an open transaction
+		dry    bool   // running in DryRun
 		in     inSession
 		call   []byte // the fields of a client's call, once it runs
 
-		ceiling int64 // of the usage that the open transaction may leave; 0: none
-		fired   int64 // the ceiling before the timer that runs was removed
+		ceiling int64 // highest usage that the open transaction may leave; 0 if unlimited
+		fired   int64 // the ceiling before the running timer was removed
 	}
 	streak  streak
 	scratch []byte
 }
 
-// object is one that has state.
+// An object is a named table in the state, with its metadata.
 type object struct {
 	name    string
-	class   string // name of the definition that has its methods
+	class   string // name of the definition that supplies its methods
 	version int
-	born    uint64 // index of its creation: timers of an earlier object of the name are not its own
+	born    uint64 // creation index, which distinguishes it from earlier objects of the same name
 	table   *state.Table
 
-	migrating bool // in steps: see stepwise.go
+	migrating bool // a stepwise migration is unfinished; see stepwise.go
 }
 
-// Names of the sections of the state.
+// These are the names of the state's main sections.
 const (
 	sectionObjects  = state.ObjectsSection // name -> state
 	sectionMeta     = "meta"               // name -> {class, version}
 	sectionScripts  = "scripts"            // sequence of {name, source}
-	sectionSettings = "settings"           // name -> value, where not the default
+	sectionSettings = "settings"           // name -> value, if set
 	sectionTimers   = "timers"             // see timers.go
 	sectionEvents   = "events"             // see events.go
 	sectionSessions = "sessions"           // see sessions.go
-	sectionOwned    = "owned"              // sessions of users, see sessions.go
+	sectionOwned    = "owned"              // sessions by user; see sessions.go
 	sectionUsers    = "users"              // see users.go
-	sectionMachine  = "machine"            // version, index, clock; last timer; events
+	sectionMachine  = "machine"            // version, index, clock and counters
 )
 
-// New returns a machine without objects, at version 1: an Upgrade in its log raises that.
+// New returns an empty machine at machine version 1. An Upgrade command raises the version.
 func New(o Options) *Machine {
 	m := &Machine{opts: o, store: state.NewStore(), code: &code{}, roots: newRoots(), users: &access.Users{}, runs: MachineVersion}
 	l := defaultLimits()
@@ -122,7 +121,7 @@ func (m *Machine) begin() {
 	}
 }
 
-// commit ends a transaction of our own making, whose content can't be refused.
+// commit commits an internal transaction, which must not fail.
 func (m *Machine) commit() {
 	m.current.ceiling = 0
 	if err := m.store.Commit(); err != nil {
@@ -135,58 +134,56 @@ func (m *Machine) rollback() {
 	if m.current.open {
 		m.store.Rollback()
 		m.current.open = false
-		if m.watches != nil { // events of the call
+		if m.watches != nil { // drop the call's events
 			m.watches.changes = m.watches.changes[:m.watches.kept]
 		}
 	}
 }
 
-// install puts a loaded program in force.
+// install makes a loaded program the current one.
 func (m *Machine) install(p *program) {
 	m.prog, m.described = p, max(uint64(m.index), m.current.index)
 	p.x.roots = m.roots
 	if !m.limits.has(quirkStaleRemedy) {
 		p.x.remedy = remedyCall // as after a restore
 	}
-	p.x.fold() // loading scripts again is nobody's charge
+	p.x.fold() // reloading scripts is not charged to any call
 }
 
-// Index is the last index that was applied.
+// Index returns the last applied index.
 func (m *Machine) Index() raft.Index { return m.index }
 
-// Clock is the log clock in milliseconds since 1970.
+// Clock returns the log clock in Unix milliseconds.
 func (m *Machine) Clock() int64 { return m.clock }
 
-// Digest of the present state.
+// Digest returns the digest of the current state.
 func (m *Machine) Digest() Digest { return m.store.Digest() }
 
-// Charged is what the commands applied by this process have used, whether they
-// failed or not. It is equal on all replicas for the same entries, but not part
-// of the state.
+// Charged returns the total usage of the commands that this process has applied, including
+// failed ones. For the same entries it is equal on all replicas, but it is not in the
+// state.
 func (m *Machine) Charged() Charges {
-	m.prog.x.fold() // within Results.Each, the command that has just ended
+	m.prog.x.fold() // within Results.Each, include the command that just ended
 	return m.charged
 }
 
-// Results of a batch: for the command at position i the encoded command.Result
-// is Buf[Ends[i-1]:Ends[i]].
+// Results collects a batch's results. The encoded command.Result of the command at position
+// i is Buf[Ends[i-1]:Ends[i]].
 //
-// The results of an entry may be thousands of times as large as the entry. A caller that
-// applies what others have written sets Each, which gets them one by one, and
-// Buf holds one at a time.
+// An entry's results may be thousands of times as large as the entry. A caller that applies
+// untrusted entries should set Each, so that only one result is buffered at a time.
 type Results struct {
 	Buf  []byte
 	Ends []int
-	// Each, if it is set, takes the result at position i as soon as the command
-	// has ended; it is valid during the call only. Buf and Ends stay empty.
+	// Each, if not nil, receives each result as soon as its command ends, and Buf and Ends
+	// stay empty. result is valid only during the call.
 	Each func(i int, result []byte)
 }
 
-// resultKeepBytes is how large a buffer for results that are handed out one by
-// one may be to be kept for the next.
+// resultKeepBytes is the largest buffer that is kept for reuse after a call to Each.
 const resultKeepBytes = 1 << 20
 
-// end takes b, which is Buf and the result at position i.
+// end records the result at position i; b is Buf with that result appended.
 func (r *Results) end(i int, b []byte) {
 	if r.Each == nil {
 		r.Buf, r.Ends = b, append(r.Ends, len(b))
@@ -201,10 +198,10 @@ func (r *Results) end(i int, b []byte) {
 // Reset empties r and keeps its memory.
 func (r *Results) Reset() { r.Buf, r.Ends = r.Buf[:0], r.Ends[:0] }
 
-// Len is the number of results.
+// Len returns the number of results.
 func (r *Results) Len() int { return len(r.Ends) }
 
-// At is the ith encoded result.
+// At returns the ith encoded result.
 func (r *Results) At(i int) []byte {
 	start := 0
 	if i > 0 {
@@ -213,10 +210,9 @@ func (r *Results) At(i int) []byte {
 	return r.Buf[start:r.Ends[i]]
 }
 
-// Apply applies the next entry and appends one result for each of its indexes
-// if it is a batch, or gives them to r.Each. It can't fail: a batch or command that
-// can't be read gives bad_argument. After it the caller looks at Err: an upgrade that this program
-// can't follow ends the machine.
+// Apply applies the next entry. For a batch, it adds one result per index to r. A malformed
+// batch or command yields bad_argument. The caller must check Err afterwards, because an
+// upgrade to an unsupported machine version stops the machine.
 func (m *Machine) Apply(e raft.Entry, r *Results) {
 	if m.err != nil {
 		panic(fmt.Sprintf("luafsm: entry %d after: %v", e.Index, m.err))
@@ -288,16 +284,15 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 	m.endStreak()
 }
 
-// repair replaces a Lua state that an error at a full stack or a fault has left unlike
-// that of other replicas.
+// repair replaces the Lua state after a stack overflow or an interpreter panic, which may
+// have left it different from those of other replicas.
 func (m *Machine) repair() {
 	if m.prog.broken {
 		m.prog.renew()
 	}
 }
 
-// reload loads scripts that a deploy has accepted. What was within the limits of
-// that time is not held against those of today.
+// reload loads scripts that were already accepted, ignoring the current settings.
 func reload(store *state.Store, lim *limits, print func(object, text string), c *code) (*program, error) {
 	most := defaultLimits()
 	most.version, most.callBytes = lim.version, settingMax("call_bytes")
@@ -310,8 +305,7 @@ func reload(store *state.Store, lim *limits, print func(object, text string), c 
 	return p, nil
 }
 
-// failed ends a command that raised an error: its state goes back, its result is
-// the error.
+// failed rolls back a command that raised an error, and appends the error as its result.
 func (m *Machine) failed(b []byte, x *exec, r *raised) []byte {
 	m.rollback()
 	return m.reported(len(b), x.appendError(b, m.current.index, r))
@@ -326,18 +320,17 @@ func (m *Machine) reported(start int, b []byte) []byte {
 	return b
 }
 
-// refuse ends a command with an error that is not the script's.
+// refuse rolls back a command and appends an error that the script did not raise.
 func (m *Machine) refuse(b []byte, code command.Code, format string, args ...any) []byte {
 	m.rollback()
 	text := fmt.Sprintf(format, args...)
-	if code != command.CodeScript { // which may end as it likes
+	if code != command.CodeScript { // a script's message may look like a limit error
 		text = m.prog.x.advise(text)
 	}
 	return m.reported(len(b), command.AppendError(b, m.current.index, code, text, "", nil))
 }
 
-// command runs one command and appends its result. It may raise an error of the
-// program's Lua state instead.
+// command runs one command and appends its result, or raises a Lua error.
 func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	m.current.index, m.current.open, m.current.in.t, m.current.call = index, false, nil, nil
 	if m.err != nil {
@@ -371,7 +364,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		case known:
 			m.current.login, rights = u.Public, u.Rights
 		case m.current.dry:
-			h.In = false // this node may not know the user yet: see enter
+			h.In = false // this node may not know the user yet; see enter
 		case u.Name != "":
 			return m.refuse(b, command.CodeDenied, "user %s has another secret by now", user)
 		default:
@@ -384,7 +377,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 			return b
 		}
 	}
-	if user != "" && !m.current.dry { // behind enter: what has happened is told, also if the right is gone
+	if user != "" && !m.current.dry { // after enter, so a retry gets its result even if the permission was revoked
 		need, err := access.OfCommand(h.Kind, cmd[d.Offset():])
 		if m.limits.has(quirkNoMethodGrants) {
 			need.Method = ""
@@ -434,7 +427,7 @@ func (m *Machine) administer(b []byte, h command.Head, d *codec.Decoder) []byte 
 	panic(fmt.Sprintf("luafsm: no case for command kind %d", c.Kind))
 }
 
-// begins a call in x: budget, clock and what seeds the randomness.
+// begins starts a call in x: it sets the budget, clock and seed, and opens a transaction.
 func (m *Machine) begins(x *exec, steps int) {
 	x.spent = &m.charged
 	x.start(modeReplicated, steps)
@@ -488,7 +481,7 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 	return b
 }
 
-// clip is bytes from outside as a text of bounded length.
+// clip truncates an untrusted name for an error message.
 func clip(b []byte) string { return string(b[:min(len(b), nameBytesMax)]) }
 
 // pushArgs decodes an array of arguments onto the stack, and checks them if there is a
@@ -521,14 +514,14 @@ func (x *exec) pushArgs(d *codec.Decoder, c *contract) (int, error) {
 			return 0, err
 		}
 	}
-	x.store.Slots = 0 // decoded has charged for them
+	x.store.Slots = 0 // x.decoded has already charged for them
 	if err := x.settle(); err != nil {
 		return 0, err
 	}
 	return n, d.End()
 }
 
-// argumentMessage is the message of an error of pushArgs.
+// argumentMessage returns the message for an error from pushArgs.
 func argumentMessage(o *object, mt *method, err error) string {
 	if _, ok := err.(argumentError); ok {
 		return fmt.Sprintf("%s:%s: %v", o.name, mt.name, err)
@@ -536,7 +529,7 @@ func argumentMessage(o *object, mt *method, err error) string {
 	return fmt.Sprintf("%s:%s: arguments: %v", o.name, mt.name, err)
 }
 
-// argumentCode is the code of an error of pushArgs.
+// argumentCode returns the code for an error from pushArgs.
 func argumentCode(err error) command.Code {
 	var f *failure
 	if errors.As(err, &f) {
@@ -545,7 +538,7 @@ func argumentCode(err error) command.Code {
 	return command.CodeBadArgument
 }
 
-// resultCode is the code of an error of appendValues or Commit.
+// resultCode returns the code for an error from appendValues or Commit.
 func resultCode(err error) command.Code {
 	var f *failure
 	if errors.As(err, &f) || errors.Is(err, state.ErrBytes) {
@@ -563,7 +556,7 @@ func (x *exec) appendValues(b []byte) ([]byte, error) {
 	}
 	b = codec.AppendArrayLen(b, n)
 	left := x.messageLeft
-	texts := 0 // that are results themselves: the buffer grows once for all of them
+	texts := 0 // size of the top-level strings, so that the buffer grows only once for them
 	for i := 1; i <= n; i++ {
 		if s, ok := L.Get(i).(lua.LString); ok {
 			texts += len(s)
@@ -589,9 +582,8 @@ func (x *exec) appendValues(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// appendValue appends one value of at most bytesMax bytes, and charges for it: a
-// table that sits in many places is written as often, at the price of a few
-// instructions that put it there.
+// appendValue appends one value of at most bytesMax bytes. It charges for the output,
+// because a few instructions can reference a large table many times, and each is encoded.
 func (x *exec) appendValue(b []byte, view *state.Version, v lua.LValue, bytesMax int) ([]byte, error) {
 	before := len(b)
 	x.copied = 0
@@ -602,19 +594,18 @@ func (x *exec) appendValue(b []byte, view *state.Version, v lua.LValue, bytesMax
 	return b, err
 }
 
-// Has says whether there is an object of that name.
+// Has reports whether the named object exists.
 func (m *Machine) Has(object string) bool { return m.roots.named(object) != nil }
 
-// DryRun runs a command as Apply would at the next index with the given clock,
-// appends its result to dst, and undoes it. The values of a deploy are the lines
-// of its report.
+// DryRun runs a command as Apply would at the next index with the given clock, appends its
+// result to dst, and rolls it back. A deploy's result values are the lines of its report.
 func (m *Machine) DryRun(cmd []byte, clock int64, dst []byte) []byte {
 	was, limits := *m, *m.limits
-	m.shared = true // so that the roots stay as they are
+	m.shared = true // force a copy before the roots are modified
 	m.clock = max(m.clock, clock)
 	m.store.Begin()
 	m.current.dry = true
-	print := m.prog.x.print // it will be run once more, for good
+	print := m.prog.x.print // silence print: the command will run again for real
 	m.opts.Print, m.prog.x.print = nil, nil
 	start := len(dst)
 	failed := was.prog.x.protect(func() { dst = m.command(dst, uint64(m.index)+1, cmd) })
@@ -622,7 +613,7 @@ func (m *Machine) DryRun(cmd []byte, clock int64, dst []byte) []byte {
 		dst = m.failed(dst[:start], was.prog.x, failed)
 	}
 	m.store.Rollback()
-	was.prog.x.fold() // into what goes back, too
+	was.prog.x.fold() // before the charges are restored, so they are discarded too
 	*m, *m.limits = was, limits
 	m.prog.x.print, m.prog.x.roots = print, m.roots
 	m.repair()

@@ -8,13 +8,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// What the operators do with values that aren't numbers. gopher-lua asks the
-// metatable of a value; tables of ours all have state.Metatable, strings, nil and the
-// other types have metatables of their own in every Lua state. Scripts can reach
-// none of them: the metatables that setmetatable gives to tables are looked at in
-// here.
+// This file implements the operators for values other than numbers. gopher-lua dispatches
+// on a value's metatable: all script tables have state.Metatable, and the other types have
+// metatables of their own. Scripts cannot reach any of these. The metatables that scripts
+// set with setmetatable are consulted by the functions here.
 
-// The metatable of all our tables.
+// init sets the internal metatable of all script tables.
 func init() {
 	t := operators()
 	t.RawSetString("__index", goFunction(tableIndex))
@@ -41,7 +40,7 @@ var stringMeta = func() *lua.LTable {
 	return t
 }()
 
-// operators is a metatable with what all types have in common.
+// operators returns a new metatable with the metamethods common to all types.
 func operators() *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
 	for _, op := range []string{"add", "sub", "mul", "div", "unm"} {
@@ -53,8 +52,7 @@ func operators() *lua.LTable {
 	return t
 }
 
-// metamethod is what the metatable that a script gave v has for event; LNil if
-// nothing.
+// metamethod returns the script-defined metamethod of v for event, or LNil.
 func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 	if t, ok := state.TableOf(v); ok {
 		if m := x.metatable(t); m != nil {
@@ -64,8 +62,8 @@ func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
-// metatable that a script gave t. Tables of another store are in the state,
-// where none has a metatable.
+// metatable returns t's script-defined metatable, or nil. Tables of another store are in
+// the state, where metatables are not allowed.
 func (x *exec) metatable(t *state.Table) *state.Table {
 	if t.Store() != x.store {
 		return nil
@@ -80,7 +78,7 @@ func call(L *lua.LState, f lua.LValue, n int, args ...lua.LValue) {
 	invoke(L, f, n, args...)
 }
 
-// invoke is call, but its caller does the charging.
+// invoke is like call, but leaves charging to the caller.
 func invoke(L *lua.LState, f lua.LValue, n int, args ...lua.LValue) {
 	L.Push(f)
 	for _, a := range args {
@@ -93,7 +91,7 @@ func tableIndex(L *lua.LState) int {
 	x := execOf(L)
 	t, _ := state.TableOf(L.Get(1))
 	k := L.Get(2)
-	if s, _ := k.(lua.LString); len(s) < compareBytes && x.steps >= lookupSteps { // index1 of an entry that is there
+	if s, _ := k.(lua.LString); len(s) < compareBytes && x.steps >= lookupSteps { // fast path of index1, for a key that is present
 		if v := t.Get(x.view, k); v != lua.LNil {
 			x.steps -= lookupSteps
 			L.Push(v)
@@ -103,8 +101,7 @@ func tableIndex(L *lua.LState) int {
 	return luastd.Push(L, x.index1(t, k))
 }
 
-// level charges for a lookup of k in a table that metatables refer to, level
-// tables behind the one that the instruction names.
+// level charges for looking up k at the given depth of an __index or __newindex chain.
 func (x *exec) level(level int, k lua.LValue) {
 	if level > 0 {
 		x.must(x.Steps(metaSteps))
@@ -112,7 +109,7 @@ func (x *exec) level(level int, k lua.LValue) {
 	x.key(k)
 }
 
-// index1 is t[k] with what metatables and methods add.
+// index1 implements t[k], including metatables and methods.
 func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 	x.must(x.Steps(lookupSteps))
 	for level := range metaDepthMax {
@@ -143,7 +140,7 @@ func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 	return lua.LNil
 }
 
-// methodOf is the method name of the object whose state t is.
+// methodOf returns the named method of the object whose state is t, or LNil.
 func (x *exec) methodOf(t *state.Table, name string) lua.LValue {
 	o := x.roots.withTable(t)
 	if o == nil {
@@ -159,7 +156,7 @@ func (x *exec) methodOf(t *state.Table, name string) lua.LValue {
 	return lua.LNil
 }
 
-// callable is the function of a method, unless the running code may not call it.
+// callable returns a method's function, or raises an error if the caller may not use it.
 func (x *exec) callable(object string, m *method) *lua.LFunction {
 	switch {
 	case m.kind == kindLocal:
@@ -177,7 +174,7 @@ func tableNewIndex(L *lua.LState) int {
 	return 0
 }
 
-// setIndex is t[k] = v with what metatables and methods add.
+// setIndex implements t[k] = v, including metatables and the check for method names.
 func (x *exec) setIndex(t *state.Table, k, v lua.LValue) {
 	for level := range metaDepthMax {
 		x.level(level, k)
@@ -226,7 +223,7 @@ func (x *exec) written(err error) {
 	x.must(x.settle())
 }
 
-// writable refuses tables that the running code may only read.
+// writable raises an error if the running code may only read t.
 func (x *exec) writable(t *state.Table) {
 	if t.Store() != x.store {
 		throwf(x.L, "query methods can't change state")
@@ -235,7 +232,7 @@ func (x *exec) writable(t *state.Table) {
 
 const ownTableHint = "; keep what has any key in a table of its own, such as self.data[key]"
 
-// checkField refuses a field of an object's state that would hide a method.
+// checkField raises an error if a field of an object's state would hide a method.
 func (x *exec) checkField(t *state.Table, name string) {
 	o := x.roots.withTable(t)
 	if o == nil {
@@ -268,7 +265,7 @@ func tableEqual(L *lua.LState) int {
 	return 1
 }
 
-// compare is < or <= of two values of one type that are no numbers or strings.
+// compare implements < and <= for two values of the same type, other than number or string.
 func compare(L *lua.LState, event string) int {
 	x := execOf(L)
 	a, b := L.Get(1), L.Get(2)
@@ -286,7 +283,7 @@ func compare(L *lua.LState, event string) int {
 	return 0
 }
 
-// callValue is a call of a value that isn't a function.
+// callValue implements calling a value that is not a function.
 func callValue(L *lua.LState) int {
 	x := execOf(L)
 	v := L.Get(1)
@@ -319,7 +316,7 @@ func badLen(L *lua.LState) int {
 	return 0
 }
 
-// keyText names the value at a key in an error.
+// keyText describes the field k for an error message.
 func keyText(k lua.LValue) string {
 	const keyTextMax = 60
 	switch k := k.(type) {
@@ -333,7 +330,7 @@ func keyText(k lua.LValue) string {
 	return ""
 }
 
-// typeName is what type() says of v.
+// typeName returns type(v).
 func typeName(v lua.LValue) string {
 	if _, ok := state.TableOf(v); ok {
 		return "table"
@@ -359,5 +356,5 @@ func checkComparable(L *lua.LState, a, b lua.LValue) {
 	}
 }
 
-// lessEqualMeta is <= of values that are neither numbers nor strings.
+// lessEqualMeta implements <= for values that are neither numbers nor strings.
 var lessEqualMeta = goFunction(func(L *lua.LState) int { return compare(L, "__le") })

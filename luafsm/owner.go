@@ -18,14 +18,14 @@ type activation struct {
 }
 
 const (
-	// replacedMax bounds the functions that are remembered for one frame; a loop of tail
-	// calls repeats few.
+	// replacedMax limits the replaced calls remembered per frame. A tail-call loop involves
+	// few distinct functions.
 	replacedMax = 8
-	// framesPerStep is how many frames are looked at, or compared, for one step.
+	// framesPerStep is the number of frames inspected or compared per step.
 	framesPerStep = 16
 )
 
-// objectOf is the object of which a is a method call, or nil.
+// objectOf returns the receiver if a is a call to an object's method, and otherwise nil.
 func (x *exec) objectOf(a activation) *object {
 	t, _ := state.TableOf(a.self)
 	if o := x.roots.withTable(t); o != nil {
@@ -36,15 +36,15 @@ func (x *exec) objectOf(a activation) *object {
 	return nil
 }
 
-// owner is the object for which after or emit was called. A method acts for its self. Any
-// other function acts for the innermost method in progress that contains it, or else that is
-// of its script, so a callback belongs to the object that passed it. A function of a module
-// acts for its caller.
+// owner returns the object on whose behalf after or emit was called. A method acts for its
+// self. Any other function acts for the innermost active method that lexically contains it
+// or, failing that, is in the same script; so a callback belongs to the object that passed
+// it. A module's function acts for its caller.
 func (x *exec) owner() *object {
 	if x.limits.has(quirkTailCallOwner) {
 		return x.innermostMethod()
 	}
-	var helpers, methods []activation // innermost first; helpers are inside of all methods
+	var helpers, methods []activation // innermost first; helpers are the calls above the innermost method
 	work := 0
 	note := func(a activation) {
 		if work++; x.objectOf(a) != nil {

@@ -14,7 +14,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Kinds of methods, those of Description and two more.
+// These are the method kinds of package command, plus two for internal use.
 const (
 	kindReplicated = command.Replicated
 	kindQuery      = command.QueryOnly
@@ -23,23 +23,23 @@ const (
 	kindMigrate    = command.MethodKind(101)
 )
 
-// method of a definition.
+// A method is a function in an object's definition.
 type method struct {
 	name   string
 	kind   command.MethodKind
-	fn     *lua.LFunction // nil for a local method: it runs at clients only
+	fn     *lua.LFunction // nil for a local method, which runs only on clients
 	params []string
 	doc    string
-	script string // in which its function is defined
+	script string // the script that defines its function
 	line   int
 
-	contract *contract // of a strict object's method; else nil
+	contract *contract // nil unless the object is strict
 }
 
-// definition is what a script says of an object.
+// A definition is an object's declaration in a script.
 type definition struct {
 	name      string
-	prototype string // of object(name, prototype): the object whose methods it has
+	prototype string // set by object(name, prototype), which shares that object's methods
 	version   int
 	stepwise  bool // migrate runs in steps
 	strict    bool // annotations are enforced
@@ -50,30 +50,29 @@ type definition struct {
 	order     []*method // sorted by name
 	init      *method
 	migrate   *method
-	functions map[*lua.LFunction]bool // of the methods, init and migrate
+	functions map[*lua.LFunction]bool // the methods' functions, including init and migrate
 }
 
-// program is scripts, loaded into a Lua state of its own.
+// A program is a set of scripts loaded into its own Lua state.
 type program struct {
 	x         *exec
 	defs      map[string]*definition
-	names     map[string]bool // of all methods: a quick answer for fields that are none
+	names     map[string]bool // all method names, to rule out ordinary fields quickly
 	libraries map[string]*state.Table
 	modules   modules
-	broken    bool // the Lua state can't be trusted to be as on other replicas: rebuild it
+	broken    bool // the Lua state may differ from other replicas' and must be renewed
 
-	loading *Source // the script whose chunk runs
+	loading *Source // the script whose chunk is running
 }
 
-// namespace is the value of X.replicated and X.query, and, with kind local, of X
-// itself.
+// A namespace is the value of X.replicated, X.query or, with kindLocal, X itself.
 type namespace struct {
 	def  *definition
 	kind command.MethodKind
 }
 
-// namespaceMeta is the metatable of namespaces. init fills it, as its functions
-// refer to it.
+// namespaceMeta is the metatable of namespaces. init fills it, to avoid an initialisation
+// cycle.
 var namespaceMeta = operators()
 
 func init() {
@@ -110,9 +109,9 @@ func (p *program) newState() {
 	}
 }
 
-// renew gives p the Lua state of a new program. What calls may have left is in
-// the stacks, which are new; what the chunks have made stays, as no call can
-// change it: functions are of no state, and tables are frozen.
+// renew replaces p's Lua state. Calls leave traces only in the stacks, which are discarded.
+// The values that the chunks created are kept, because no call can change them: functions
+// are independent of the Lua state, and tables are frozen.
 func (p *program) renew() {
 	old := p.x.L
 	p.newState()
@@ -122,12 +121,12 @@ func (p *program) renew() {
 	p.broken = false
 }
 
-// loadLimits are those of chunks: constants, as a chunk runs again on every
-// machine that restores, whatever the settings are by then, and must see the same.
+// loadLimits returns the limits for running chunks. They are constant, because a chunk runs
+// again on every restore and must behave the same whatever the settings are by then.
 func loadLimits(version int) *limits {
 	l := defaultLimits()
 	l.version = version
-	l.scriptBytes = settingMax("script_bytes") // a deploy has held new scripts against the setting
+	l.scriptBytes = settingMax("script_bytes") // the deploy has already checked new scripts against the setting
 	return &l
 }
 
@@ -155,7 +154,7 @@ func (p *program) load(c *code) (err error) {
 	return p.readContracts(c)
 }
 
-// run is protect with an error as it is shown.
+// run is like protect, but converts the error to a *failure.
 func (x *exec) run(body func()) error {
 	if r := x.protect(body); r != nil {
 		code, text := x.message(r)
@@ -164,7 +163,8 @@ func (x *exec) run(body func()) error {
 	return nil
 }
 
-// finish checks the definitions together, and freezes what methods can reach.
+// finish validates the definitions as a whole, and freezes everything that methods can
+// reach.
 func (p *program) finish() error {
 	names := slices.Sorted(maps.Keys(p.defs))
 	for _, n := range names {
@@ -208,7 +208,7 @@ func (p *program) definesObjects(script string) bool {
 	return false
 }
 
-// isMethod says whether f is a method of some object.
+// isMethod reports whether f is a method of some object.
 func (p *program) isMethod(f *lua.LFunction) bool {
 	for _, d := range p.defs {
 		if d.functions[f] {
@@ -218,8 +218,8 @@ func (p *program) isMethod(f *lua.LFunction) bool {
 	return false
 }
 
-// class is the definition whose methods the object has; nil if no script
-// defines it any more.
+// class returns the definition that supplies o's methods, or nil if it is no longer
+// deployed.
 func (p *program) class(o *object) *definition {
 	d := p.defs[o.class]
 	if d != nil && d.prototype != "" {
@@ -228,7 +228,7 @@ func (p *program) class(o *object) *definition {
 	return d
 }
 
-// target reads whose method a call or query names, and the method.
+// target decodes and looks up the object and method named by a call or query.
 func (p *program) target(d *codec.Decoder, what string) (*object, *method, *failure) {
 	name, err := d.Bytes()
 	if err != nil {
@@ -255,15 +255,15 @@ func (p *program) target(d *codec.Decoder, what string) (*object, *method, *fail
 	return o, mt, nil
 }
 
-// freezer makes what methods share between calls unchangeable: the tables that
-// they reach, and it refuses functions that keep changing variables, and
-// iterators, which keep their place.
+// A freezer makes everything that methods share between calls immutable. It freezes the
+// tables that they can reach, and rejects stateful iterators and functions that assign to
+// upvalues.
 type freezer struct {
 	L    *lua.LState
-	at   *lua.FunctionProto // the function of the script whose variables are looked at
+	at   *lua.FunctionProto // the function whose upvalues are being examined
 	seen map[*lua.LFunction]bool
 	done map[*state.Table]bool
-	sets map[*lua.FunctionProto]map[int]bool // what assigned has found
+	sets map[*lua.FunctionProto]map[int]bool // cache for assigned
 	err  error
 }
 
@@ -284,7 +284,7 @@ func (z *freezer) function(f *lua.LFunction) {
 	defer func() { z.at = outer }()
 	if changed := z.assigned(f.Proto); len(changed) > 0 && z.err == nil {
 		name := "?"
-		// The first, whatever the map's order: the text is a result like others.
+		// Pick the lowest, regardless of map order: the message is a replicated result.
 		if i := slices.Min(slices.Collect(maps.Keys(changed))); i < len(f.Proto.DbgUpvalues) {
 			name = f.Proto.DbgUpvalues[i]
 		}
@@ -321,8 +321,8 @@ func (z *freezer) value(v lua.LValue) {
 	})
 }
 
-// assigned is the upvalues, by number, that a function or one within it assigns
-// to. The code is gone through once, however many functions are made of it.
+// assigned returns the indexes of the upvalues that p, or a function nested in it, assigns.
+// Each prototype is scanned once, however many closures share it.
 func (z *freezer) assigned(p *lua.FunctionProto) map[int]bool {
 	if out, ok := z.sets[p]; ok {
 		return out
@@ -337,7 +337,7 @@ func (z *freezer) assigned(p *lua.FunctionProto) map[int]bool {
 		case lua.OP_CLOSURE:
 			child := p.FunctionPrototypes[inst.Bx()]
 			inner := z.assigned(child)
-			for i := range len(child.DbgUpvalues) { // one pseudo instruction each says what is captured
+			for i := range len(child.DbgUpvalues) { // one pseudo-instruction per captured variable
 				pc++
 				inst := luacode.Instruction(p.Code[pc])
 				if inst.Op() == lua.OP_GETUPVAL && inner[i] {

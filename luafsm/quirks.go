@@ -1,18 +1,16 @@
 package luafsm
 
 // A quirk is a behaviour of an earlier machine version that a later one has changed.
-// Entries replay with the quirks of the version that was in force when they were logged,
-// faults and charges included. This file lists all of them; code tests for one with
-// limits.has, never for a version number.
-//
-// The value of a quirk is the first version without it.
+// Entries replay with the quirks of the version in effect when they were logged, including
+// bugs and charges. This file lists all quirks; code tests for one with limits.has, never
+// by version number. A quirk's value is the first version without it.
 type quirk int
 
 // Quirks of version 1.
 const (
-	// Settings that name this quirk as their since don't exist.
+	// The settings whose since field is this quirk don't exist.
 	quirkFewerSettings quirk = 2
-	// Commands of the kinds that command.Kind.Since dates later are unreadable.
+	// Commands for which command.Kind.Since is a later version are rejected as unreadable.
 	quirkFewerCommands quirk = 2
 	// A deploy examines every instance, and its result has a line for each that it changes.
 	quirkEveryInstance quirk = 2
@@ -22,10 +20,12 @@ const (
 	quirkSessionIsIndex quirk = 2
 	// A repeated sequence number gets the first result, even if the request differs.
 	quirkRequestUnchecked quirk = 2
-	// after and emit act for the innermost method on the stack. After a tail call that is the
-	// outermost one, and in a callback it is of the object that calls back.
+	// after and emit act for the innermost method on the stack. After a tail call that is
+	// the outermost one, and in a callback it belongs to the object that invokes the
+	// callback.
 	quirkTailCallOwner quirk = 2
-	// A timer whose call fails is gone, and those of a dropped object stay until they are due.
+	// A timer whose call fails is lost, and a dropped object's timers stay until they are
+	// due.
 	quirkTimersLost quirk = 2
 	// Deploys leave no record of a script's earlier sources.
 	quirkNoLineage quirk = 2
@@ -66,16 +66,16 @@ const (
 	quirkHaltedStays quirk = 3
 	// Retrying failed timers ignores the quota, and keeps due times that lie in the future.
 	quirkRetryUnchecked quirk = 3
-	// next accepts a table or function that was a key of a table before that was stored,
-	// until the node restarts.
+	// next accepts a table or function that was a key of a table before the table was
+	// stored, until the node restarts.
 	quirkRemovedKeys quirk = 3
 	// A deploy that runs out of instructions while committing names a remedy that depends on
 	// what the node ran before.
 	quirkStaleRemedy quirk = 3
 	// A script that replaces a deployed one counts twice against the limit of scripts.
 	quirkReplacedScriptsCount quirk = 3
-	// Sessions, events, failed timers and the memory of a call have bounds that don't follow
-	// the quota, and some only in items.
+	// The limits on sessions, events, failed timers and a call's memory don't scale with
+	// the quota, and some count only items, not bytes.
 	quirkFixedBounds quirk = 3
 	// object() has no option strict.
 	quirkNoStrict quirk = 3
@@ -87,7 +87,7 @@ const (
 	quirkNoDeployHistory quirk = 3
 )
 
-// has reports whether the version in force has a quirk.
+// has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 
 // addedFunctions are the functions that earlier versions lack, by their names in
@@ -98,5 +98,5 @@ var addedFunctions = map[string]quirk{
 	"table.size":  quirkNoOrderedAccess,
 }
 
-// lacks reports whether the version in force is older than a function.
+// lacks reports whether the named function is missing from the machine version in effect.
 func (l *limits) lacks(function string) bool { return l.has(addedFunctions[function]) }

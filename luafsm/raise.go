@@ -13,8 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// raised carries an error value through gopher-lua. It would add a position to a
-// string, and a message of ours would look like one of its own.
+// raised carries an error value through gopher-lua, which would otherwise add a position to
+// a string and make our messages indistinguishable from its own.
 type raised struct {
 	value lua.LValue
 	fatal *failure
@@ -25,19 +25,19 @@ func throw(L *lua.LState, v lua.LValue) {
 	L.Error(&lua.LUserData{Value: &raised{value: v}, Metatable: lua.LNil}, 0)
 }
 
-// throwf raises a message with the position of the Lua code that runs.
+// throwf raises a message prefixed with the position of the running Lua code.
 func throwf(L *lua.LState, format string, args ...any) {
 	throw(L, lua.LString(execOf(L).where()+fmt.Sprintf(format, args...)))
 }
 
-// blame is throwf for an operand of what the Lua code does, which it names.
+// blame is like throwf, but also names an operand of the current instruction.
 func blame(L *lua.LState, operand int, format string, args ...any) {
 	x := execOf(L)
 	at, what := x.operand(operand)
 	throw(L, lua.LString(cmp.Or(at, x.where())+fmt.Sprintf(format, args...)+what))
 }
 
-// raise raises an error of a meter, of lib or of state.
+// raise raises an error from a meter, lualib or package state as a Lua error.
 func (x *exec) raise(err error) {
 	var f *failure
 	if errors.As(err, &f) {
@@ -52,8 +52,8 @@ func (x *exec) raise(err error) {
 	throwf(x.L, "%s", err.Error())
 }
 
-// onPanic is the Panic function of our Lua states: all errors pass here on
-// their way up, as a value on the stack.
+// onPanic is the Lua states' Panic function. Every error passes through it, on top of the
+// stack.
 func onPanic(L *lua.LState) {
 	x := execOf(L)
 	v := L.Get(-1)
@@ -67,8 +67,8 @@ func onPanic(L *lua.LState) {
 	panic(err)
 }
 
-// own turns an error of gopher-lua's into one of ours: no addresses, names of
-// types as scripts know them, and the limits as errors that can't be caught.
+// own converts an error from gopher-lua: it uses the type names that scripts know, and
+// makes a stack overflow fatal.
 func (x *exec) own(v lua.LValue) *lua.LUserData {
 	r := &raised{value: v, fatal: x.fatal}
 	if s, ok := v.(lua.LString); ok && r.fatal == nil {
@@ -77,8 +77,8 @@ func (x *exec) own(v lua.LValue) *lua.LUserData {
 		case strings.HasSuffix(text, " stack overflow"), strings.HasSuffix(text, " registry overflow"):
 			r.fatal = x.kill(errStack)
 		default:
-			// The message begins with the position that gopher-lua found: where
-			// names the script, which is no part of the text.
+			// Replace the position that gopher-lua put before the message, so that the
+			// script's name is not affected by the rewriting below.
 			at := x.where()
 			text = strings.TrimPrefix(strings.TrimPrefix(text, strings.TrimSuffix(at, " ")), " ")
 			if operand := luastd.ComparedNil(text); operand > 0 {
@@ -91,8 +91,8 @@ func (x *exec) own(v lua.LValue) *lua.LUserData {
 	return &lua.LUserData{Value: r, Metatable: lua.LNil}
 }
 
-// pcall calls the function that lies under nargs arguments. Its results are left
-// on the stack, or the error is returned.
+// pcall calls the function below the top nargs values. It leaves the results on the stack,
+// or returns the error.
 func (x *exec) pcall(nargs int) *raised {
 	L := x.L
 	L.Insert(guardFunction, L.GetTop()-nargs)
@@ -107,9 +107,9 @@ func (x *exec) pcall(nargs int) *raised {
 	return x.failed(err)
 }
 
-// failed is the error that PCall returned.
+// failed converts an error returned by PCall.
 func (x *exec) failed(err error) *raised {
-	if luacode.Registers(x.L) != registersMax { // the stack is not as on other replicas any more
+	if luacode.Registers(x.L) != registersMax { // the stack has grown, unlike on other replicas
 		x.prog.broken = true
 	}
 	var a *lua.ApiError
@@ -119,17 +119,17 @@ func (x *exec) failed(err error) *raised {
 				return r
 			}
 		}
-		if a.Type == lua.ApiErrorRun { // PCall had no frame left to put our Panic in place
+		if a.Type == lua.ApiErrorRun { // the stack overflowed before guardFunction could install onPanic
 			return x.own(a.Object).Value.(*raised)
 		}
 	}
-	// A Go panic inside the interpreter. The state is in an unknown condition.
+	// This is a Go panic inside the interpreter, which leaves the Lua state undefined.
 	return x.fault(err.Error())
 }
 
-// fault is what a Go panic inside the interpreter becomes. There is one that
-// scripts can cause: when the stack is full as a function is entered,
-// gopher-lua looks for the line of its instruction -1 and panics at that.
+// fault converts a Go panic inside the interpreter to a fatal error. Scripts can cause one
+// such panic: if the stack is full on entry to a function, gopher-lua looks up the line of
+// instruction -1.
 func (x *exec) fault(text string) *raised {
 	const noLine = "index out of range [-1]"
 	x.prog.broken = true
@@ -139,9 +139,9 @@ func (x *exec) fault(text string) *raised {
 	return &raised{fatal: x.kill(errInternal)}
 }
 
-// guardFunction runs below everything: PCall puts its own Panic function in
-// place, this one puts ours back, then calls its first argument, or the body of
-// exec when there is none.
+// guardFunction is the first function of every protected call. PCall installs its own Panic
+// function; this restores onPanic, then calls its first argument, or exec.body if there is
+// none.
 var guardFunction = goFunction(func(L *lua.LState) int {
 	L.Panic = onPanic
 	n := L.GetTop()
@@ -172,19 +172,19 @@ func (x *exec) protect(body func()) (r *raised) {
 	return x.failed(err)
 }
 
-// noEnv is the environment of Go functions, which have no use for it.
+// noEnv is the environment of Go functions, which do not use it.
 var noEnv = &lua.LTable{Metatable: lua.LNil}
 
-// goFunction makes a function that all Lua states can share: nothing in it ever
-// changes, so that scripts may keep it. What does change is an iterator.
+// goFunction wraps a stateless function, which all Lua states can share and scripts may
+// keep. For stateful functions, use iterator.
 func goFunction(f lua.LGFunction) *lua.LFunction {
 	return &lua.LFunction{IsG: true, Env: noEnv, GFunction: f}
 }
 
-// iteratorEnv marks functions that keep their place between calls.
+// iteratorEnv marks functions that keep state between calls.
 var iteratorEnv = &lua.LTable{Metatable: lua.LNil}
 
-// iterator makes a function that a script may not keep: see freezer.
+// iterator wraps a stateful function, which a script may not keep; see freezer.
 func iterator(f lua.LGFunction) *lua.LFunction {
 	return &lua.LFunction{IsG: true, Env: iteratorEnv, GFunction: f}
 }

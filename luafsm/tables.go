@@ -51,7 +51,7 @@ func tableInsert(L *lua.LState) int {
 		throwf(L, "wrong number of arguments to 'insert'")
 	}
 	x.shifting(t, int(pos), int(n))
-	if v == lua.LNil { // moves what is behind it into the map
+	if v == lua.LNil { // a hole removes the later values from the sequence
 		x.moving(t, lua.LNumber(pos), v)
 	} else {
 		x.moving(t, lua.LNumber(n+1), v)
@@ -61,8 +61,8 @@ func tableInsert(L *lua.LState) int {
 	return 0
 }
 
-// shifting charges for the n-pos+1 values of a sequence that an insert or a remove
-// moves, and for the strings that are hashed for it.
+// shifting charges for the n-pos+1 values that an insert or remove shifts, and for
+// rehashing the strings among them.
 func (x *exec) shifting(t *state.Table, pos, n int) {
 	x.must(x.Steps((n - pos + 1) / movedPerStep))
 	x.must(x.Steps(int(t.Rehash(pos) / bytesPerStep)))
@@ -104,16 +104,15 @@ func tableConcat(L *lua.LState) int {
 		}
 		out = append(append(out, s...), sep...)
 		if i == j {
-			break // lest i overflow
+			break // so that i cannot overflow
 		}
 	}
 	return luastd.Push(L, lua.LString(out))
 }
 
-// concatSize is how much room concat takes for the values i to j, numbers counted
-// as the longest: a text that grew as it is built would take several times that.
-// Room that concat doesn't fill, such as that for a separator behind the last
-// value, would be charged by nobody.
+// concatSize returns the buffer size for concatenating values i to j, assuming the longest
+// form for numbers. Growing the buffer on demand would allocate several times as much.
+// Unused capacity is not charged, so the size excludes a trailing separator.
 func (x *exec) concatSize(t *state.Table, i, j int64, sep int) int {
 	size := 0
 	for ; i <= j; i++ {
@@ -170,7 +169,7 @@ func tableSort(L *lua.LState) int {
 	return 0
 }
 
-// ownCopy is copy(t): a deep copy, without metatables.
+// ownCopy implements copy(t), which makes a deep copy without metatables.
 func ownCopy(L *lua.LState) int {
 	x := execOf(L)
 	v, err := x.store.Copy(x.view, checkAny(L, 1), state.Limits{Depth: x.limits.nesting}, func(n int) error {

@@ -15,8 +15,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Version is the machine as it was at one Publish. Any goroutine may use it
-// until it has been released as often as it was retained.
+// A Version is an immutable view of the machine as of one Publish. It is reference-counted,
+// and any goroutine may use it until its last reference is released.
 type Version struct {
 	state  *state.Version
 	index  raft.Index
@@ -31,8 +31,8 @@ type Version struct {
 	queryClock int64  // see Machine.SetQueryClock
 }
 
-// Publish returns the present state, retained once. It takes the same short time
-// whatever the size of the state.
+// Publish returns the current state as a Version, which the caller must release. Its cost
+// is independent of the state's size.
 func (m *Machine) Publish() *Version {
 	m.shared = true
 	return &Version{
@@ -41,35 +41,34 @@ func (m *Machine) Publish() *Version {
 	}
 }
 
-// SetQueryClock advances now() for queries on the versions published from here on, to a time in
-// ms before which no later entry will be stamped. It is not part of the state: commands,
-// digests and dumps don't see it.
+// SetQueryClock advances now() for queries on later versions to ms, which must not exceed
+// any future entry's timestamp. It is not part of the state: commands, digests and dumps
+// ignore it.
 func (m *Machine) SetQueryClock(ms int64) { m.queryClock = ms }
 
-// Index is the last index that the version has.
+// Index returns the last log index that v includes.
 func (v *Version) Index() raft.Index { return v.index }
 
-// Clock is the log clock at the version.
+// Clock returns the log clock at v.
 func (v *Version) Clock() int64 { return v.clock }
 
-// Digest is that of the machine at the version.
+// Digest returns the digest of the state at v.
 func (v *Version) Digest() Digest { return v.state.Digest() }
 
-// Retain holds the version once more.
+// Retain adds a reference to v.
 func (v *Version) Retain() { v.state.Retain() }
 
-// Release lets go of it.
+// Release drops a reference to v.
 func (v *Version) Release() { v.state.Release() }
 
-// Dump writes the version: equal states give equal bytes.
+// Dump writes the state at v to w. Equal states produce equal bytes.
 func (v *Version) Dump(w io.Writer) error { return v.state.Dump(w) }
 
-// ErrBadDump is returned when what is restored is no dump of a machine that this
-// program can run.
+// ErrBadDump is returned when a dump does not contain a valid machine state.
 var ErrBadDump = errors.New("luafsm: not a usable dump")
 
-// Restore reads what Dump wrote and returns a machine in that state. init and
-// migrate don't run again. The bytes may be any: bad ones are an error.
+// Restore reads a dump and returns a machine in that state, without running init or
+// migrate. It returns an error for any invalid input.
 func Restore(r io.Reader, o Options) (m *Machine, err error) {
 	store, err := state.Restore(r)
 	if err != nil {
@@ -116,29 +115,30 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 	return m, nil
 }
 
-// machineNumbers are the entries of the machine's section.
+// machineNumbers are the machine section's fields that Restore validates as integers.
 var machineNumbers = []string{"version", "index", "clock", "timer", "event", "event_first", "event_bytes", "event_lost", "session_bytes"}
 
-// whole says whether f is a whole number that converts the same everywhere.
+// whole reports whether f is an integer in [0, 2^53], which converts the same everywhere.
 func whole(f float64) bool { return f >= 0 && f <= 1<<53 && math.Trunc(f) == f }
 
-// Querier answers questions. One goroutine at a time uses it; different Queriers
-// answer in parallel.
+// A Querier executes queries. It is not safe for concurrent use, but different Queriers may
+// run in parallel.
 type Querier struct {
-	// Clock is what the next entry would be stamped with, in ms, for Explain; below
-	// the log clock of a version it counts as that.
+	// Clock is the timestamp, in milliseconds, that Explain assumes for the next entry. The
+	// version's log clock is used if it is later.
 	Clock int64
-	// Print receives what print of query methods says; nil drops it.
+	// Print, if not nil, receives the output of print in query methods.
 	Print func(object, text string)
 	// Yield, if set, lets a query method run beyond the budget of a call, up to the setting
 	// query_instructions. From then on it is called every few milliseconds, and may block. An
 	// error ends the query.
 	Yield func() error
-	// Lend, if set, is asked before a query method allocates n more bytes, beyond a small
-	// amount. An error ends the query. The bytes are free again when Query returns.
+	// Lend, if set, is called before a query method allocates n more bytes, beyond a small
+	// allowance. An error ends the query. The bytes are free again when Query returns.
 	Lend func(n int) error
-	// User sends the queries. They are checked against the user's permissions, descriptions
-	// show only what those include, and caller() returns the name. Without a name, all is allowed.
+	// User is the sender of the queries. Its permissions are checked and filter
+	// descriptions, and caller() returns its name. If the name is empty, everything is
+	// allowed.
 	User access.User
 	// Failed receives the query methods that end with a script or budget error.
 	Failed func(Failure)
@@ -151,7 +151,7 @@ type Querier struct {
 // NewQuerier returns a Querier.
 func NewQuerier() *Querier { return &Querier{} }
 
-// Query appends the result of an encoded query on v, which the caller holds.
+// Query runs an encoded query on v, which the caller must hold, and appends the result.
 func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	defer q.leave()
 	start := len(dst)
@@ -180,7 +180,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 		case command.Users:
 			return command.AppendUserInfos(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), userInfos(*v.users))
 		case command.Describe:
-			var known uint64 // index of the description that the caller has
+			var known uint64 // index of the caller's cached description
 			if d.Left() > 0 {
 				if known, err = d.Uint(); err != nil {
 					break
@@ -202,7 +202,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			dst, err = q.get(v, &d, dst)
 		case command.Page:
 			dst, err = v.page(&d, dst)
-		case command.CloseCursor, command.Cancel: // the node sees to them
+		case command.CloseCursor, command.Cancel: // handled by the node
 			return command.AppendOK(dst, uint64(v.index), nil)
 		case command.Keys:
 			dst, err = q.keys(v, &d, dst)
@@ -221,7 +221,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	return dst
 }
 
-// ready gives q a program of v's code.
+// ready prepares q to run v's code, loading the scripts if they have changed.
 func (q *Querier) ready(v *Version) *failure {
 	if q.prog != nil && q.prog.broken {
 		q.prog.renew()
@@ -239,15 +239,15 @@ func (q *Querier) ready(v *Version) *failure {
 	return nil
 }
 
-// leave lets go of the version that ready has set: a machine that was replaced would stay
-// in memory until the next query.
+// leave drops the references that ready set. Otherwise a replaced machine would stay in
+// memory until the next query.
 func (q *Querier) leave() {
 	if q.prog != nil {
 		q.prog.x.view, q.prog.x.roots = nil, nil
 	}
 }
 
-// budget is the steps that a query method may take.
+// budget returns the step budget of a query method.
 func (q *Querier) budget() int {
 	if q.Yield == nil {
 		return q.limits.instructions
@@ -283,7 +283,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	if x.lend = q.Lend; q.Lend != nil && x.bytes > sliceBytes {
 		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
 	}
-	// A query draws the same numbers from the same version on every node.
+	// The seed depends only on the version, so random() is the same on every node.
 	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), o.name, 0, q.User.Name
 	out, ok := dst, false
 	failed := x.protect(func() {
@@ -310,7 +310,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	return out
 }
 
-// place is the value at an object's name and a path under its state.
+// place decodes an object name and a path, and returns the value there.
 func (v *Version) place(d *codec.Decoder) (lua.LValue, error) {
 	name, err := d.Bytes()
 	if err != nil {
@@ -344,15 +344,15 @@ func (v *Version) place(d *codec.Decoder) (lua.LValue, error) {
 	return value, nil
 }
 
-// Limits of an answer to Keys.
+// These constants limit a Keys query.
 const (
 	keysMax      = 1000
-	keysVisited  = 2000 // keys that are looked at
-	keyListedMax = 256  // bytes of a key that is listed
+	keysVisited  = 2000 // keys examined
+	keyListedMax = 256  // longer keys are omitted
 )
 
-// keys appends the first text keys at a path that begin with a prefix. However
-// much is there, it looks at a part of it.
+// keys appends the first string keys at a path that start with a prefix. Its work is
+// bounded regardless of the table's size.
 func (q *Querier) keys(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
 	value, err := v.place(d)
 	if err != nil {

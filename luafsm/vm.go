@@ -27,7 +27,7 @@ type vm struct {
 
 	frames   [callDepthMax]frame
 	calls    int          // frames in use
-	replaced []activation // by tail calls, outermost first
+	replaced []activation // calls replaced by tail calls, outermost first
 
 	open      []*openVariable // in the order of their registers
 	openFloor int             // how many were open when the innermost protected call began
@@ -35,7 +35,7 @@ type vm struct {
 
 // A value is a Lua value in a register.
 type value struct {
-	ref lua.LValue // nil: the number n
+	ref lua.LValue // nil if the value is the number n
 	n   float64
 }
 
@@ -86,8 +86,8 @@ const window = 256
 // count them.
 type frame struct {
 	fn       *lua.LFunction
-	pc       int // of the next instruction
-	base     int // of its registers
+	pc       int // index of the next instruction
+	base     int // stack position of its registers
 	tails    int // tail calls that have reused the frame
 	replaced int // where its part of vm.replaced begins
 }
@@ -224,7 +224,7 @@ func (m *vm) invoke(at, nargs int) int {
 
 var callNonFunction = goFunction(callValue)
 
-// callGo is invoke for a Go function.
+// callGo is like invoke, for a Go function.
 func (m *vm) callGo(fn *lua.LFunction, at, nargs int) int {
 	m.push(fn)
 	for i := range nargs {
@@ -255,7 +255,7 @@ func (m *vm) enter(code *routine, at, nargs int) (base int) {
 	return base
 }
 
-// replace notes that a tail call takes over a frame, because owner needs the call that it ends.
+// replace records the call whose frame a tail call reuses, because owner needs it.
 func (m *vm) replace(f *frame) {
 	f.tails++
 	own := m.replaced[f.replaced:]

@@ -19,7 +19,7 @@ type routine struct {
 type instruction struct {
 	op      uint8
 	a, b, c uint8
-	jump    int32  // relative to the next instruction; of opClosure, the function's number
+	jump    int32  // relative to the next instruction; for opClosure, the function's index
 	kb, kc  *value // constants that replace the registers b and c
 	site    *site
 }
@@ -35,18 +35,18 @@ func (in *instruction) operands(r *[window]value) (b, c *value) {
 	return b, c
 }
 
-// A site is what one instruction knows in advance or remembers. It never refers to a table or a
-// closure, which would keep garbage alive.
+// A site is one instruction's inline cache. It never refers to a table or a closure, which
+// would keep garbage alive.
 type site struct {
 	field state.Field // opGetField and opSetField
 
-	// opGetField: the string method of that name. Calls: the constant that is probably called.
+	// fn is the string method with the field's name or, for a call, the expected callee.
 	fn        *lua.LFunction
-	intrinsic intrinsic // of fn
+	intrinsic intrinsic // fn's fast path
 	callee    *routine  // the Lua function that was called last
 
-	record *state.Template // of a table constructor
-	tried  bool            // to make record
+	record *state.Template // shape built by a table constructor
+	tried  bool            // building record has been attempted
 }
 
 // The operations are those of gopher-lua that luacode emits, and two more.
@@ -84,7 +84,7 @@ func (m *vm) decode(p *lua.FunctionProto) *routine {
 	for i, c := range p.Constants {
 		constants[i].set(c)
 	}
-	var loaded [window]*lua.LFunction // the function constant that each register got last
+	var loaded [window]*lua.LFunction // the last function constant loaded into each register
 	code := make([]instruction, len(p.Code))
 	for pc, word := range p.Code {
 		w, in := luacode.Instruction(word), &code[pc]

@@ -10,8 +10,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An intrinsic is vm.callGo for a frequently called function. It handles the common arguments in
-// the registers, with the function's own results and charges, and passes any others on.
+// An intrinsic is a fast path for a frequently called Go function. It handles common
+// arguments in the registers, with identical results and charges, and passes any others to
+// vm.callGo.
 type intrinsic func(m *vm, s *site, at, nargs int) int
 
 // intrinsics is set by init, after the dialect.
@@ -84,8 +85,8 @@ func (m *vm) concat(s *site, at, nargs int) int {
 	return 1
 }
 
-// construct is makeTable. A constructor of a record mostly has the same keys every time, so the
-// site keeps the shape that they gave the first time.
+// construct is makeTable's intrinsic. A record constructor usually has the same keys every
+// time, so the site caches their shape.
 func (m *vm) construct(s *site, at, nargs int) int {
 	fields := m.stack[at+2 : at+1+nargs]
 	if !fitsTemplate(s.record, fields) {

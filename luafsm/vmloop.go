@@ -6,16 +6,15 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// execute is invoke for a Lua function: the dispatch loop. An instruction costs one step.
-//
-// A case handles the common operands and continues. For any others it leaves the switch, and
-// general executes the instruction.
+// execute is the dispatch loop, which calls a Lua function as invoke does. An instruction
+// costs one step. Each case handles the common operands and continues; otherwise it leaves
+// the switch, and general executes the instruction.
 func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 	x, base := m.exec, m.enter(rt, at, nargs)
 	f := m.push(fn)
 	f.base = base
 	r, code := (*[window]value)(m.stack[base:]), rt.code
-	end := 0 // of a list of values whose length is not known in advance
+	end := 0 // end of a variable-length list of values
 	for pc := 0; ; {
 		in := &code[pc]
 		pc++
@@ -169,7 +168,7 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 			}
 			pc += in.branch(taken)
 			continue
-		case opForPrep: // the compiler has made numbers of the index, limit and step
+		case opForPrep: // the compiled code has converted the index, limit and step to numbers
 			r[in.a].n -= r[in.a+2].n
 			pc += int(in.jump)
 			continue

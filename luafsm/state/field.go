@@ -2,15 +2,15 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// This file has the forms of Get, Set and NewTable that an interpreter uses when it knows more
-// about a key. They differ only in speed. The values that they take must not be numbers, unless
-// Number made them.
+// This file has faster variants of Get, Set and NewTable, for an interpreter that knows
+// more about the key. They behave identically. Any number passed as a value must come from
+// Number.
 
-// Number returns f as tables hold it.
+// Number returns f in the form in which tables store it.
 func Number(f float64) lua.LValue { return number(f) }
 
-// A Field is a string key that remembers where a record had it last. It is not safe for
-// concurrent use.
+// A Field is a string key with an inline cache of its position in the last record accessed.
+// It is not safe for concurrent use.
 type Field struct {
 	layout *layout // never a private one, whose keys are data that it would keep alive
 	slot   int
@@ -50,10 +50,10 @@ func (t *Table) Item(v *Version, index float64) lua.LValue {
 	return nil
 }
 
-// SetField is Set of a field.
+// SetField is like Set, for a Field.
 func (t *Table) SetField(f *Field, v lua.LValue) error { return t.put(f.key, 0, present(v)) }
 
-// SetItem is Set of a number that is not NaN.
+// SetItem is like Set, for a numeric key that is not NaN.
 func (t *Table) SetItem(k float64, v lua.LValue) error {
 	return t.put(numberKey(k), floatIndex(k), present(v))
 }
@@ -65,14 +65,14 @@ func present(v lua.LValue) lua.LValue {
 	return v
 }
 
-// A Template is the shape of the records that have certain keys.
+// A Template is the shape shared by records with a given set of keys.
 type Template struct {
 	Keys   []string
 	Slots  []int // for each key, the position of its value
 	layout *layout
 }
 
-// Template returns that of t, if t is a record with exactly these distinct keys; otherwise nil.
+// Template returns t's template if t is a record with exactly these distinct keys, or nil.
 func (t *Table) Template(keys []lua.LValue) *Template {
 	c := t.at(nil)
 	if c.wide || c.private || len(c.keys) != len(keys) || len(c.vals) != len(keys) {
@@ -89,8 +89,8 @@ func (t *Table) Template(keys []lua.LValue) *Template {
 	return p
 }
 
-// NewRecord is NewTable and a Set for each key of a template. It takes ownership of values,
-// which are in the order of the template's slots and are not nil.
+// NewRecord is equivalent to NewTable and a Set for each of the template's keys. It takes
+// ownership of values, which must be in slot order and not nil.
 func (s *Store) NewRecord(p *Template, values []lua.LValue) *Table {
 	t := s.NewTable(0, 0)
 	c := t.mut()

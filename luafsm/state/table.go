@@ -7,30 +7,29 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Metatable is the metatable of the userdata of tables made after it is set. The
-// machine sets it once, before the first table is made.
+// Metatable is the gopher-lua metatable given to every new table's userdata. Package luafsm
+// sets it once, before any table is created.
 var Metatable lua.LValue = lua.LNil
 
 var (
 	errNilKey = errors.New("table index is nil")
 	errNaNKey = errors.New("table index is NaN")
-	// ErrFrozen is returned by writes to a table that Freeze was called on.
+	// ErrFrozen is returned by writes to a frozen table.
 	ErrFrozen    = errors.New("tables of the script can't be changed by methods; keep data in self")
 	errKey       = errors.New("keys of replicated tables are strings, numbers and booleans")
 	errMetatable = errors.New("tables with a metatable can't be replicated")
-	// ErrNoCall is returned by writes to a table in the state outside of
-	// Begin and Commit.
+	// ErrNoCall is returned by writes to the state outside a transaction.
 	ErrNoCall = errors.New("replicated state can't be changed here")
 	// ErrNext is returned by Next for a key that has no position in the table.
 	ErrNext     = errors.New("invalid key to 'next'")
 	errPosition = errors.New("position out of bounds")
 )
 
-// Table is a table as scripts see it. Readers with a version use nothing of it
-// but ud, cur, traits and the refs in extra; all else is the writer's.
+// A Table is a Lua table as scripts see it. Readers with a version access only ud, cur,
+// traits and extra.refs; all other fields belong to the writer.
 //
-// It fills an allocation class of 128 bytes, and each record has one: what most
-// tables can do without belongs in extra, or in touched.
+// A Table exactly fills the 128-byte size class, and every record has one, so fields that
+// most tables do not need belong in extra or touched.
 type Table struct {
 	ud    lua.LUserData
 	store *Store
@@ -38,26 +37,25 @@ type Table struct {
 	extra atomic.Pointer[extra]
 	h     header
 
-	slot     int32 // in Store.touched, if that record's table is this one
+	slot     int32 // index into Store.touched; valid only if that record's table is this one
 	traits   trait
 	inState  bool
 	frozen   bool
 	shadowed bool // listed in Store.shadow
 }
 
-// A trait is given to a table when it is made, and never changes.
+// A trait is an immutable flag that is set when a table is created.
 type trait uint8
 
 const (
-	section trait = 1 << iota // a root of the state
-	forked                    // see fork: values are handed out by out
+	section trait = 1 << iota // a top-level table of the state
+	forked                    // belongs to a fork, so values must be returned through out
 	// The two highest bits are the table's form: see form.go.
 )
 
 func (t *Table) is(what trait) bool { return t.traits&what != 0 }
 
-// NewTable makes a table that is in no state yet. The hints are counts of
-// values to make room for; they are not trusted.
+// NewTable creates a table outside the state. The size hints are untrusted and capped.
 func (s *Store) NewTable(arrayHint, hashHint int) *Table {
 	const hintMax = 64
 	t := &Table{store: s}
@@ -70,10 +68,10 @@ func (s *Store) NewTable(arrayHint, hashHint int) *Table {
 	return t
 }
 
-// UserData is the table as a Lua value: always the same pointer.
+// UserData returns the table as a Lua value. It always returns the same pointer.
 func (t *Table) UserData() *lua.LUserData { return &t.ud }
 
-// TableOf returns the table that v is.
+// TableOf returns v as a table, or false if it is not one.
 func TableOf(v lua.LValue) (*Table, bool) {
 	ud, ok := v.(*lua.LUserData)
 	if !ok {
@@ -83,19 +81,19 @@ func TableOf(v lua.LValue) (*Table, bool) {
 	return t, ok
 }
 
-// Store is the one that made the table.
+// Store returns the store that created the table.
 func (t *Table) Store() *Store { return t.store }
 
-// InState says whether the table was in the state after the last Commit.
+// InState reports whether the table was in the state after the last Commit.
 func (t *Table) InState() bool { return t.inState }
 
-// Frozen says whether Freeze was called.
+// Frozen reports whether the table is frozen.
 func (t *Table) Frozen() bool { return t.frozen }
 
-// Freeze makes the table refuse writes for ever. One in the state is left as it is.
+// Freeze makes the table permanently read-only, unless it is in the state.
 func (t *Table) Freeze() { t.frozen = t.frozen || !t.inState }
 
-// Metatable is what SetMetatable set, nil if nothing.
+// Metatable returns the metatable that scripts see, or nil.
 func (t *Table) Metatable() *Table { return t.rare().meta }
 
 // SetMetatable sets or, with nil, removes the metatable that scripts see.
@@ -112,8 +110,8 @@ func (t *Table) SetMetatable(m *Table) error {
 	return nil
 }
 
-// keyOf makes a key of a Lua value; i is its index when it can be one. For a
-// table, function or thread that has no place in t yet, n is 0.
+// keyOf converts a Lua value to a key; i is its index, or 0 if it is not one. k.n is 0 for
+// a table, function or thread that has not been a key of t.
 func (t *Table) keyOf(v lua.LValue) (k key, i int, err error) {
 	switch v := v.(type) {
 	case lua.LString:
@@ -137,11 +135,11 @@ func (t *Table) keyOf(v lua.LValue) (k key, i int, err error) {
 	return key{}, 0, nil
 }
 
-// refWork is what the place of a key without an order of its own costs in
-// Store.Work: a map has it, and it is never given back.
+// refWork is the cost in Store.Work of a new reference key, which takes a map entry that is
+// never freed.
 const refWork = 16
 
-// newRef gives v a place in the order of insertion.
+// newRef assigns v the next position in insertion order.
 func (t *Table) newRef(v lua.LValue) key {
 	e := t.ownExtra()
 	if e.refs == nil {
@@ -154,7 +152,7 @@ func (t *Table) newRef(v lua.LValue) key {
 	return key{n: keyRefMin + uint64(i)}
 }
 
-// luaKey is the key as Lua has it.
+// luaKey converts a key to a Lua value.
 func (t *Table) luaKey(k key) lua.LValue {
 	if k.isRef() {
 		return t.rare().refs.list[k.n-keyRefMin]
@@ -164,7 +162,7 @@ func (t *Table) luaKey(k key) lua.LValue {
 
 // Get returns the value at k, LNil if there is none.
 func (t *Table) Get(v *Version, k lua.LValue) lua.LValue {
-	if !t.is(forked) { // most reads of a script need no more
+	if !t.is(forked) { // fast path for most reads
 		switch k := k.(type) {
 		case lua.LString:
 			return orNil(t.at(v).get(stringKey(string(k)), 0))
@@ -181,13 +179,13 @@ func (t *Table) Get(v *Version, k lua.LValue) lua.LValue {
 	return t.out(kk, orNil(t.at(v).get(kk, i)))
 }
 
-// GetIndex is Get of a number.
+// GetIndex is like Get, for an integer key.
 func (t *Table) GetIndex(v *Version, i int) lua.LValue {
 	k := numberKey(float64(i))
 	return t.out(k, orNil(t.at(v).get(k, floatIndex(float64(i)))))
 }
 
-// GetString is Get of a string.
+// GetString is like Get, for a string key.
 func (t *Table) GetString(v *Version, s string) lua.LValue {
 	k := stringKey(s)
 	return t.out(k, orNil(t.at(v).get(k, 0)))
@@ -200,9 +198,9 @@ func orNil(v lua.LValue) lua.LValue {
 	return v
 }
 
-// Set assigns v to k; nil removes. Functions and the like are refused by Commit,
-// not here, if they are then still there. It counts a created entry in
-// Store.Slots, and those that join or leave the sequence in Store.Moves.
+// Set assigns v to k, or removes k if v is nil. Values such as functions are rejected only
+// by Commit, if they are still present. Set counts a new entry in Store.Slots, and entries
+// that join or leave the sequence in Store.Moves.
 func (t *Table) Set(k, v lua.LValue) error {
 	if t.frozen {
 		return ErrFrozen
@@ -225,17 +223,17 @@ func (t *Table) Set(k, v lua.LValue) error {
 	return t.assign(kk, i, v)
 }
 
-// SetIndex is Set of a number.
+// SetIndex is like Set, for an integer key.
 func (t *Table) SetIndex(i int, v lua.LValue) error {
 	return t.assign(numberKey(float64(i)), floatIndex(float64(i)), v)
 }
 
-// SetString is Set of a string.
+// SetString is like Set, for a string key.
 func (t *Table) SetString(k string, v lua.LValue) error {
 	return t.assign(stringKey(k), 0, v)
 }
 
-// stored is v as tables hold it: nil for LNil, numbers canonical.
+// stored converts v to its stored form: LNil becomes nil, and numbers become canonical.
 func stored(v lua.LValue) lua.LValue {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -246,8 +244,8 @@ func stored(v lua.LValue) lua.LValue {
 	return v
 }
 
-// Moves is what Set would add to Store.Moves, counting up to most of the entries
-// that join the sequence.
+// Moves returns the amount that Set would add to Store.Moves. The number of entries that
+// would join the sequence is capped at most.
 func (t *Table) Moves(k, v lua.LValue, most int) int {
 	f, ok := k.(lua.LNumber)
 	if !ok {
@@ -262,7 +260,7 @@ func (t *Table) Moves(k, v lua.LValue, most int) int {
 
 func (t *Table) assign(k key, i int, v lua.LValue) error { return t.put(k, i, stored(v)) }
 
-// put assigns a value in its stored form to k, which is index i if that isn't 0.
+// put assigns a value in its stored form to k. i is k as an index, or 0.
 func (t *Table) put(k key, i int, v lua.LValue) error {
 	if t.frozen {
 		return ErrFrozen
@@ -279,7 +277,7 @@ func (t *Table) put(k key, i int, v lua.LValue) error {
 		return ErrNoCall
 	}
 	moved := s.Moves
-	old := t.out(k, t.set(k, i, v)) // finds k once, and leaves the header as it is for touch
+	old := t.out(k, t.set(k, i, v)) // set leaves the header unchanged, so touch can still save it
 	s.Moves += s.Moves - moved
 	s.Bytes += longBytes(old)
 	s.Overwritten += longBytes(old)
@@ -299,8 +297,8 @@ func (t *Table) put(k key, i int, v lua.LValue) error {
 	return nil
 }
 
-// longMin is the length from which on strings are counted in Store.Bytes: what a
-// shorter one takes is paid with its slot.
+// longMin is the minimum length of a string that is counted in Store.Bytes. Shorter strings
+// are covered by the charge for their slot.
 const longMin = 64
 
 func longBytes(v lua.LValue) uint64 {
@@ -310,8 +308,8 @@ func longBytes(v lua.LValue) uint64 {
 	return 0
 }
 
-// Insert puts v at pos of the sequence, 1 <= pos <= n+1, and moves up what was
-// there, counting it in Store.Work.
+// Insert inserts v at position pos of the sequence, 1 <= pos <= n+1, and counts the values
+// that it shifts in Store.Work.
 func (t *Table) Insert(pos int, v lua.LValue) error {
 	n := t.Len(nil)
 	switch {
@@ -324,7 +322,7 @@ func (t *Table) Insert(pos int, v lua.LValue) error {
 	}
 	s := t.store
 	v = stored(v)
-	if v == nil { // as in Lua: the others move, and a hole is left
+	if v == nil { // as in Lua, shift the others and leave a hole
 		if err := t.Insert(pos, lua.LFalse); err != nil {
 			return err
 		}
@@ -345,8 +343,8 @@ func (t *Table) Insert(pos int, v lua.LValue) error {
 	return nil
 }
 
-// Remove takes the value at pos of the sequence, 1 <= pos <= n, and moves down
-// what followed, counting it in Store.Work.
+// Remove removes and returns the value at position pos of the sequence, 1 <= pos <= n, and
+// counts the values that it shifts in Store.Work.
 func (t *Table) Remove(pos int) (lua.LValue, error) {
 	n := t.Len(nil)
 	switch {
@@ -374,8 +372,7 @@ func (t *Table) Remove(pos int) (lua.LValue, error) {
 	return v, nil
 }
 
-// shifted is what the sum gains when the values of the sequence from pos on, but
-// for tables, move by so many places.
+// shifted returns the change in t's sum when each scalar at i >= pos moves to i+by.
 func (t *Table) shifted(pos, by int) (sum total) {
 	c := t.at(nil)
 	for i := pos; i <= c.len(); i++ {
@@ -384,9 +381,8 @@ func (t *Table) shifted(pos, by int) (sum total) {
 	return sum
 }
 
-// Rehash is how many bytes of strings an Insert or a Remove at pos hashes, as all
-// that moves in the state is counted under another key, and rehashBytes more for
-// each string: a caller with a budget asks before.
+// Rehash returns the cost, in bytes hashed, of an Insert or Remove at pos, so that a caller
+// can charge in advance. Every shifted string in the state is rehashed under its new key.
 func (t *Table) Rehash(pos int) (n uint64) {
 	if !t.inState {
 		return 0
@@ -400,11 +396,11 @@ func (t *Table) Rehash(pos int) (n uint64) {
 	return n
 }
 
-// rehashBytes is what it takes to come to the bytes of a string, in bytes hashed.
+// rehashBytes is the fixed cost of accessing a string, expressed in bytes hashed.
 const rehashBytes = 64
 
-// Len is the length of the sequence: the largest n with 1..n all there.
+// Len returns the length of the sequence: the largest n such that 1..n are all present.
 func (t *Table) Len(v *Version) int { return t.at(v).len() }
 
-// Count is the number of entries.
+// Count returns the number of entries.
 func (t *Table) Count(v *Version) int { return t.at(v).count() }

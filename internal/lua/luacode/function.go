@@ -9,22 +9,22 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// function is a function that is being compiled. Its variable i is register i of
-// the machine, as long as it is in scope; values on the way lie behind them. A
-// call, ... and a loop's next round erase the registers behind their results, so
-// they are built in the last register that is in use, and moved from there.
+// A function holds the state of compiling one function. Variable i occupies register i
+// while it is in scope, and temporaries follow the variables. Calls, "..." and loop
+// iterations clobber the registers after their results, so they are compiled at the top of
+// the used registers and moved from there.
 type function struct {
 	proto *lua.FunctionProto
 	d     *Dialect
 	outer *function
 
 	vars     []variable
-	free     int // the first register that is not in use
+	free     int // first unused register
 	upvalues []upvalue
 	blocks   []block
 	gotos    []jumpOut
-	known    map[any]int // constants, by value
-	moves    int         // where the last row of moves begins
+	known    map[any]int // constant indexes, by value
+	moves    int         // start of the last run of moves
 	movesEnd int
 
 	places   places
@@ -32,16 +32,16 @@ type function struct {
 	uses     map[*ast.AttrGetExpr]Use
 }
 
-// variable that is in scope.
+// A variable is a local variable in scope.
 type variable struct {
 	name     string
-	captured bool // by a closure: it has to be closed at the end of its block
+	captured bool // captured by a closure, so it must be closed at the end of its block
 	info     *lua.DbgLocalInfo
 }
 
-// upvalue is a variable of an outer function.
+// An upvalue is a variable of an enclosing function.
 type upvalue struct {
-	local bool // of the next outer one: its register; else one of its upvalues
+	local bool // index is a register of the parent function, rather than one of its upvalues
 	index int
 }
 
@@ -57,8 +57,7 @@ func (f *function) fail(line int, format string, args ...any) {
 	panic(&Error{max(line, 1), fmt.Sprintf(format, args...)})
 }
 
-// body compiles the statements of f and finishes it. Its parameters are the
-// variables that f has.
+// body compiles f's statements and finishes it. Its parameters must already be declared.
 func (f *function) body(chunk []ast.Stmt, last int) {
 	f.blocks = []block{{}}
 	f.statements(chunk, false)
@@ -73,15 +72,15 @@ func (f *function) body(chunk []ast.Stmt, last int) {
 	f.shorten()
 	p := f.proto
 	p.NumUpvalues = uint8(len(f.upvalues))
-	p.NumUsedRegisters++     // a tail call loses the last one
-	if len(f.operands) > 0 { // a constant that no instruction has: gopher-lua has no place for them
+	p.NumUsedRegisters++     // a tail call loses the last register
+	if len(f.operands) > 0 { // stored as an unused constant, since FunctionProto has no field for them
 		p.Constants = append(p.Constants, &lua.LUserData{Value: f.operands})
 	}
 	setNames(p)
 }
 
-// Instructions have 6 bits for the operation, 8 for A, 9 each for C and B. Bx is
-// C and B together. A constant as an operand has constantBit.
+// An instruction has 6 bits for the opcode, 8 for A, and 9 each for C and B. Bx is C and B
+// combined. An operand with constantBit set refers to a constant.
 const (
 	opShift, aShift, cShift = 26, 18, 9
 	bxMask                  = 1<<aShift - 1
@@ -104,7 +103,8 @@ func (i Instruction) Bx() int { return int(i & bxMask) }
 // Jump returns the distance from the next instruction to the target of a jump.
 func (i Instruction) Jump() int { return i.Bx() - jumpZero }
 
-// Constant returns the number of the constant that an operand names, if it is not a register.
+// Constant returns the index of the constant that an operand refers to, if it refers to
+// one.
 func Constant(operand int) (int, bool) { return operand &^ constantBit, operand&constantBit != 0 }
 
 func (f *function) emit(op, a, b, c, line int) int {
@@ -128,7 +128,7 @@ func (f *function) take(n, line int) int {
 	return r
 }
 
-// reach notes that registers up to n are written.
+// reach records that the function uses at least n registers.
 func (f *function) reach(n, line int) {
 	if n > RegistersMax {
 		f.fail(line, "too many local variables and parts of an expression in one function, at most %d at a time", RegistersMax)
@@ -136,11 +136,11 @@ func (f *function) reach(n, line int) {
 	f.proto.NumUsedRegisters = max(f.proto.NumUsedRegisters, uint8(n))
 }
 
-// movesMax is how many moves are one instruction: the budget counts it as one, and
-// it has 9 bits for their number.
+// movesMax limits the moves merged into one instruction, which the budget counts once and
+// which has 9 bits for their number.
 const movesMax = 16
 
-// move copies a register. A row of moves is one instruction.
+// move copies a register. Consecutive moves are merged into one instruction.
 func (f *function) move(to, from, line int) {
 	if to == from {
 		return
@@ -156,11 +156,11 @@ func (f *function) move(to, from, line int) {
 	*first = uint32(lua.OP_MOVEN)<<opShift | *first&(1<<opShift-1) + 1<<cShift
 }
 
-// constant is the number of a constant.
+// constant returns v's index among the constants, adding it if necessary.
 func (f *function) constant(v lua.LValue, line int) int {
 	var key any = v
 	if n, ok := v.(lua.LNumber); ok {
-		key = math.Float64bits(float64(n)) // 0 and -0 are equal, and not the same
+		key = math.Float64bits(float64(n)) // 0 and -0 compare equal but are distinct constants
 	}
 	i, ok := f.known[key]
 	if !ok {
@@ -189,7 +189,7 @@ func (f *function) load(v lua.LValue, to, line int) {
 	}
 }
 
-// declare makes variables of the last registers that are in use.
+// declare turns the most recently reserved registers into variables.
 func (f *function) declare(names ...string) {
 	for _, n := range names {
 		info := &lua.DbgLocalInfo{Name: n, StartPc: f.here()}
@@ -198,7 +198,7 @@ func (f *function) declare(names ...string) {
 	}
 }
 
-// Where a variable lies.
+// A place is where a variable is stored.
 type place uint8
 
 const (
@@ -207,7 +207,7 @@ const (
 	outer
 )
 
-// find tells where the variable of a name lies, and its register or upvalue.
+// find resolves a name to its place and its register or upvalue index.
 func (f *function) find(name string, line int) (place, int) {
 	for i := len(f.vars) - 1; i >= 0; i-- {
 		if f.vars[i].name == name {
@@ -236,39 +236,39 @@ func (f *function) find(name string, line int) (place, int) {
 	return outer, len(f.upvalues) - 1
 }
 
-// block of statements.
+// A block is a lexical scope.
 type block struct {
-	vars   int // how many variables there are around it
-	gotos  int // how many had no label yet when it began
+	vars   int // number of variables in the enclosing scopes
+	gotos  int // number of unresolved gotos when it began
 	labels []label
 }
 
-// label is where a goto goes. Variables behind vars are out of scope there.
+// A label is the target of a goto. Only the first vars variables are in scope there.
 type label struct {
 	name           string
 	pc, line, vars int
 }
 
-// breakName is the label behind each loop.
+// breakName is the implicit label after each loop.
 const breakName = "break"
 
-// jumpOut is a goto whose label is not known yet. It has two instructions: only
-// when the block of its label ends is it known whether a closure has captured a
-// variable that the jump leaves, and that must be closed before it.
+// A jumpOut is an unresolved goto. It reserves two instructions, because the jump must
+// first close any captured variable that it leaves, and that is not known until the label's
+// block ends.
 type jumpOut struct {
 	name     string
 	pc, line int
-	vars     int  // those in scope, of the blocks that have not ended
-	captured bool // one in a block that has ended
+	vars     int  // variables in scope, in the blocks that are still open
+	captured bool // a variable in a block that has ended was captured
 }
 
-// jumpTo leaves for a label.
+// jumpTo emits a goto to the named label.
 func (f *function) jumpTo(name string, line int) {
 	f.gotos = append(f.gotos, jumpOut{name, f.emit(lua.OP_NOP, 0, 0, 0, line), line, len(f.vars), false})
 	f.emit(lua.OP_NOP, 0, 0, 0, line)
 }
 
-// land links the gotos behind the first ones that go to a label.
+// land resolves the pending gotos to l, starting at f.gotos[first].
 func (f *function) land(first int, l label) {
 	rest := f.gotos[:first]
 	for _, g := range f.gotos[first:] {
@@ -289,7 +289,7 @@ func (f *function) land(first int, l label) {
 	f.gotos = rest
 }
 
-// captures tells whether closures have one of the variables from first up to end.
+// captures reports whether a closure has captured any of the variables [first, end).
 func (f *function) captures(first, end int) bool {
 	return slices.ContainsFunc(f.vars[first:end], func(v variable) bool { return v.captured })
 }
@@ -298,20 +298,20 @@ func (f *function) open() {
 	f.blocks = append(f.blocks, block{vars: len(f.vars), gotos: len(f.gotos)})
 }
 
-// close ends the innermost block where execution comes to its end.
+// close ends the innermost block, closing its captured variables.
 func (f *function) close(line int) {
 	f.closeCaptured(line)
 	f.forget()
 }
 
-// closeCaptured separates closures from the variables of the innermost block.
+// closeCaptured closes the innermost block's variables, if any were captured.
 func (f *function) closeCaptured(line int) {
 	if first := f.blocks[len(f.blocks)-1].vars; f.captures(first, len(f.vars)) {
 		f.emit(lua.OP_CLOSE, first, 0, 0, line)
 	}
 }
 
-// forget ends the innermost block.
+// forget ends the innermost block without closing its variables.
 func (f *function) forget() {
 	b := f.blocks[len(f.blocks)-1]
 	for _, l := range b.labels {
@@ -331,20 +331,20 @@ func (f *function) forget() {
 	f.blocks = f.blocks[:len(f.blocks)-1]
 }
 
-// jump is a jump to a place that link will tell.
+// jump emits a jump whose target link sets later.
 func (f *function) jump(line int) int { return f.emitBx(lua.OP_JMP, 0, jumpZero, line) }
 
-// link has jumps go to the next instruction.
+// link points jumps at the next instruction.
 func (f *function) link(jumps ...int) {
 	for _, pc := range jumps {
 		f.jumpAt(pc, f.here())
 	}
 }
 
-// jumpAt makes the instruction at pc a jump to another.
+// jumpAt makes the instruction at pc a jump to the target to.
 func (f *function) jumpAt(pc, to int) { f.aim(pc, lua.OP_JMP, 0, to) }
 
-// aim makes the instruction at pc one that may jump.
+// aim sets the opcode, operand A and jump target of the instruction at pc.
 func (f *function) aim(pc, op, a, to int) {
 	far := to - pc - 1
 	if far > jumpMax || far < -jumpMax {
@@ -353,9 +353,9 @@ func (f *function) aim(pc, op, a, to int) {
 	f.proto.Code[pc] = uint32(op)<<opShift | uint32(a)<<aShift | uint32(far+jumpZero)
 }
 
-// shorten has jumps to jumps go where those go.
+// shorten performs jump threading: a jump to a jump goes straight to the final target.
 func (f *function) shorten() {
-	const hops = 8 // enough for a chain of elseif; a loop of jumps has no end
+	const hops = 8 // enough for an elseif chain; bounded because jumps may form a cycle
 	code := f.proto.Code
 	target := func(pc int) int { return pc + 1 + int(code[pc]&bxMask) - jumpZero }
 	for pc := range code {

@@ -11,21 +11,21 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// operand is what an instruction works on, as errors name it.
+// An operand records the name and position of an instruction's operand, for error messages.
 type operand struct {
-	pc, n      int // the instruction; 0 for what is called, else the number of the operand
+	pc, n      int // the instruction, and the operand's number or Called
 	kind, name string
 	at         ast.Position
 	use        Use
 }
 
-// Called is the number of what a call calls; operands are numbered from 1.
+// Called is the operand number of a call's callee. Other operands are numbered from 1.
 const Called = 0
 
-// Operand is where operand n of what the innermost Lua function does stands, as
-// "script:line:column: ", and what it is, as " (field 'x')"; empty when not known.
+// Operand describes operand n of the innermost Lua function's current instruction. place is
+// like "script:line:column: " and what is like " (field 'x')"; each is empty if unknown.
 func Operand(L *lua.LState, n int) (place, what string) {
-	const levelsMax = 8 // functions of Go between the instruction and the caller
+	const levelsMax = 8 // Go frames between the instruction and the caller
 	for level := 0; level < levelsMax; level++ {
 		dbg, ok := L.GetStack(level)
 		if !ok {
@@ -35,21 +35,21 @@ func Operand(L *lua.LState, n int) (place, what string) {
 		if f, ok := v.(*lua.LFunction); err == nil && ok && !f.IsG {
 			return OperandAt(f.Proto, pcOf(dbg)-1, n)
 		}
-		if n == Called && level > 0 { // called by a function of Go
+		if n == Called && level > 0 { // called by a Go function
 			break
 		}
 	}
 	return "", ""
 }
 
-// NameIn is the name in what Operand says.
+// NameIn extracts the name from a description returned by Operand.
 func NameIn(what string) string {
 	_, name, _ := strings.Cut(what, "'")
 	name, _, _ = strings.Cut(name, "'")
 	return name
 }
 
-// Operated is what the Lua function that runs calls or negates.
+// Operated returns the value that the running Lua function is calling or negating.
 func Operated(L *lua.LState) lua.LValue {
 	if dbg, ok := L.GetStack(0); ok {
 		if v, err := L.GetInfo("f", dbg, lua.LNil); err == nil && !v.(*lua.LFunction).IsG {
@@ -64,7 +64,7 @@ func Operated(L *lua.LState) lua.LValue {
 	return lua.LNil
 }
 
-// OperandAt is Operand for the instruction at pc.
+// OperandAt is like Operand, for the instruction at pc.
 func OperandAt(p *lua.FunctionProto, pc, n int) (place, what string) {
 	o := findOperand(p, pc, n)
 	if o.at.Column > 0 {
@@ -94,7 +94,7 @@ func findOperand(p *lua.FunctionProto, pc, n int) (found operand) {
 	return found
 }
 
-// works notes the operands of the last instruction, the first being number n.
+// works records the operands of the last instruction, numbering them from n.
 func (f *function) works(n int, operands ...ast.Expr) {
 	for i, e := range operands {
 		o := operand{pc: f.here() - 1, n: n + i, at: f.places.of(e)}
@@ -104,7 +104,8 @@ func (f *function) works(n int, operands ...ast.Expr) {
 	}
 }
 
-// quoted is a name as errors show it: they are made without a charge.
+// quoted truncates and quotes a name for an error message, since building one is not
+// charged.
 func quoted(name string) string {
 	const nameMax = 64
 	if len(name) > nameMax {
@@ -113,7 +114,7 @@ func quoted(name string) string {
 	return "'" + name + "'"
 }
 
-// describe says what e is, in the words of Lua 5.4.
+// describe returns e's kind and name as Lua 5.4's error messages give them.
 func (f *function) describe(e ast.Expr) (kind, name string) {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -145,10 +146,10 @@ func (f *function) describe(e ast.Expr) (kind, name string) {
 	return "", ""
 }
 
-// places are where names stand in a source. The parser keeps lines only.
+// places maps syntax nodes to the positions of their names. The parser keeps only lines.
 type places map[any]ast.Position
 
-// of is where the last name of e stands.
+// of returns the position of the last name in e.
 func (p places) of(e ast.Expr) ast.Position {
 	if at, ok := p[e]; ok {
 		return at
@@ -167,8 +168,7 @@ func (p places) of(e ast.Expr) ast.Position {
 	return ast.Position{}
 }
 
-// placesOf finds the names of a chunk among the tokens that it was made of: both
-// have them in the order of the text.
+// placesOf matches the names in a chunk with its tokens; both are in source order.
 func placesOf(chunk []ast.Stmt, tokens []ast.Token) places {
 	p := places{}
 	if len(tokens) > 0 {
@@ -177,11 +177,11 @@ func placesOf(chunk []ast.Stmt, tokens []ast.Token) places {
 	return p
 }
 
-// isOperator has what the tree has as operators, and "" where a call has no method.
+// isOperator holds the tree's strings that are not names: operators, and "" for no method.
 var isOperator = map[string]bool{"": true, "and": true, "or": true, "+": true, "-": true, "*": true, "/": true, "%": true, "^": true,
 	"==": true, "~=": true, "<": true, "<=": true, ">": true, ">=": true}
 
-// visit goes through a part of the tree that belongs to an expression or statement.
+// visit walks part of the tree; owner is the enclosing expression or statement.
 func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 	switch v.Kind() {
 	case reflect.Interface, reflect.Pointer:
@@ -190,7 +190,7 @@ func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 		}
 		switch n := v.Interface().(type) {
 		case *ast.NumberExpr:
-		case *ast.RepeatStmt: // whose condition comes first in the tree
+		case *ast.RepeatStmt: // its condition comes first in the tree, but last in the source
 			p.visit(reflect.ValueOf(n.Stmts), n, tokens)
 			p.visit(reflect.ValueOf(n.Condition), n, tokens)
 		default:
@@ -205,7 +205,7 @@ func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 			p.visit(v.Field(i), owner, tokens)
 		}
 	case reflect.String:
-		if isOperator[v.String()] { // texts that look like one need no place
+		if isOperator[v.String()] { // a string literal that looks like an operator needs no position
 			return
 		}
 		for i, t := range *tokens {
@@ -215,11 +215,11 @@ func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 				return
 			}
 		}
-		*tokens = nil // it is not as expected: no more columns, rather than wrong ones, or a search to the end for each name
+		*tokens = nil // out of sync: omit further columns, rather than report wrong ones or rescan for each name
 	}
 }
 
-// Tokens are those of a source that the parser has taken.
+// Tokens returns the tokens of a source that the parser has accepted.
 func Tokens(source string) (out []ast.Token) {
 	sc, lexer := parse.NewScanner(strings.NewReader(source), ""), &parse.Lexer{PrevTokenType: ';'}
 	for {

@@ -6,10 +6,10 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// levelsMax bounds the level that error is given, as looking for it takes time.
+// levelsMax limits error's level argument, since finding a level takes time.
 const levelsMax = 1000
 
-// raise is error(v [, level]). A text gets its place; a number stays one.
+// raise implements error(v [, level]). Only a string is prefixed with its position.
 func raise(h Host, l *lua.LState) int {
 	v, level := l.Get(1), OptInt(h, l, 2, 1)
 	if s, ok := v.(lua.LString); ok && level > 0 && level <= levelsMax {
@@ -33,7 +33,7 @@ func assert(h Host, l *lua.LState) int {
 	return 0
 }
 
-// choose is select(n, ...).
+// choose implements select(n, ...).
 func choose(h Host, l *lua.LState) int {
 	n := int64(l.GetTop())
 	if l.Get(1) == lua.LString("#") {
@@ -56,7 +56,7 @@ func toString(h Host, l *lua.LState) int {
 	return Push(l, lua.LString(ToString(h, l, Any(h, l, 1))))
 }
 
-// ToString is tostring(v).
+// ToString implements tostring(v).
 func ToString(h Host, l *lua.LState, v lua.LValue) string {
 	if s, ok := Text(v); ok {
 		return s

@@ -1,10 +1,10 @@
-// Package luastd has what Lua code does with numbers and text: operators,
-// tostring and tonumber, string and math. Replicated code and client code have the
-// same functions, so that a key that is built on one side is found on the other.
+// Package luastd implements Lua's operations on numbers and strings: operators, tostring,
+// tonumber, and the string and math libraries. Replicated code and client code share these
+// functions, so that a key built on one side is found on the other.
 //
-// internal/lua/lualib calculates; this package takes arguments from a Lua state and
-// gives results to it. What differs between the two sides is a Host: what work
-// costs, and how errors and tables look.
+// internal/lua/lualib does the computation; this package moves arguments and results to and
+// from a Lua state. A Host supplies what differs between the sides: budgets, errors and
+// tables.
 package luastd
 
 import (
@@ -13,54 +13,55 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// Host is the side on which a function runs.
+// A Host is the environment in which a function runs: the state machine or a client.
 type Host interface {
 	lualib.Meter
 	// Call is lua.LState.Call.
 	Call(nargs, nresults int)
 	// Place returns "script:line: " for a level of the stack, or "" if it is not a Lua function.
 	Place(level int) string
-	// Memory charges for what isn't a string.
+	// Memory charges for memory other than strings.
 	Memory(bytes int) error
-	// Must raises an error of lualib or of the budget; nil is none.
+	// Must raises err, from lualib or the budget, unless it is nil.
 	Must(err error)
-	// Raise raises a value, Throw a message with its place in the script.
+	// Raise raises a value; Throw raises a message prefixed with the script position.
 	Raise(v lua.LValue)
 	Throw(format string, args ...any)
-	// Blame is Throw for an operand of the operator that runs, which it names: see
+	// Blame is like Throw, but also names an operand of the running operator; see
 	// luacode.Operand.
 	Blame(operand int, format string, args ...any)
 	// BadArgument raises Lua's error for argument n.
 	BadArgument(n int, text string)
-	// TypeName is what type() says of v.
+	// TypeName returns type(v).
 	TypeName(v lua.LValue) string
-	// Show is tostring of a value that has no text of its own.
+	// Show returns tostring(v) for a value other than a string or number, without
+	// __tostring.
 	Show(v lua.LValue) string
-	// Metamethod is what the metatable of v has for event, or LNil.
+	// Metamethod returns v's metamethod for event, or LNil.
 	Metamethod(v lua.LValue, event string) lua.LValue
-	// Index is t[k] of a table.
+	// Index returns t[k] for a table t.
 	Index(t, k lua.LValue) lua.LValue
-	// Iterator makes a function that keeps its place between calls.
+	// Iterator wraps a function that keeps state between calls.
 	Iterator(f Function) lua.LValue
 }
 
 const (
-	TextSteps   = 4       // charged for a number that becomes a text or the reverse
-	TextBytes   = 16      // bytes of a text that a loop goes through for a step
-	mathSteps   = 10      // charged for a function of a number: some take a microsecond
-	powerSteps  = 4       // charged for a power
-	CallSteps   = 4       // charged for a call that no instruction of the script makes, such as that of a metamethod
-	gmatchSteps = 16      // charged for an iterator of gmatch
-	GmatchBytes = 1 << 10 // that it takes: it has its captures and sets in it
+	TextSteps   = 4       // charge for converting between a number and a string
+	TextBytes   = 16      // string bytes scanned per step
+	mathSteps   = 10      // charge for a math function; some take a microsecond
+	powerSteps  = 4       // charge for the ^ operator
+	CallSteps   = 4       // charge for an implicit call, such as to a metamethod
+	gmatchSteps = 16      // charge for creating a gmatch iterator
+	GmatchBytes = 1 << 10 // memory charged for that iterator, with its captures and sets
 
-	// NumberTextMax is how long a number's text is at most.
+	// NumberTextMax is the maximum length of a formatted number.
 	NumberTextMax = 24
 )
 
-// Function is a library function. It returns how many results it has pushed.
+// A Function is a library function. It returns the number of results that it pushed.
 type Function func(h Host, l *lua.LState) int
 
-// Library is functions for the Lua states of one side, by name.
+// A Library maps names to functions that are bound to one kind of Host.
 type Library map[string]lua.LGFunction
 
 func library(host func(*lua.LState) Host, functions map[string]Function) Library {
@@ -71,15 +72,16 @@ func library(host func(*lua.LState) Host, functions map[string]Function) Library
 	return out
 }
 
-// Strings is the string library.
+// Strings returns the string library.
 func Strings(host func(*lua.LState) Host) Library { return library(host, stringFunctions) }
 
-// Math is the math library, but for random numbers.
+// Math returns the math library, without the random functions.
 func Math(host func(*lua.LState) Host) Library { return library(host, mathFunctions) }
 
-// Basics are assert, error, select, tostring and tonumber, and these operators: ".." of two and more
-// values; "%" and "^"; "add", "sub", "mul", "div" and "unm" for operands of which
-// one is no number; "for", which makes a number of a bound: (value, what it is).
+// Basics returns assert, error, select, tostring, tonumber and these operators: ".." for
+// two or more values; "%" and "^"; "add", "sub", "mul", "div" and "unm" for operands that
+// are not all numbers; and "for", which converts a loop bound to a number: (value,
+// description).
 func Basics(host func(*lua.LState) Host) Library {
 	return library(host, map[string]Function{
 		"assert": assert, "error": raise, "select": choose, "tostring": toString, "tonumber": toNumber,
@@ -93,7 +95,7 @@ func Basics(host func(*lua.LState) Host) Library {
 	})
 }
 
-// call leaves the one result of f on the stack.
+// call calls f and leaves one result on the stack.
 func call(h Host, l *lua.LState, f lua.LValue, args ...lua.LValue) {
 	h.Must(h.Steps(CallSteps))
 	l.Push(f)
@@ -103,7 +105,7 @@ func call(h Host, l *lua.LState, f lua.LValue, args ...lua.LValue) {
 	h.Call(len(args), 1)
 }
 
-// Push pushes the results of a function and returns how many they are.
+// Push pushes a function's results and returns their number.
 func Push(l *lua.LState, values ...lua.LValue) int {
 	for _, v := range values {
 		l.Push(v)
@@ -111,14 +113,14 @@ func Push(l *lua.LState, values ...lua.LValue) int {
 	return len(values)
 }
 
-// Pop takes the last value from the stack.
+// Pop removes and returns the value on top of the stack.
 func Pop(l *lua.LState) lua.LValue {
 	v := l.Get(-1)
 	l.Pop(1)
 	return v
 }
 
-// WrongType raises Lua's error for an argument of another type.
+// WrongType raises Lua's error for an argument of the wrong type.
 func WrongType(h Host, l *lua.LState, n int, want string) {
 	got := "no value"
 	if l.GetTop() >= n {
@@ -127,7 +129,7 @@ func WrongType(h Host, l *lua.LState, n int, want string) {
 	h.BadArgument(n, want+" expected, got "+got)
 }
 
-// Any refuses a missing argument.
+// Any returns argument n, and raises an error if it is missing.
 func Any(h Host, l *lua.LState, n int) lua.LValue {
 	if l.GetTop() < n {
 		h.BadArgument(n, "value expected")
@@ -135,8 +137,7 @@ func Any(h Host, l *lua.LState, n int) lua.LValue {
 	return l.Get(n)
 }
 
-// Operand is the number that v is or, as a string, spells; reading a string is
-// charged, however the number is used.
+// Operand converts a number or a numeric string to a number. Parsing is always charged.
 func Operand(h Host, v lua.LValue) (float64, bool) {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -149,7 +150,7 @@ func Operand(h Host, v lua.LValue) (float64, bool) {
 	return 0, false
 }
 
-// Number is an argument that is a number or spells one.
+// Number returns argument n, which must be a number or a numeric string.
 func Number(h Host, l *lua.LState, n int) float64 {
 	f, ok := Operand(h, l.Get(n))
 	if !ok {
@@ -158,11 +159,10 @@ func Number(h Host, l *lua.LState, n int) float64 {
 	return f
 }
 
-// Int is an argument that Lua would convert to an integer, cut off at the ends of
-// int64 the same way on every architecture.
+// Int returns argument n as an integer, clamped identically on every architecture.
 func Int(h Host, l *lua.LState, n int) int64 { return lualib.ClampInt(Number(h, l, n)) }
 
-// OptInt is Int, or def where there is no argument.
+// OptInt is like Int, but returns def if the argument is absent or nil.
 func OptInt(h Host, l *lua.LState, n int, def int64) int64 {
 	if l.Get(n) == lua.LNil {
 		return def
@@ -170,7 +170,7 @@ func OptInt(h Host, l *lua.LState, n int, def int64) int64 {
 	return Int(h, l, n)
 }
 
-// String is an argument that is a string or a number.
+// String returns argument n, which must be a string or a number, as a string.
 func String(h Host, l *lua.LState, n int) string {
 	switch v := l.Get(n).(type) {
 	case lua.LString:
@@ -183,7 +183,7 @@ func String(h Host, l *lua.LState, n int) string {
 	return ""
 }
 
-// Text is the text of a string or a number as .. joins it.
+// Text converts a string or a number to a string, as the .. operator does.
 func Text(v lua.LValue) (string, bool) {
 	switch v := v.(type) {
 	case lua.LString:

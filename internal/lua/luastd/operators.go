@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// concat is the operator .. over all its operands, from right to left.
+// concat implements the .. operator over all its arguments.
 func concat(h Host, l *lua.LState) int {
 	n := l.GetTop()
 	total, numbers := 0, 0
@@ -46,7 +46,7 @@ func ChargeConcat(m lualib.Meter, size, numbers int) error {
 	return m.Bytes(size)
 }
 
-// concatValues is concat of values that may have __concat.
+// concatValues concatenates from right to left, using __concat where necessary.
 func concatValues(h Host, l *lua.LState, n int) int {
 	right := l.Get(n)
 	for i := n - 1; i >= 1; i-- {
@@ -73,7 +73,7 @@ func concatValues(h Host, l *lua.LState, n int) int {
 	return Push(l, right)
 }
 
-// binary is the metamethod of an operator with two operands.
+// binary returns the metamethod for a binary operator.
 func binary(h Host, a, b lua.LValue, event string) lua.LValue {
 	if f := h.Metamethod(a, event); f != lua.LNil {
 		return f
@@ -81,7 +81,7 @@ func binary(h Host, a, b lua.LValue, event string) lua.LValue {
 	return h.Metamethod(b, event)
 }
 
-// arithmetic is an operator with two operands, and what it is charged.
+// arithmetic returns a binary operator that costs the given number of steps.
 func arithmetic(event string, steps int, calculate func(a, b float64) float64) Function {
 	return func(h Host, l *lua.LState) int {
 		a, b := l.Get(1), l.Get(2)
@@ -122,7 +122,7 @@ func negate(h Host, l *lua.LState) int {
 	return 1
 }
 
-// bound is a value of a numeric for, which may be a text that is a number.
+// bound converts a bound of a numeric for, which may be a numeric string, to a number.
 func bound(h Host, l *lua.LState) int {
 	n, ok := Operand(h, l.Get(1))
 	if !ok {
@@ -131,8 +131,8 @@ func bound(h Host, l *lua.LState) int {
 	return Push(l, lua.LNumber(n))
 }
 
-// ComparedNil is which operand was nil, from 1, by gopher-lua's error of a
-// comparison; 0 for other errors.
+// ComparedNil returns which operand (1 or 2) was nil, given gopher-lua's error message for
+// a comparison. It returns 0 for other messages.
 func ComparedNil(text string) int {
 	left, right, ok := strings.Cut(text, " with ")
 	switch {

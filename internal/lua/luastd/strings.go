@@ -6,21 +6,20 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// stringFunctions is the string library. What building a string costs is charged
-// in lualib.
+// stringFunctions is the string library. lualib charges for building the results.
 var stringFunctions = map[string]Function{
 	"byte": stringByte, "char": stringChar, "find": stringFind, "format": stringFormat,
 	"gmatch": stringGmatch, "gsub": stringGsub, "len": stringLen, "lower": text1(lualib.Lower),
 	"match": stringMatch, "rep": stringRep, "reverse": text1(lualib.Reverse), "sub": stringSub, "upper": text1(lualib.Upper),
 }
 
-// pushText pushes what a function of lualib returned.
+// pushText pushes the result of a lualib function, or raises its error.
 func pushText(h Host, l *lua.LState, s string, err error) int {
 	h.Must(err)
 	return Push(l, lua.LString(s))
 }
 
-// text1 is a function of a text, charged for as a loop goes through it.
+// text1 wraps a function of one string, charging for a pass over the string.
 func text1(f func(lualib.Meter, string) (string, error)) Function {
 	return func(h Host, l *lua.LState) int {
 		s := String(h, l, 1)
@@ -68,7 +67,7 @@ func stringChar(h Host, l *lua.LState) int {
 	return Push(l, lua.LString(b))
 }
 
-// capture is a capture as a Lua value.
+// capture converts a capture to a Lua value.
 func capture(h Host, s string, c lualib.Capture) lua.LValue {
 	if c.IsPosition() {
 		return lua.LNumber(c.Start + 1)
@@ -157,7 +156,7 @@ func stringGsub(h Host, l *lua.LState) int {
 	return Push(l, lua.LString(out), lua.LNumber(n))
 }
 
-// replacement is what gsub puts in for a value of a table or function.
+// replacement converts a value from gsub's table or function to the replacement string.
 func replacement(h Host, v lua.LValue) (text string, keep bool, err error) {
 	if !lua.LVAsBool(v) {
 		return "", true, nil
