@@ -125,7 +125,7 @@ func (m *Machine) begin() {
 func (m *Machine) commit() {
 	m.current.ceiling = 0
 	if err := m.store.Commit(); err != nil {
-		panic(fmt.Sprintf("luafsm: commit of the machine's own data: %v", err))
+		panic(fmt.Sprintf("luafsm: internal commit failed: %v", err))
 	}
 	m.current.open = false
 }

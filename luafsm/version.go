@@ -65,7 +65,7 @@ func (v *Version) Release() { v.state.Release() }
 func (v *Version) Dump(w io.Writer) error { return v.state.Dump(w) }
 
 // ErrBadDump is returned when a dump does not contain a valid machine state.
-var ErrBadDump = errors.New("luafsm: not a usable dump")
+var ErrBadDump = errors.New("luafsm: invalid dump")
 
 // Restore reads a dump and returns a machine in that state, without running init or
 // migrate. It returns an error for any invalid input.
@@ -77,7 +77,7 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 	machine := store.Section(sectionMachine)
 	for _, name := range machineNumbers {
 		if v, ok := machine.GetString(nil, name).(lua.LNumber); machine.GetString(nil, name) != lua.LNil && (!ok || !whole(float64(v))) {
-			return nil, fmt.Errorf("%w: %s of the machine is no whole number", ErrBadDump, name)
+			return nil, fmt.Errorf("%w: field %s is not a non-negative integer", ErrBadDump, name)
 		}
 	}
 	number := func(name string) int64 {
@@ -92,7 +92,7 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 		return nil, fmt.Errorf("%w: %d, this program runs %d", ErrVersion, version, MachineVersion)
 	}
 	if r := readRing(machine, nil); r.first > r.last+1 || r.last+1-r.first != uint64(store.Section(sectionEvents).Count(nil)) {
-		return nil, fmt.Errorf("%w: events %d to %d", ErrBadDump, r.first, r.last)
+		return nil, fmt.Errorf("%w: inconsistent event range %d to %d", ErrBadDump, r.first, r.last)
 	}
 	l := readLimits(store)
 	m = &Machine{opts: o, store: store, limits: &l, index: raft.Index(number("index")), clock: number("clock"), roots: readRoots(store), runs: MachineVersion}
@@ -396,7 +396,7 @@ func (q *Querier) get(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) 
 	out = codec.AppendArrayLen(out, 1)
 	out, err = state.AppendValue(out, v.state, value, state.Limits{Bytes: v.limits.messageBytes})
 	if errors.Is(err, state.ErrBytes) {
-		return dst, &failure{command.CodeBudget, "the value is larger than a message may be; ask for a part of it, or write a query method"}
+		return dst, &failure{command.CodeBudget, "the value exceeds the message size limit; read a part of it, or write a query method"}
 	}
 	return out, err
 }
