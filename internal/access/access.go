@@ -1,10 +1,10 @@
-// Package access says who may do what: users with their rights, and for each
-// command and query the right that it needs.
+// Package access defines users, their permissions, and the permission that each command and
+// query requires.
 //
-// Nodes ask it before they carry out a request, and every replica asks it again
-// when a command is applied: between the two the user may have been removed.
-// Members and holders of the cluster's key are not users; nothing in here concerns
-// them.
+// A node checks permissions before it executes a request, and every replica checks them
+// again when it applies the command, because the user may have been removed in between.
+// Members and holders of the cluster key are not users, and are exempt. Error messages from
+// this package are part of replicated results and must not change.
 package access
 
 import (
@@ -18,26 +18,26 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Right is what a user may do. Each has those before it.
+// A Right is a permission level. Each level includes the lower ones.
 type Right uint8
 
 const (
-	None   Right = iota // what every user may: ask for the status
+	None   Right = iota // granted to every user: request the status
 	Read                // query, watch and list objects
-	Call                // call them
+	Call                // call replicated methods
 	Deploy              // deploy, check, create and drop
 	Admin               // users, members, settings, leadership, snapshots, backups
-	Nobody              // no user may
+	Nobody              // never granted to a user
 )
 
 var rightNames = [...]string{None: "none", Read: "read", Call: "call", Deploy: "deploy", Admin: "admin", Nobody: "never"}
 
 func (r Right) String() string { return rightNames[min(r, Nobody)] }
 
-// A Grant gives a right. Read and Call may be limited to some objects or methods.
+// A Grant is one permission. Read and Call may be limited to some objects or methods.
 type Grant struct {
 	Right   Right
-	Objects []string // OBJECT or OBJECT.METHOD, where a final * matches any suffix; none: all objects
+	Objects []string // OBJECT or OBJECT.METHOD, where a final * matches any suffix; empty means all objects
 }
 
 func (g Grant) String() string {
@@ -47,7 +47,7 @@ func (g Grant) String() string {
 	return g.Right.String() + ":" + strings.Join(g.Objects, ",")
 }
 
-// covers reports whether the grant is for what a request touches.
+// covers reports whether g applies to the object or method in n.
 func (g Grant) covers(n Need) bool {
 	return len(g.Objects) == 0 || slices.ContainsFunc(g.Objects, func(pattern string) bool {
 		object, method, ofMethod := strings.Cut(pattern, ".")
@@ -63,49 +63,48 @@ func matches(pattern, name string) bool {
 	return pattern == name || open && strings.HasPrefix(name, prefix)
 }
 
-// Rights are all grants of a user.
+// Rights is the set of a user's permissions.
 type Rights []Grant
 
-// User may log in.
+// A User is an account that can authenticate to the cluster.
 type User struct {
 	Name   string
-	Public []byte // what the user's signatures are checked with
-	Node   []byte // what nodes prove with that they are of the cluster
+	Public []byte // public key that verifies the user's signatures
+	Node   []byte // key with which nodes authenticate themselves to the user
 	Rights Rights
 }
 
-// Login says who sends a command, and with which secret: NAME:KEY, where KEY is the
-// beginning of the public key. A node that lags behind may let in somebody whose secret
-// was replaced or whose name has gone to somebody else. The others know it by that.
+// Login identifies the sender of a command as NAME:KEY, where KEY is a prefix of the public
+// key. A lagging node may accept a secret that has since been replaced, or a name that has
+// been reassigned; KEY lets the replicas detect that.
 func (u User) Login() string { return u.Name + ":" + string(u.appendKey(nil)) }
 
 func (u User) appendKey(b []byte) []byte {
 	return hex.AppendEncode(b, u.Public[:min(len(u.Public), loginKeyBytes)])
 }
 
-// Users are all of a cluster, by their names. Nobody changes one that others have.
+// Users maps names to a cluster's users. It must not be modified once shared.
 type Users map[string]User
 
-// Of is the user of a login; false when that user may log in no more.
+// Of returns the user for a login, and reports whether the login is still valid.
 func (users Users) Of(login string) (u User, known bool) {
 	name, key, _ := strings.Cut(login, ":")
 	u, known = users[name]
 	return u, known && key == string(u.appendKey(make([]byte, 0, 2*loginKeyBytes)))
 }
 
-// Limits of users.
+// Limits on users and their permissions.
 const (
 	UsersMax     = 10_000
 	NameBytesMax = 64
 	grantsMax    = 16
 	objectsMax   = 64
 	patternMax   = 128
-	// loginKeyBytes of a public key stand in a login.
+	// loginKeyBytes is the length of the public key prefix in a login.
 	loginKeyBytes = 8
 )
 
-// CheckName refuses names that would not stand in a connection string or a log
-// line as they are.
+// CheckName rejects names that would need escaping in a connection string or a log line.
 func CheckName(name string) error {
 	ok := name != "" && len(name) <= NameBytesMax
 	for _, c := range []byte(name) {
@@ -117,7 +116,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// ParseGrant reads a right as people write it: read, call:counter,kv* and so on.
+// ParseGrant parses a permission such as "read" or "call:counter,kv*".
 func ParseGrant(text string) (Grant, error) {
 	name, objects, some := strings.Cut(text, ":")
 	right := Right(slices.Index(rightNames[:Nobody], name))
@@ -143,7 +142,7 @@ func ParseGrant(text string) (Grant, error) {
 	return g, nil
 }
 
-// ParseRights reads a list of rights.
+// ParseRights parses a list of permissions.
 func ParseRights(texts []string) (Rights, error) {
 	if len(texts) == 0 || len(texts) > grantsMax {
 		return nil, fmt.Errorf("%d rights given, want 1 to %d", len(texts), grantsMax)
@@ -158,7 +157,7 @@ func ParseRights(texts []string) (Rights, error) {
 	return rights, nil
 }
 
-// Strings are the rights as ParseRights reads them.
+// Strings returns the permissions in the format of ParseRights.
 func (r Rights) Strings() []string {
 	out := make([]string, len(r))
 	for i, g := range r {
@@ -167,27 +166,28 @@ func (r Rights) Strings() []string {
 	return out
 }
 
-// A Need is what a request asks of its user.
+// A Need is the permission that a request requires.
 type Need struct {
 	Right  Right
-	Object string // which one; empty: all of them, or with Any one of them
-	Method string // the only one that is run; empty: the request needs the whole object
-	Any    bool   // the right for any object will do
-	Whole  bool   // with Any: but not one for single methods
+	Object string // empty means all objects, unless Any is set
+	Method string // empty means the whole object
+	Any    bool   // a grant for any object is sufficient
+	Whole  bool   // with Any: a grant for individual methods is not sufficient
 }
 
-// Allow tells whether the rights are enough.
+// Allow reports whether r satisfies n.
 func (r Rights) Allow(n Need) bool {
 	return n.Right == None || slices.ContainsFunc(r, func(g Grant) bool {
 		return g.Right >= n.Right && g.covers(n)
 	})
 }
 
-// Sees reports whether the rights include an object or any of its methods. Its name, methods
-// and source are then listed.
+// Sees reports whether r covers an object or any of its methods. If so, the user can list
+// its name, methods and source.
 func (r Rights) Sees(object string) bool { return r.Reads(object) || r.hasMethodOf(object) }
 
-// Reads reports whether the rights include an object's state, or with "" that of all objects.
+// Reads reports whether r allows reading an object's state. An empty name means all
+// objects.
 func (r Rights) Reads(object string) bool { return r.Allow(Need{Right: Read, Object: object}) }
 
 func (r Rights) hasMethodOf(object string) bool {
@@ -199,7 +199,7 @@ func (r Rights) hasMethodOf(object string) bool {
 	})
 }
 
-// Denied is the error message for a user whose rights, r, don't allow a request.
+// Denied returns the error message for a user whose permissions r don't satisfy n.
 func (r Rights) Denied(user string, n Need) string {
 	switch methods := r.hasMethodOf(n.Object); {
 	case methods && n.Method != "":
@@ -222,8 +222,8 @@ func (r Rights) Denied(user string, n Need) string {
 	return fmt.Sprintf("%s may not %s", user, n.Right)
 }
 
-// OfCommand is what a command needs; fields are those behind its head. What is not listed
-// nobody may; an error says that it can't be read.
+// OfCommand returns the permission that a command requires, given the fields after its
+// header. Unlisted kinds are denied to all users. It fails if the fields are malformed.
 func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 	switch kind {
 	case command.Call:
@@ -238,7 +238,7 @@ func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 	return Need{Right: Nobody}, nil
 }
 
-// OfQuery is what a query needs; fields are those behind its kind.
+// OfQuery is like OfCommand for a query, given the fields after its kind.
 func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 	switch kind {
 	case command.Query:
@@ -247,25 +247,25 @@ func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 		return onObject(Read, fields)
 	case command.CloseCursor, command.Cancel:
 		return Need{Right: Read, Any: true}, nil
-	case command.Describe, command.Catalog, command.Settings: // what is described is only what the user may read
+	case command.Describe, command.Catalog, command.Settings: // the result is filtered by the user's permissions
 		return Need{Right: Read, Any: true}, nil
-	case command.Explain, command.ListTimers, command.ListMigrations, command.Deployments: // it shows what other objects have
+	case command.Explain, command.ListTimers, command.ListMigrations, command.Deployments: // these reveal data from any object
 		return Need{Right: Read}, nil
-	case command.Users, command.ExplainAs: // the latter reveals users and their permissions too
+	case command.Users, command.ExplainAs: // ExplainAs also reveals users and their permissions
 		return Need{Right: Admin}, nil
 	}
 	return Need{Right: Nobody}, nil
 }
 
-// onObject is a right on the object that the first field names.
+// onObject returns a Need for the object named by the first field.
 func onObject(right Right, fields []byte) (Need, error) {
 	d := codec.NewDecoder(fields)
 	object, err := d.String()
 	return Need{Right: right, Object: cmp.Or(object, "?")}, err
 }
 
-// onMethod is a right on the method that the first two fields name. An unreadable method is
-// left for the state machine to report.
+// onMethod returns a Need for the method named by the first two fields. A malformed method
+// name is left for the state machine to report.
 func onMethod(right Right, fields []byte) (Need, error) {
 	d := codec.NewDecoder(fields)
 	object, err := d.String()

@@ -9,29 +9,29 @@ import (
 )
 
 const (
-	// listedMax bounds the instances that a catalog lists unasked, for completion and hints.
+	// listedMax limits the instances that a catalog prefetches for completion and hints.
 	listedMax = 1000
-	// rememberedMax bounds those it remembers besides; then it starts over.
+	// rememberedMax limits the other cached instances. The cache is cleared when full.
 	rememberedMax = 1 << 17
 )
 
-// Catalog is what a client knows of a cluster's objects: all prototypes, and the instances
-// that it has needed. Its cost does not grow with the number of instances. It is safe for
-// concurrent use, and the zero value knows nothing.
+// A Catalog is a client's cache of a cluster's objects: all prototypes, and the instances
+// that it has used. Its cost does not grow with the total number of instances. It is safe
+// for concurrent use, and the zero value is an empty catalog.
 type Catalog struct {
-	command.CatalogResult // never changed
-	// Index is the log index at which it was read.
+	command.CatalogResult // immutable
+	// Index is the log index at which the catalog was read.
 	Index uint64
-	Old   bool // of a node without Catalog queries
+	Old   bool // read from a node that lacks the Catalog query
 
 	mu    sync.Mutex
-	found map[string]*command.Object // overrides the description; nil: there is none
+	found map[string]*command.Object // overrides the description; a nil entry means no such object
 }
 
 // QueryFunc executes a query.
 type QueryFunc func(query []byte) (command.Result, error)
 
-// ReadCatalog reads a catalog that has the named objects, if they exist.
+// ReadCatalog reads a catalog that includes the named objects, if they exist.
 func ReadCatalog(query QueryFunc, names ...string) (*Catalog, error) {
 	return new(Catalog).read(query, names)
 }
@@ -77,8 +77,8 @@ func (c *Catalog) hasScript(name string) bool {
 	return slices.ContainsFunc(c.Scripts, func(s command.Script) bool { return s.Name == name })
 }
 
-// extend reads a catalog with the scripts of c and those of the named objects. A user gets
-// only the scripts of objects that are described and that the user may read.
+// extend reads a catalog that includes c's scripts and those of the named objects. This is
+// needed because a user only receives the scripts of described objects that they may read.
 func (c *Catalog) extend(query QueryFunc, names []string) (*Catalog, error) {
 	next, err := ReadCatalog(query, names...)
 	if err != nil || next.Code != c.Code {
@@ -92,7 +92,7 @@ func (c *Catalog) extend(query QueryFunc, names []string) (*Catalog, error) {
 	return next, nil
 }
 
-// ReadAll reads the whole description with the query that every node knows.
+// ReadAll reads the full description, using a query that every release supports.
 func (c *Catalog) ReadAll(query QueryFunc) (*Catalog, error) {
 	ask := command.AppendDescribe(nil)
 	if c.Old && c.Index > 0 {
@@ -109,7 +109,7 @@ func (c *Catalog) ReadAll(query QueryFunc) (*Catalog, error) {
 	return &Catalog{CatalogResult: command.CatalogResult{Description: d}, Index: r.Index, Old: true}, err
 }
 
-// Remember records an object, or with nil that there is none of that name.
+// Remember caches an object. A nil o records that the object does not exist.
 func (c *Catalog) Remember(name string, o *command.Object) {
 	if _, listed := c.Description.Object(name); o == nil && !listed {
 		c.mu.Lock()
@@ -130,7 +130,7 @@ func (c *Catalog) Remember(name string, o *command.Object) {
 	c.found[name] = o
 }
 
-// Object returns what is known of an object.
+// Object returns the cached object with the given name.
 func (c *Catalog) Object(name string) (command.Object, bool) {
 	c.mu.Lock()
 	o, ok := c.found[name]
@@ -144,7 +144,7 @@ func (c *Catalog) Object(name string) (command.Object, bool) {
 	return *o, true
 }
 
-// About returns a description in which to find an object, or a hint that there is none.
+// About returns a description suitable for looking up name with FindObject or FindMethod.
 func (c *Catalog) About(name string) *command.Description {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,3 +1,3 @@
-// Package api is what the shell and the HTTP server have in common: looking up objects and
-// methods, and the JSON that both write. It keeps the server from depending on the shell.
+// Package api contains the object lookup and JSON output shared by the shell and the HTTP
+// server, so that the server need not import the shell.
 package api

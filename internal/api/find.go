@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// FindObject finds what is known of an object; the error says what there is instead.
+// FindObject looks up an object. If there is none, the error suggests an alternative.
 func FindObject(d *command.Description, name string) (command.Object, error) {
 	o, ok := d.Object(name)
 	if !ok {
@@ -16,7 +16,7 @@ func FindObject(d *command.Description, name string) (command.Object, error) {
 	return o, nil
 }
 
-// FindMethod finds what is known of a method; the error says what there is instead.
+// FindMethod looks up a method. If there is none, the error suggests alternatives.
 func FindMethod(d *command.Description, name, method string) (command.Method, error) {
 	o, err := FindObject(d, name)
 	if err != nil {

@@ -22,20 +22,20 @@ type ScriptEntry struct {
 	Objects []ObjectEntry `json:"objects"`
 	Hash    string        `json:"sha256"`
 
-	// Of its last deploy, if that is known:
+	// The script's last deploy, if known.
 	Index uint64    `json:"index,omitempty"`
 	Time  time.Time `json:"time,omitzero"`
 	By    string    `json:"by,omitempty"`
 }
 
-// ObjectEntry is an object of a script.
+// ObjectEntry describes an object that a script defines.
 type ObjectEntry struct {
 	Name    string   `json:"name"`
 	Version int      `json:"version"`
 	Methods []string `json:"methods"`
 }
 
-// ScriptList is what is deployed.
+// ScriptList returns the deployed scripts in d.
 func ScriptList(d *command.Description) []ScriptEntry {
 	out := []ScriptEntry{}
 	for _, sc := range d.Scripts {

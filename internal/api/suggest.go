@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// Suggest is "; did you mean 'x'?" for the candidate nearest to name, empty when
-// none is near.
+// Suggest returns "; did you mean 'x'?" for the candidate closest to name, or "" if none
+// is.
 func Suggest(name string, candidates []string) string {
 	best, _ := Closest(name, candidates)
 	if best == "" {
@@ -17,8 +17,8 @@ func Suggest(name string, candidates []string) string {
 	return fmt.Sprintf("; did you mean '%s'?", best)
 }
 
-// Closest is the candidate that name is most likely a typo of, and how many edits away
-// it is; empty if none is close.
+// Closest returns the candidate that name is most likely a typo of, and their edit
+// distance. It returns "" if none is close.
 func Closest(name string, candidates []string) (string, int) {
 	best, bestAt := "", len([]rune(name))/2+1
 	sort.Strings(candidates)
@@ -30,8 +30,7 @@ func Closest(name string, candidates []string) (string, int) {
 	return best, bestAt
 }
 
-// SuggestObject is Suggest for an object: one of the library may only not be
-// deployed yet.
+// SuggestObject is like Suggest, but first checks for a bundled script with that name.
 func SuggestObject(name string, candidates []string) string {
 	if name == "test" {
 		return "; syncsh test runs specs"
@@ -42,11 +41,10 @@ func SuggestObject(name string, candidates []string) string {
 	return Suggest(name, candidates)
 }
 
-// suggestBytesMax bounds the names that are compared.
+// suggestBytesMax limits the length of the names that are compared.
 const suggestBytesMax = 64
 
-// distance is the number of insertions, deletions, replacements and swaps of
-// neighbours that turn a into b.
+// distance returns the edit distance from a to b, counting an adjacent swap as one edit.
 func distance(a, b string) int {
 	if len(a) > suggestBytesMax || len(b) > suggestBytesMax {
 		return suggestBytesMax

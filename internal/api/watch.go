@@ -9,20 +9,20 @@ import (
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// WatchLine is an event as JSON, one for each change.
+// A WatchLine is the JSON form of a watch event, or of one of its changes.
 type WatchLine struct {
 	Kind   string            `json:"kind"` // picture, change, removed, event, lagged
 	Index  uint64            `json:"index"`
-	Number uint64            `json:"number,omitzero"` // of an event
+	Number uint64            `json:"number,omitzero"` // sequence number of an emitted event
 	Object string            `json:"object,omitzero"`
 	Topic  string            `json:"topic,omitzero"`
 	Path   []json.RawMessage `json:"path,omitzero"`
-	Value  json.RawMessage   `json:"value,omitzero"` // null: nothing is there
+	Value  json.RawMessage   `json:"value,omitzero"` // null if the path has no value
 	Values []json.RawMessage `json:"values,omitzero"`
-	More   bool              `json:"more,omitzero"` // further changes of the same call follow
+	More   bool              `json:"more,omitzero"` // more changes from the same call follow
 }
 
-// WatchLines returns the lines of an event.
+// WatchLines converts a watch event to its JSON lines.
 func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, err error) {
 	line := WatchLine{Kind: e.Kind.String(), Index: e.Index}
 	switch e.Kind {
@@ -52,7 +52,7 @@ func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, 
 	return lines, nil
 }
 
-// EventChanges are the changes of an event. A picture is one change, of the whole.
+// EventChanges returns the changes in e. An initial value counts as one change at the root.
 func EventChanges(e client.WatchEvent) []client.Change {
 	if e.Kind == client.WatchValue {
 		return []client.Change{{Value: e.Value}}
@@ -60,7 +60,7 @@ func EventChanges(e client.WatchEvent) []client.Change {
 	return e.Changes
 }
 
-// jsonList are values of the Go client, each as JSON.
+// jsonList encodes each of the Go client's values as JSON.
 func jsonList(values []any) ([]json.RawMessage, error) {
 	b, err := client.EncodeArgs(values...)
 	if err != nil {

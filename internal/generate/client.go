@@ -11,45 +11,45 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// client is a typed client that is being written: what calls a cluster, which is a file
-// of its language, then a class for each object and the records that its methods use.
+// client builds the source of a typed client: the language's runtime, then a class for each
+// object and the record types that its methods use.
 type client struct {
 	strings.Builder
 	language *language
 	types    signature.Types
-	taken    map[string]bool   // names of classes, and what the language's file uses
-	records  map[string]string // classes of the scripts, as they are called here
-	order    []string          // of the records, as they were first used
+	taken    map[string]bool   // class names in use, including the runtime's
+	records  map[string]string // generated name of each annotated class
+	order    []string          // records in order of first use
 
-	depth, aliases int // of the type that is being written
+	depth, aliases int // alias expansion counters for the current type
 }
 
-// language is what differs between clients.
+// language describes a target language.
 type language struct {
 	head    string
-	modules string // of the runtime
+	modules string // names of the runtime's modules
 	join    func(modules string) string
 	export  string // format that gives a class of the runtime its public name
-	// reserved can't name a class. A new word here renames the class of an object with that
-	// name, so the runtime uses qualified names where it can.
+	// reserved lists the words that can't name a class. Adding one renames the class of any
+	// object with that name, so the runtime uses qualified names where it can.
 	reserved string
-	keywords string // that can't name a parameter or a method
+	keywords string // words that can't name a parameter or a method
 	dunder   bool   // names that start with two underscores are special
 	plain    map[signature.Kind]string
-	// These get the types of parts as text.
-	list, texts, table string // lists, tables with keys that are text, tables with others
-	keyed              string // tables whose keys are numbers or booleans; it gets the key's type first
+	// Format strings, whose arguments are the element types.
+	list, texts, table string // lists, tables with string keys, and all other tables
+	keyed              string // tables with number or boolean keys; the key type comes first
 	literal            func(text string) string
 	record             func(c *client, fields []signature.Field) string
 	writeObject        func(c *client, class string, o command.Object, methods []method)
-	writeAsync         func(c *client, class string, o command.Object, methods []method) // nil: objects have one class
+	writeAsync         func(c *client, class string, o command.Object, methods []method) // nil if there are no separate async classes
 	writeRecord        func(c *client, class string, fields []signature.Field)
 }
 
-// method is one as the languages write it.
+// method is a method prepared for code generation.
 type method struct {
-	name    string // as the cluster knows it
-	called  string // as the language can call it
+	name    string // name in the cluster
+	called  string // name in the generated code
 	doc     string
 	via     string // "call" or "query"
 	params  []param
@@ -58,9 +58,9 @@ type method struct {
 
 type param struct {
 	name, typ string
-	optional  bool // it can be left out
+	optional  bool // may be omitted
 	nullable  bool
-	rest      bool // all that follow
+	rest      bool // variadic
 }
 
 func (l *language) write(objects []command.Object, signatures *signature.Signatures) []byte {
@@ -73,7 +73,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 		modules += " recipes"
 	}
 	c.WriteString(l.head + l.join(modules))
-	classes := make([]string, len(objects)) // named before records are
+	classes := make([]string, len(objects)) // objects get first pick of names, before records
 	for i, o := range objects {
 		classes[i] = c.class(o.Name)
 	}
@@ -81,7 +81,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 		o.Doc = signature.Text(o.Doc)
 		l.writeObject(c, classes[i], o, c.methods(o, signatures))
 	}
-	for i := 0; i < len(c.order); i++ { // writing one may use others
+	for i := 0; i < len(c.order); i++ { // writing a record may append to c.order
 		l.writeRecord(c, c.records[c.order[i]], c.types[c.order[i]].Fields)
 	}
 	for i, o := range objects { // last, so that their names displace no other
@@ -92,7 +92,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 	for _, name := range []string{"Mirror", "LocalNode"} { // not reserved: an object's class may already have the name
 		fmt.Fprintf(c, l.export, name, c.class(name))
 	}
-	return []byte(strings.ToValidUTF8(strings.ReplaceAll(c.String(), "\x00", " "), "\uFFFD")) // comments may hold any bytes
+	return []byte(strings.ToValidUTF8(strings.ReplaceAll(c.String(), "\x00", " "), "\uFFFD")) // script comments may contain arbitrary bytes
 }
 
 var (
@@ -100,7 +100,7 @@ var (
 	identifier = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 )
 
-// class makes a name for a class: TryLock of try_lock.
+// class returns an unused class name, such as TryLock for try_lock.
 func (c *client) class(name string) string {
 	var b strings.Builder
 	for _, w := range word.FindAllString(name, -1) {
@@ -117,7 +117,7 @@ func (c *client) class(name string) string {
 	return class
 }
 
-// named is a name that is no word of the language.
+// named adjusts name if it is a keyword or otherwise special in the language.
 func (l *language) named(name string) string {
 	if slices.Contains(strings.Fields(l.keywords), name) {
 		return name + "_"
@@ -128,8 +128,8 @@ func (l *language) named(name string) string {
 	return name
 }
 
-// distinct turns Lua's names into names that are legal in the language and differ from each
-// other. Those that are legal as they are keep their spelling.
+// distinct converts Lua names to unique, legal identifiers. Legal names keep their
+// spelling.
 func (l *language) distinct(names []string) []string {
 	out, taken := make([]string, len(names)), map[string]bool{}
 	for i, name := range names {
@@ -165,7 +165,7 @@ func fieldNames(fields []signature.Field) []string {
 func (c *client) methods(o command.Object, signatures *signature.Signatures) []method {
 	var list []method
 	o.Methods = slices.DeleteFunc(methods(o), func(m command.Method) bool {
-		return !identifier.MatchString(m.Name) // one of a script that takes pains to
+		return !identifier.MatchString(m.Name) // skip methods whose names are not identifiers
 	})
 	called := c.language.distinct(o.MethodNames())
 	for i, m := range o.Methods {
@@ -189,14 +189,14 @@ func (c *client) methods(o command.Object, signatures *signature.Signatures) []m
 	return list
 }
 
-// Aliases are written as what they stand for. These bound what they make of one type: how
-// deep they stand in one another, and how many there are.
+// Aliases are expanded inline. These limit the depth and number of expansions in one type.
 const (
 	aliasDepthMax = 8
 	aliasesMax    = 1000
 )
 
-// enterAlias reports whether another alias may be expanded; then leaveAlias must follow.
+// enterAlias reports whether another alias may be expanded. If so, call leaveAlias
+// afterwards.
 func (c *client) enterAlias() bool {
 	if c.depth == 0 {
 		c.aliases = 0
@@ -210,7 +210,7 @@ func (c *client) enterAlias() bool {
 
 func (c *client) leaveAlias() { c.depth-- }
 
-// typeOf writes a type.
+// typeOf returns t in the target language's syntax.
 func (c *client) typeOf(t signature.Type) string {
 	l := c.language
 	if t.Kind == signature.Named {
@@ -248,7 +248,7 @@ func (c *client) typeOf(t signature.Type) string {
 		if any := l.plain[signature.Any]; slices.Contains(parts, any) {
 			return any
 		}
-		var different []string // integer and number may be the same
+		var different []string // integer and number may map to the same type
 		for _, p := range parts {
 			if !slices.Contains(different, p) {
 				different = append(different, p)
@@ -261,7 +261,7 @@ func (c *client) typeOf(t signature.Type) string {
 	return l.plain[t.Kind]
 }
 
-// recordOf is the name of a class of the scripts.
+// recordOf returns the generated name of an annotated class, and queues it for output.
 func (c *client) recordOf(name string) string {
 	if c.records[name] == "" {
 		c.records[name] = c.class(name)
@@ -270,7 +270,7 @@ func (c *client) recordOf(name string) string {
 	return c.records[name]
 }
 
-// orNil writes the type of a field that may be nil.
+// orNil returns the type of f, made nullable if f is optional.
 func (c *client) orNil(f signature.Field) string {
 	typ := c.typeOf(f.Type)
 	if f.Optional && typ != c.language.plain[signature.Any] {
@@ -279,7 +279,7 @@ func (c *client) orNil(f signature.Field) string {
 	return typ
 }
 
-// joined writes a list, a part for each element.
+// joined formats each element with write and joins the results with commas.
 func joined[T any](list []T, write func(T) string) string {
 	texts := make([]string, len(list))
 	for i, e := range list {
@@ -288,21 +288,21 @@ func joined[T any](list []T, write func(T) string) string {
 	return strings.Join(texts, ", ")
 }
 
-// quoted writes a text as JSON does, which all languages here read.
+// quoted returns text as a JSON string, which is a valid literal in every target language.
 func quoted(text string) string {
 	b, err := json.Marshal(text)
 	if err != nil {
-		panic("generate: " + err.Error()) // texts can't fail
+		panic("generate: " + err.Error()) // marshalling a string can't fail
 	}
 	return string(b)
 }
 
-// returns is what the runtime is asked for: 1 for the value, another number for a list of at
-// least so many.
+// returns is the runtime's "returns" argument: 1 for a single value, and otherwise the
+// minimum length of a list of values.
 func (m method) returns() int {
 	n := len(m.results)
 	switch more := n > 0 && m.results[n-1].Name == "..."; {
-	case more && n <= 2: // two would be one and what follows
+	case more && n <= 2: // n-1 could be 1, which would mean a single value
 		return 0
 	case more:
 		return n - 1
@@ -310,7 +310,7 @@ func (m method) returns() int {
 	return max(n, 1)
 }
 
-// indented puts something before each line.
+// indented adds the prefix with to each line of text.
 func indented(text, with string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

@@ -1,11 +1,10 @@
-// Package generate writes what other programs need to call the objects of a cluster: typed
-// clients in TypeScript, Python and Go, and an OpenAPI document of their methods. It works on a
-// description and does no I/O, so that a node can answer with the same text that syncsh
-// generate prints.
+// Package generate produces typed TypeScript, Python and Go clients and an OpenAPI document
+// for a cluster's objects. It does no I/O, so a node can serve what `syncsh generate`
+// prints.
 //
-// client.go has what the clients have in common. They begin with the modules in python/ or
-// typescript/, which internal/test/e2e tests against real nodes. Go wrappers need only package
-// client.
+// client.go contains the shared logic. Each client starts with the runtime in python/ or
+// typescript/, which internal/test/e2e tests against real nodes. The Go wrappers depend
+// only on package client.
 package generate
 
 import (
@@ -14,11 +13,11 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instancesMax is how many instances get classes of their own. A few are like objects that the
-// program knows by name; more are data, and use the classes of their prototypes.
+// instancesMax is the most instances that get their own classes. A program may know a few
+// by name; larger numbers are data, and use their prototypes' classes.
 const instancesMax = 20
 
-// Classes selects the objects that a client has classes for unless the user names them.
+// Classes returns the objects that get classes when the user does not name any.
 func Classes(objects []command.Object) []command.Object {
 	if defined := prototypes(objects); len(objects)-len(defined) > instancesMax {
 		return defined
@@ -26,7 +25,7 @@ func Classes(objects []command.Object) []command.Object {
 	return objects
 }
 
-// prototypes are the objects that are no instances.
+// prototypes returns the objects that are not instances.
 func prototypes(objects []command.Object) (defined []command.Object) {
 	for _, o := range objects {
 		if o.Prototype == "" {
@@ -36,7 +35,7 @@ func prototypes(objects []command.Object) (defined []command.Object) {
 	return defined
 }
 
-// methods of an object that can be called from outside.
+// methods returns the methods of o that run in the cluster, omitting client-side ones.
 func methods(o command.Object) []command.Method {
 	return slices.DeleteFunc(slices.Clone(o.Methods), func(m command.Method) bool { return m.Kind == command.Local })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// Go writes typed wrappers around package client, as one file of the package pkg.
+// Go generates typed wrappers around package client, as one source file in package pkg.
 func Go(objects []command.Object, signatures *signature.Signatures, pkg string) ([]byte, error) {
 	if !token.IsIdentifier(pkg) || pkg == "_" {
 		return nil, fmt.Errorf("%q is not a valid package name", pkg)
@@ -26,7 +26,7 @@ func Go(objects []command.Object, signatures *signature.Signatures, pkg string) 
 	for i, o := range objects {
 		g.object(classes[i], o, signatures)
 	}
-	for i := 0; i < len(g.order); i++ { // writing one may use others
+	for i := 0; i < len(g.order); i++ { // writing a record may append to g.order
 		fmt.Fprintf(g, "\n// %s is the class %s.\ntype %[1]s %[3]s\n", g.records[g.order[i]], g.order[i], g.structOf(g.types[g.order[i]].Fields))
 	}
 	source := fmt.Sprintf(goHead, pkg) + g.String()
@@ -115,10 +115,10 @@ func syncshAppend[T any](args []any, more []T) []any {
 }
 `
 
-// goFile is a file of wrappers that is being written.
+// goFile builds the source of the Go wrappers.
 type goFile struct{ client }
 
-// goNames can't name a parameter or a result: the bodies of methods use them.
+// goNames lists the keywords, and the identifiers that generated method bodies use.
 var goNames = &language{keywords: `_ any bool break case chan client const context continue ctx default defer else err error fallthrough float64 for
 	func go goto if import int64 interface map nil o package range return select string struct switch syncshAppend syncshOptional syncshRest
 	syncshSeconds time type var`}
@@ -159,14 +159,14 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 	if rest := slices.Index(fieldNames(returns), "..."); rest >= 0 {
 		returns = returns[:rest+1]
 	}
-	if len(returns) == 0 { // nobody wrote what it returns
+	if len(returns) == 0 { // no @return annotation
 		returns = []signature.Field{{Name: "value"}}
 	} else if len(returns) == 1 && returns[0].Type.Kind == signature.Nil {
 		returns = nil
 	}
 	names := fieldNames(slices.Concat(s.Params, returns))
 	for i, n := range names {
-		if n != "..." { // in lower case it can't hide a type
+		if n != "..." { // a lower-case name can't shadow a generated type
 			names[i] = goVariable(n)
 		}
 	}
@@ -192,7 +192,7 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 		switch {
 		case f.Name == "...":
 			typ, dst = "[]"+g.typeOf(f.Type), "syncshRest{&%s}"
-		case typ == "*time.Duration": // nil is 0
+		case typ == "*time.Duration": // nil is returned as 0
 			typ = typ[1:]
 		}
 		results, values = append(results, result+" "+typ), append(values, result)
@@ -207,7 +207,7 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 		strings.Join(append(results, "err error"), ", "), via, m.Name, list, strings.Join(append(values, "err"), ", "))
 }
 
-// argument is the expression that passes a parameter to the cluster.
+// argument returns the expression that passes a parameter to the cluster.
 func (g *goFile) argument(name, typ string, f signature.Field) string {
 	switch {
 	case typ == "time.Duration":
@@ -223,7 +223,8 @@ func (g *goFile) argument(name, typ string, f signature.Field) string {
 // durationName matches the names of numbers that are durations in seconds.
 var durationName = regexp.MustCompile(`(^|_)(ttl|seconds|timeout|delay|patience|interval|duration)$`)
 
-// fieldType is the type of a parameter, result or field: a pointer if it may be nil.
+// fieldType returns the Go type of a parameter, result or field: a pointer if it may be
+// nil.
 func (g *goFile) fieldType(f signature.Field) string {
 	typ := g.typeOf(f.Type)
 	if typ == "float64" && (durationName.MatchString(f.Name) || f.Type.Kind == signature.Named && f.Type.Text == "seconds") {
@@ -302,7 +303,7 @@ func (g *goFile) structOf(fields []signature.Field) string {
 	names := client{taken: map[string]bool{}}
 	for _, f := range fields {
 		typ, tag := g.fieldType(f), f.Name
-		if tag == "" || strings.Contains(tag, ",") { // a tag can't name it
+		if tag == "" || strings.Contains(tag, ",") { // the name can't be expressed in a struct tag
 			continue
 		}
 		if !goNilable(typ) && typ[0] != '*' && g.types.Resolve(f.Type).Kind == signature.Record {
@@ -324,7 +325,7 @@ func (g *goFile) structOf(fields []signature.Field) string {
 	return "struct {\n" + b.String() + "}"
 }
 
-// goVariable makes afterKey of after_key.
+// goVariable converts a name to lower camel case, such as afterKey for after_key.
 func goVariable(name string) string {
 	camel := (&client{taken: map[string]bool{}}).class(name)
 	if !word.MatchString(name) {

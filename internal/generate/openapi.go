@@ -10,8 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// document is the part of OpenAPI 3.1 that is used here, in the order in which people
-// read it.
+// document is the subset of OpenAPI 3.1 used here. Its fields are in reading order.
 type document struct {
 	OpenAPI    string              `json:"openapi"`
 	Info       map[string]string   `json:"info"`
@@ -42,13 +41,13 @@ type operation struct {
 	Responses   map[string]Schema `json:"responses"`
 }
 
-// methodsMax bounds a document, as each has some kilobytes: a cluster may have many
-// objects with the methods of one.
+// methodsMax limits a document's size: each method takes a few kilobytes, and a prototype
+// may have many instances.
 const methodsMax = 10_000
 
-// OpenAPI is an OpenAPI 3.1 document of the methods of objects, as JSON: a POST to
-// /v1/call/OBJECT/METHOD for each. server is the address under which /v1 is found, version
-// that of the program. If the instances don't fit, it has only the prototypes.
+// OpenAPI returns an OpenAPI 3.1 document, as JSON, with a POST /v1/call/OBJECT/METHOD for
+// each method. server is the base URL, and version the program's version. If there are too
+// many methods, instances are omitted.
 func OpenAPI(objects []command.Object, signatures *signature.Signatures, server, version string) ([]byte, error) {
 	types := signatures.Types
 	doc := document{
@@ -86,7 +85,7 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 	return json.Marshal(doc)
 }
 
-// define adds the schemas of the classes and aliases that a type names.
+// define adds the schemas of the classes and aliases that t refers to.
 func define(schemas map[string]Schema, t signature.Type, types signature.Types) {
 	if named, ok := types[t.Text]; ok && t.Kind == signature.Named && schemas[t.Text] == nil {
 		schemas[t.Text] = SchemaOf(named, types)
@@ -100,7 +99,7 @@ func define(schemas map[string]Schema, t signature.Type, types signature.Types) 
 	}
 }
 
-// operationOf is the call of a method.
+// operationOf returns the operation that calls a method.
 func operationOf(object string, m command.Method, s signature.Signature, types signature.Types) *operation {
 	op := &operation{
 		ID:          object + "." + m.Name,
@@ -130,7 +129,7 @@ func operationOf(object string, m command.Method, s signature.Signature, types s
 	return op
 }
 
-// body is the arguments: by name, or a list of them.
+// body returns the request body for params, which accepts named or positional arguments.
 func body(params []signature.Field, types signature.Types) Schema {
 	list := values(params, types)
 	least := 0
@@ -143,7 +142,7 @@ func body(params []signature.Field, types signature.Types) Schema {
 		list["minItems"] = least
 	}
 	forms := list
-	if n := len(params); n == 0 || params[n-1].Name != "..." { // those have no names
+	if n := len(params); n == 0 || params[n-1].Name != "..." { // variadic arguments can't be passed by name
 		list["maxItems"] = n
 		named := record(params, types)
 		named["additionalProperties"] = false
@@ -152,8 +151,7 @@ func body(params []signature.Field, types signature.Types) Schema {
 	return Schema{"required": least > 0, "content": Schema{"application/json": Schema{"schema": forms}}}
 }
 
-// values is the schema of a list of arguments or results. Those at its end that are nil
-// may be left out.
+// values returns the schema of an argument or result list. Trailing nils may be omitted.
 func values(fields []signature.Field, types signature.Types) Schema {
 	s := Schema{"type": "array"}
 	var first []Schema
@@ -170,7 +168,7 @@ func values(fields []signature.Field, types signature.Types) Schema {
 	return s
 }
 
-// session is the call that opens a session, which keys are of.
+// session is the operation that opens a session for idempotency keys.
 var session = operation{
 	ID:         "session",
 	Summary:    "Open a session, whose calls happen once",
@@ -216,7 +214,7 @@ var mirrorSync = operation{
 	},
 }
 
-// problem is the form of errors, RFC 9457.
+// problem is the schema of an error response (RFC 9457).
 var problem = Schema{
 	"type":     "object",
 	"required": []string{"type", "status", "code", "detail"},

@@ -10,13 +10,13 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// Python writes a client for programs in Python: one file that needs no other.
+// Python generates a self-contained Python client.
 func Python(objects []command.Object, signatures *signature.Signatures) []byte {
 	return python.write(objects, signatures)
 }
 
-// pyPragmas keep the file out of a project's lint, and let it pass mypy --strict: methods
-// return what the untyped call does.
+// pyPragmas exclude the file from a project's linting and let it pass mypy --strict,
+// although typed methods return the result of an untyped call.
 const pyPragmas = "# ruff: noqa\n# mypy: disable-error-code=\"no-any-return\"\n"
 
 var python = &language{
@@ -48,7 +48,7 @@ var python = &language{
 	},
 }
 
-func init() { // as for TypeScript
+func init() { // avoids an initialisation cycle
 	python.record, python.writeObject, python.writeAsync, python.writeRecord = pyFields, pyObject, pyAsyncObject, pyRecord
 }
 
@@ -89,11 +89,11 @@ func pyAsyncObject(c *client, class string, o command.Object, methods []method) 
 	pyClass(c, c.class("Async "+class), o, methods, pyStyle{"async def", "await self.__cluster.acall", "await self.__cluster.aquery", "%s", ""})
 }
 
-// pyStyle is what differs between the classes of one object.
+// pyStyle distinguishes the blocking, future and async classes of an object.
 type pyStyle struct {
 	def, call, query string
 	result           string // format of a method's result type
-	members          string // precede the methods, whose names would hide a decorator
+	members          string // written before the methods, whose names could shadow a decorator
 }
 
 func pyClass(c *client, class string, o command.Object, methods []method, style pyStyle) {
@@ -143,7 +143,7 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 
 var pyToken = regexp.MustCompile(`"(\\.|[^"\\])*"|\w+`)
 
-// pyQualified qualifies the built-in types in typ that methods of the same name hide within a class.
+// pyQualified prefixes "builtins." to the types in typ that a method name shadows.
 func pyQualified(typ string, hidden []string) string {
 	return pyToken.ReplaceAllStringFunc(typ, func(token string) string {
 		if slices.Contains(hidden, token) {
@@ -189,24 +189,24 @@ func pyParam(p param) string {
 	return p.name + ": " + typ
 }
 
-// pyResults is the type of what a method returns.
+// pyResults returns the type of a method's result.
 func (c *client) pyResults(m method) string {
 	switch {
 	case len(m.results) == 0:
 		return "Any"
 	case m.returns() == 1:
 		return c.orNil(m.results[0])
-	case m.results[len(m.results)-1].Name == "...": // Python has no tuple with a first and many others
+	case m.results[len(m.results)-1].Name == "...": // Python can't type a tuple with a fixed head and a variadic tail
 		return "tuple[Any, ...]"
 	}
 	return "tuple[" + joined(m.results, c.orNil) + "]"
 }
 
-// pyRecord writes a type that any name of a field fits in.
+// pyRecord writes a TypedDict in the functional syntax, which allows any field name.
 func pyRecord(c *client, class string, fields []signature.Field) {
 	var required, optional []signature.Field
 	for _, f := range fields {
-		if mayBeNil(f, c.types) { // nil is absent in a table
+		if mayBeNil(f, c.types) { // a nil field is absent from a table
 			optional = append(optional, f)
 		} else {
 			required = append(required, f)

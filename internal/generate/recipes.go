@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Local methods run in Lua clients only. For the two that most programs need, other languages
-// have their own: hold for locks and consume for queues. Objects are recognized by their
+// Client-side methods run only in Lua clients. The generated clients reimplement the two
+// most useful ones: hold for locks and consume for queues. Objects are recognised by their
 // methods, so instances and edited copies of the bundled scripts qualify.
 
 func isLock(o command.Object) bool {

@@ -13,7 +13,7 @@ import (
 //go:embed python/*.py typescript/*.ts
 var sources embed.FS
 
-// Each module follows those that it imports.
+// The runtimes' modules, in dependency order.
 const (
 	pythonModules     = "values threads link lane dispatcher watch tree mirror cluster localnode"
 	typescriptModules = "values time nodes lane dispatcher watch tree mirror cluster localnode"
@@ -23,7 +23,7 @@ var (
 	pyImport = regexp.MustCompile(`(?m)^(import \S+|from \S+ import .*)\n`)
 	pyHeader = regexp.MustCompile(`^"""(.*)"""\n+`)
 	tsImport = regexp.MustCompile(`(?m)^(import .*|/\* eslint-.*)\n`)
-	// What modules export only for each other: plain functions, and names with an underscore.
+	// tsInternal matches exports meant only for other modules: functions and _names.
 	tsInternal = regexp.MustCompile(`(?m)^export (function |\w+ _)`)
 )
 
@@ -35,7 +35,7 @@ func source(name string) string {
 	return string(text)
 }
 
-// joinPython returns modules as one, with their imports from the standard library at the top.
+// joinPython concatenates modules, moving their standard library imports to the top.
 func joinPython(modules string) string {
 	imports, body := map[string]bool{"from typing import Literal, TypedDict\n": true}, "" // for the generated types
 	for name := range strings.FieldsSeq(modules) {
@@ -49,7 +49,7 @@ func joinPython(modules string) string {
 	return strings.Join(slices.Sorted(maps.Keys(imports)), "") + body // __future__ sorts first
 }
 
-// joinTypeScript returns modules as one.
+// joinTypeScript concatenates modules, dropping their imports and internal exports.
 func joinTypeScript(modules string) string {
 	body := ""
 	for name := range strings.FieldsSeq(modules) {

@@ -6,11 +6,11 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// Schema is a JSON Schema, as OpenAPI 3.1 has them.
+// Schema is a JSON Schema in the dialect of OpenAPI 3.1.
 type Schema map[string]any
 
-// components are the schemas that SchemaOf refers to beside those of classes and aliases,
-// whose names can't be these: what JSON has no form for is an object with one key.
+// components holds the built-in schemas, whose names no class or alias can have. Values
+// that JSON can't represent are objects with a single key.
 var components = map[string]Schema{
 	"number": {"description": "A number; those that JSON lacks as an object.", "anyOf": []Schema{
 		{"type": "number"}, special("$number", Schema{"enum": []string{"nan", "inf", "-inf"}}),
@@ -24,8 +24,7 @@ func special(key string, value Schema) Schema {
 	return Schema{"type": "object", "properties": Schema{key: value}, "required": []string{key}, "additionalProperties": false}
 }
 
-// SchemaOf is the schema of a value as JSON. It refers to #/components/schemas for what
-// Components has.
+// SchemaOf returns the schema of t. Named types are references to #/components/schemas.
 func SchemaOf(t signature.Type, types signature.Types) Schema {
 	switch t.Kind {
 	case signature.Nil:
@@ -58,8 +57,8 @@ func SchemaOf(t signature.Type, types signature.Types) Schema {
 
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 
-// mapSchema is that of a table without known keys. With keys 1 to n it is an array, and
-// with keys that are equal as text, as 1 and "1" are, an object of another form.
+// mapSchema returns the schema of a table with arbitrary keys. Such a table is an array if
+// its keys are 1..n, and a $map object if keys collide as strings, like 1 and "1".
 func mapSchema(t signature.Type, types signature.Types) Schema {
 	value := SchemaOf(t.Of[1], types)
 	switch types.Resolve(t.Of[0]).Kind {
@@ -71,7 +70,7 @@ func mapSchema(t signature.Type, types signature.Types) Schema {
 	return Schema{"type": []string{"array", "object"}}
 }
 
-// record is the schema of an object with these fields; nil is absent in it.
+// record returns the schema of an object with the given fields. Nil fields are omitted.
 func record(fields []signature.Field, types signature.Types) Schema {
 	s := Schema{"type": "object"}
 	properties, required := Schema{}, []string{}
@@ -94,7 +93,7 @@ func record(fields []signature.Field, types signature.Types) Schema {
 	return s
 }
 
-// mayBeNil says whether a field may be absent.
+// mayBeNil reports whether a field may be absent.
 func mayBeNil(f signature.Field, types signature.Types) bool {
 	t := types.Resolve(f.Type)
 	if t.Kind == signature.Union {
@@ -107,7 +106,7 @@ func mayBeNil(f signature.Field, types signature.Types) bool {
 	return f.Optional || t.Kind == signature.Any || t.Kind == signature.Nil
 }
 
-// nullable is the schema of a value that may be null in a list of values.
+// nullable returns the schema of f as a list element, where nil appears as null.
 func nullable(f signature.Field, types signature.Types) Schema {
 	s := SchemaOf(f.Type, types)
 	if f.Optional && len(s) > 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// TypeScript writes a client for programs in TypeScript: one file that needs no other.
+// TypeScript generates a self-contained TypeScript client.
 func TypeScript(objects []command.Object, signatures *signature.Signatures) []byte {
 	return typescript.write(objects, signatures)
 }
@@ -33,7 +33,7 @@ var typescript = &language{
 	literal: func(text string) string { return text },
 }
 
-func init() { // they refer to the language, through what they call
+func init() { // avoids an initialisation cycle
 	typescript.record, typescript.writeObject, typescript.writeRecord = tsFields, tsObject, tsRecord
 }
 
@@ -101,7 +101,7 @@ const tsConsume = `
   }
 `
 
-// tsResults is the type of what a method returns.
+// tsResults returns the type of a method's result.
 func (c *client) tsResults(m method) string {
 	switch {
 	case len(m.results) == 0:
@@ -109,7 +109,7 @@ func (c *client) tsResults(m method) string {
 	case m.returns() == 1:
 		return c.orNil(m.results[0])
 	}
-	labels := true // all or none
+	labels := true // a tuple must label all of its elements or none
 	for _, f := range m.results {
 		labels = labels && (f.Name == "..." || identifier.MatchString(f.Name))
 	}
@@ -152,7 +152,7 @@ func (c *client) tsField(f signature.Field) string {
 	if !identifier.MatchString(name) {
 		name = quoted(name)
 	}
-	if mayBeNil(f, c.types) { // nil is absent in a table
+	if mayBeNil(f, c.types) { // a nil field is absent from a table
 		name += "?"
 	}
 	return name + ": " + c.typeOf(f.Type)

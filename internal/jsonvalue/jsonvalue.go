@@ -1,18 +1,17 @@
-// Package jsonvalue writes values of scripts as JSON and reads them back. The HTTP
-// interface and --json of the commands share its rules:
+// Package jsonvalue converts Lua values to and from JSON, for the HTTP API and --json
+// output:
 //
-//	number                       the shortest text that reads back the same; integers below 1e21 with all their digits
-//	nan, inf, -inf               {"$number":"nan"}
-//	string                       text, or {"$bytes":"AAH/"} (base64) if it is not UTF-8
-//	table with the keys 1..n     array
-//	empty table                  [] if it was sent or is declared as a list, else {}
-//	other tables                 object; keys that are numbers or booleans become text,
-//	                             or {"$map":[[key,value]...]} if two would be the same,
-//	                             one is no text, or the object would look like these forms
-//	nil                          null
+//	number                  the shortest form that round-trips; integers below 1e21 with all their digits
+//	nan, inf, -inf          {"$number":"nan"}
+//	string                  string, or {"$bytes":"AAH/"} (base64) if it is not UTF-8
+//	table with keys 1..n    array
+//	empty table             [] if it was sent or is declared as a list, otherwise {}
+//	other tables            object, with number and boolean keys converted to strings;
+//	                        {"$map":[[key,value]...]} if keys would collide, a key is
+//	                        not UTF-8, or the object would look like one of the $ forms
+//	nil                     null
 //
-// The exact form differs in one respect: keys never become text, so every table with a
-// number or boolean key is a $map.
+// In the exact form, keys are never converted to strings: such a table is always a $map.
 package jsonvalue
 
 import (
@@ -33,7 +32,7 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// The keys of the forms that JSON has no own notation for.
+// Keys of the $ forms, which represent values that JSON has no notation for.
 const (
 	numberKey = "$number"
 	bytesKey  = "$bytes"
@@ -49,7 +48,7 @@ const (
 	exactStyle        // preserves the types of keys
 )
 
-// Append appends a value, encoded as msgpack, as JSON.
+// Append appends the JSON encoding of a msgpack value to b.
 func Append(b, value []byte) ([]byte, error) { return AppendAs(b, value, nil) }
 
 // Form is the JSON form that an annotation prescribes for a table.
@@ -62,14 +61,14 @@ const (
 	KeyedForm       // number or boolean keys: a $map in the exact form, even if they are 1..n
 )
 
-// Shape is what is declared of a value. It decides the form of tables that could have
-// several. A nil Shape knows nothing.
+// A Shape is a value's declared type. It selects the form of tables that could be written
+// in several ways. A nil Shape means that nothing is declared.
 type Shape interface {
 	Form() Form
-	Under(key any) Shape // of what it has there: a string, or nil for the elements of a list
+	Under(key any) Shape // shape of the entry at a string key, or of every element if key is nil
 }
 
-// AppendAs is Append for a value that something is declared of.
+// AppendAs is like Append for a value with a declared shape.
 func AppendAs(b, value []byte, as Shape) ([]byte, error) {
 	r := codec.NewReader(value)
 	b = appendValue(b, &r, 0, plainStyle, as)
@@ -100,8 +99,7 @@ func under(as Shape, key any) Shape {
 // ErrStrict is returned by AppendStrict, wrapped.
 var ErrStrict = errors.New("can't be written as JSON")
 
-// AppendStrict is Append for those who know only JSON: it refuses what needs one of the
-// forms that begin with a $.
+// AppendStrict is like Append, but fails if the value needs one of the $ forms.
 func AppendStrict(b, value []byte) ([]byte, error) {
 	r := codec.NewReader(value)
 	b = appendValue(b, &r, 0, strictStyle, nil)
@@ -146,11 +144,11 @@ func appendValue(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 	case codec.KindMap:
 		return appendMap(b, r, depth, s, as)
 	}
-	r.Raw() // says what is wrong
+	r.Raw() // records the decoding error in r
 	return b
 }
 
-// specialName is the name of a number that is not finite.
+// specialName returns the name of a non-finite number.
 func specialName(f float64) string {
 	for name, special := range specials {
 		if f == special {
@@ -160,7 +158,7 @@ func specialName(f float64) string {
 	return "nan"
 }
 
-// specials are the numbers that JSON has not.
+// specials maps names to the numbers that JSON can't represent.
 var specials = map[string]float64{"nan": math.NaN(), "inf": math.Inf(1), "-inf": math.Inf(-1)}
 
 // AppendNumber appends a finite number.
@@ -169,7 +167,7 @@ func AppendNumber(b []byte, f float64) []byte {
 	return b
 }
 
-// AppendText appends a text, which is valid UTF-8, as a JSON string.
+// AppendText appends s, which must be valid UTF-8, as a JSON string.
 func AppendText[T string | []byte](b []byte, s T) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')
@@ -306,7 +304,7 @@ func isSequence(r *codec.Reader) bool {
 	return n > 0
 }
 
-// keyText is a key as an object has it.
+// keyText reads a key and returns it as a JSON object key.
 func keyText(r *codec.Reader) string {
 	switch r.Peek() {
 	case codec.KindBool:
@@ -321,10 +319,10 @@ func keyText(r *codec.Reader) string {
 	return r.String()
 }
 
-// isObject tells whether the keys of a map are different texts.
+// isObject reports whether a map can be written as a JSON object without ambiguity.
 func isObject(r *codec.Reader, s style) bool {
 	n := r.MapLen()
-	var texts map[string]bool // of keys that are none
+	var texts map[string]bool // non-string keys, converted to strings
 	for range n {
 		isText := r.Peek() == codec.KindString
 		key := keyText(r)
@@ -333,7 +331,7 @@ func isObject(r *codec.Reader, s style) bool {
 			!isText && s == exactStyle,
 			n == 1 && s != strictStyle && (key == numberKey || key == bytesKey || key == mapKey):
 			return false
-		case !isText: // they come before those that are
+		case !isText: // these sort before string keys
 			if texts == nil {
 				texts = map[string]bool{}
 			}
@@ -344,15 +342,15 @@ func isObject(r *codec.Reader, s style) bool {
 	return true
 }
 
-// ErrTrailing is returned by Parse when something follows the value.
+// ErrTrailing is returned by Parse when data follows the value.
 var ErrTrailing = errors.New("something follows the value")
 
-// Parse reads a JSON text as a value that the Go client takes. An integer that a
-// number of scripts can't hold is refused, and so is text that JSON can't hold.
+// Parse parses JSON into a value for the Go client. It rejects integers that a Lua number
+// can't represent exactly, and invalid Unicode.
 func Parse(text []byte) (any, error) { return parser{}.parse(text) }
 
-// ParseJavaScript is Parse for a sender whose numbers are known to be 64-bit floats.
-// JSON.stringify writes 2^60 as 1152921504606847000, which from anyone else is a
+// ParseJavaScript is like Parse for a sender whose numbers are 64-bit floats.
+// JSON.stringify writes 2^60 as 1152921504606847000, which from any other sender is a
 // different integer.
 func ParseJavaScript(text []byte) (any, error) { return parser{rounds: true}.parse(text) }
 
@@ -384,8 +382,8 @@ func (p parser) parse(text []byte) (any, error) {
 	return p.plain(v)
 }
 
-// notText returns where a JSON text is not UTF-8, or has half of a character that
-// UTF-16 writes in two; -1 if nowhere. The decoder would put another character there.
+// notText returns the offset of invalid UTF-8 or an unpaired surrogate escape in text, or
+// -1. The JSON decoder would silently replace either with U+FFFD.
 func notText(text []byte) int {
 	if !utf8.Valid(text) {
 		for at := 0; ; {
@@ -412,7 +410,7 @@ func notText(text []byte) int {
 	return -1
 }
 
-// escaped is the character that \u00e4 at the beginning of a text stands for; 0: there is none.
+// escaped returns the code unit of a leading \uXXXX escape, or 0 if there is none.
 func escaped(text []byte) rune {
 	if len(text) < 6 || text[0] != '\\' || text[1] != 'u' {
 		return 0
@@ -421,7 +419,7 @@ func escaped(text []byte) rune {
 	return rune(r)
 }
 
-// plain replaces what Decode returned by what it stands for.
+// plain converts the decoder's output in place, resolving numbers and $ forms.
 func (p parser) plain(v any) (any, error) {
 	switch v := v.(type) {
 	case json.Number:
@@ -455,7 +453,7 @@ func (p parser) plain(v any) (any, error) {
 	return v, nil
 }
 
-// form reads one of the forms that JSON has no own notation for.
+// form decodes a $ form. special reports whether key names one.
 func (p parser) form(key string, inner any) (out any, special bool, err error) {
 	switch key {
 	case numberKey:

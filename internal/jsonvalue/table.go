@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Table writes a table entry by entry, as Append or AppendExact would write all of it. The
+// A Table writes a table incrementally, with the same output as Append or AppendExact. The
 // caller writes each value after its key.
 type Table struct {
 	notation notation
@@ -24,8 +24,9 @@ const (
 	asPairs
 )
 
-// NewTable returns the writer for a table of size entries, length of them in its sequence.
-// array says that msgpack encodes it as an array. keys are its encoded keys in canonical order.
+// NewTable returns a Table for size entries, of which length are in the sequence part.
+// array is set if msgpack encodes it as an array. keys yields the encoded keys in canonical
+// order.
 func NewTable(size, length int, array bool, keys iter.Seq[[]byte], exact bool) *Table {
 	t := &Table{notation: asPairs}
 	if exact {
@@ -41,10 +42,10 @@ func NewTable(size, length int, array bool, keys iter.Seq[[]byte], exact bool) *
 
 // areNames is isObject for a table that is too large to keep its keys in memory.
 func areNames(keys iter.Seq[[]byte], size int, s style) bool {
-	mixed, suspects := false, map[string]bool{} // strings that a number or a boolean may turn into
+	mixed, suspects := false, map[string]bool{} // string keys that could collide with a number or boolean key
 	for key := range keys {
 		r := codec.NewReader(key)
-		if r.Peek() != codec.KindString { // these come first
+		if r.Peek() != codec.KindString { // non-string keys sort first
 			if mixed = true; s == exactStyle {
 				return false
 			}
@@ -70,12 +71,12 @@ func areNames(keys iter.Seq[[]byte], size int, s style) bool {
 	return true
 }
 
-// AppendBegin appends what precedes the entries.
+// AppendBegin appends the table's opening delimiter.
 func (t *Table) AppendBegin(b []byte) []byte {
 	return append(b, [...]string{"[", "{", `{"$map":[`}[t.notation]...)
 }
 
-// AppendKey appends what precedes the value of an encoded key.
+// AppendKey appends the separator and key that precede a value. key is encoded as msgpack.
 func (t *Table) AppendKey(b, key []byte) []byte {
 	if t.begun {
 		b = append(b, [...]string{",", ",", "],"}[t.notation]...)
@@ -93,7 +94,7 @@ func (t *Table) AppendKey(b, key []byte) []byte {
 	}
 }
 
-// AppendEnd appends what follows the entries.
+// AppendEnd appends the table's closing delimiter.
 func (t *Table) AppendEnd(b []byte) []byte {
-	return append(b, [...]string{"]", "}", "]]}"}[t.notation]...) // pairs are never empty
+	return append(b, [...]string{"]", "}", "]]}"}[t.notation]...) // a $map is never empty here
 }

@@ -20,34 +20,33 @@ import (
 	"time"
 )
 
-// FirstByte is what a TLS connection begins with. A node tells it from connections in
-// the clear by it.
+// FirstByte starts every TLS connection, which distinguishes it from a plaintext one.
 const FirstByte = 0x16
 
-// Conn is a connection whose other side has proven who it is.
+// A Conn is a connection to an authenticated peer.
 type Conn struct {
 	*tls.Conn
-	User string // of the dialer; empty: has the cluster's key
+	User string // the dialer's user name; empty if it used a cluster key
 
 	exporter []byte
-	what     string // of theirs
+	what     string // label of the peer's proofs: "dial" or "accept"
 	theirs   [][]byte
 }
 
-// Holds tells whether the other side has proven a key that is still among keys. It
-// is always true of a user's connection.
+// Holds reports whether the peer authenticated with one of keys. It is always true for a
+// user's connection.
 func (c *Conn) Holds(keys Keys) bool {
 	return c.User != "" || keys.proven(c.what, c.exporter, c.theirs)
 }
 
-// Close ends the connection at once. TLS would write close_notify first, and wait 5 s for
-// another side that does not read.
+// Close closes the connection immediately. It skips TLS's close_notify, which can block for
+// 5 s if the peer is not reading.
 func (c *Conn) Close() error { return c.NetConn().Close() }
 
-// The first byte of the dialing side's proof.
+// Authentication methods, sent as the first byte of the dialer's proof.
 const (
-	byKey  = 1 // n, n proofs
-	byUser = 2 // length of the name, name, signature
+	byKey  = 1 // followed by a count and that many proofs
+	byUser = 2 // followed by the name's length, the name and a signature
 )
 
 const (
@@ -56,12 +55,12 @@ const (
 	alpn         = "syncsh"
 )
 
-// Dial proves the credentials on a connection to a node, and has the node prove that
-// it is of the cluster. It does not close conn when it fails.
+// Dial authenticates to a node over conn, and verifies that the node belongs to the
+// cluster. It does not close conn on failure.
 func Dial(conn net.Conn, c *Credentials) (*Conn, error) { return DialWith(conn, c, nil) }
 
-// DialWith is Dial, and saves a round trip by sending first together with the proof. The
-// other side is not authenticated by then, so first must hold nothing confidential.
+// DialWith is like Dial, but saves a round trip by sending first along with the proof. The
+// peer is not yet authenticated at that point, so first must not be confidential.
 func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	t := tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, // the proofs take the place of certificates
@@ -107,9 +106,9 @@ func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	return nil, ErrNotProven
 }
 
-// Greet is the first part of a node's side, the TLS of a connection. Those who don't
-// speak syncsh, such as browsers, get what web returns for the protocols that they offer,
-// and the connection is theirs; with nil they are refused.
+// Greet performs a node's side of the TLS handshake. Clients that don't offer the syncsh
+// protocol, such as browsers, get the configuration returned by web, and isWeb is set. If
+// web is nil, they are rejected.
 func Greet(conn net.Conn, web func(offered []string) *tls.Config) (t *tls.Conn, isWeb bool, err error) {
 	config := serverConfig()
 	if web != nil {
@@ -125,8 +124,8 @@ func Greet(conn net.Conn, web func(offered []string) *tls.Config) (t *tls.Conn, 
 	return t, isWeb, t.Handshake()
 }
 
-// Accept is the side of a node, on a connection that may have been greeted. find returns what is known of a user: its error is a
-// Refusal. Accept does not close conn when it fails.
+// Accept authenticates the dialer of conn, which may come from Greet. find looks up a
+// user's verifier; its error must be a Refusal. Accept does not close conn on failure.
 func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier) bool) (Verifier, error)) (*Conn, error) {
 	t, greeted := conn.(*tls.Conn)
 	if !greeted {
@@ -140,7 +139,7 @@ func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier
 	proofs, err := c.readDialer(keys, find)
 	if err != nil {
 		if r := Refusal(0); errors.As(err, &r) {
-			t.Write([]byte{byte(r)}) //nolint:errcheck // the connection ends anyway
+			t.Write([]byte{byte(r)}) // best effort: the connection is about to close
 		}
 		return nil, err
 	}
@@ -152,7 +151,7 @@ func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier
 	return c, err
 }
 
-// readDialer finds out who dials, and returns this node's proofs.
+// readDialer authenticates the dialer and returns this node's proofs.
 func (c *Conn) readDialer(keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) ([][]byte, error) {
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:1]); err != nil {
@@ -193,7 +192,7 @@ func (c *Conn) readDialer(keys Keys, find func(string, func(Verifier) bool) (Ver
 	return nil, fmt.Errorf("proof of kind %d", head[0])
 }
 
-// readProofs reads their number and the proofs.
+// readProofs reads a count followed by that many proofs.
 func readProofs(r io.Reader) ([][]byte, error) {
 	var n [1]byte
 	if _, err := io.ReadFull(r, n[:]); err != nil {
@@ -213,7 +212,7 @@ func readProofs(r io.Reader) ([][]byte, error) {
 	return proofs, nil
 }
 
-// handshake returns the exporter.
+// handshake completes the TLS handshake and returns the exported keying material.
 func handshake(t *tls.Conn) ([]byte, error) {
 	if err := t.Handshake(); err != nil {
 		return nil, err
@@ -225,7 +224,7 @@ func handshake(t *tls.Conn) ([]byte, error) {
 	return s.ExportKeyingMaterial("EXPORTER-syncsh", nil, keyBytes)
 }
 
-// serverConfig has a certificate that is made once in a process: TLS wants one.
+// serverConfig returns a TLS configuration with a throwaway, per-process certificate.
 var serverConfig = sync.OnceValue(func() *tls.Config {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

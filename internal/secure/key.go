@@ -17,33 +17,31 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// keyBytes is the length of keys and secrets. All are random: none was chosen by a
-// person, so that none can be guessed.
+// keyBytes is the length of keys and secrets. They are always random, and so unguessable.
 const keyBytes = 32
 
-// KeysMax is how many lines a key file may have: each is tried for each connection.
+// KeysMax limits the keys in a key file, because every connection tries each of them.
 const KeysMax = 4
 
-// Key is a line of a cluster's key file. Anyone who knows one is a member and an
-// administrator.
+// A Key is one line of a cluster's key file. It grants member and administrator access.
 type Key [keyBytes]byte
 
-// Keys are the lines of a key file, one except while the key is replaced.
+// Keys holds the keys in a key file. There is only one, except during key rotation.
 type Keys []Key
 
-// NewKey draws a key.
+// NewKey returns a random key.
 func NewKey() (k Key) {
-	rand.Read(k[:]) //nolint:errcheck // never fails
+	rand.Read(k[:])
 	return k
 }
 
-// Line is the key as a line of a key file.
+// Line returns k encoded as a line of a key file.
 func (k Key) Line() string { return base64.StdEncoding.EncodeToString(k[:]) }
 
-// Mark names a key where people compare two of them, and tells nothing of it.
+// Mark returns a short fingerprint for comparing keys without revealing them.
 func (k Key) Mark() string { return hex.EncodeToString(derive(k[:], "syncsh 1 mark")[:4]) }
 
-// ParseKeys reads a key file. Empty lines and those that begin with # are left out.
+// ParseKeys parses a key file, skipping blank lines and lines that start with #.
 func ParseKeys(text []byte) (Keys, error) {
 	text, err := textfile.Clean(text)
 	if err != nil {
@@ -57,7 +55,7 @@ func ParseKeys(text []byte) (Keys, error) {
 		}
 		var k Key
 		b, err := base64.StdEncoding.DecodeString(string(line))
-		if err != nil || len(b) != keyBytes { // without the line: it may be a key with a letter too many
+		if err != nil || len(b) != keyBytes { // don't quote the line: it may be a real key with a typo
 			return nil, fmt.Errorf("line %d is no key: want %d bytes in base64, as 'syncsh keygen' writes them", i+1, keyBytes)
 		}
 		copy(k[:], b)
@@ -82,7 +80,7 @@ func ReadKeys(file string) (Keys, error) {
 	return keys, nil
 }
 
-// Marks of all keys.
+// Marks returns the fingerprint of each key.
 func (ks Keys) Marks() []string {
 	marks := make([]string, len(ks))
 	for i, k := range ks {
@@ -91,16 +89,16 @@ func (ks Keys) Marks() []string {
 	return marks
 }
 
-// Secret is what a user logs in with.
+// A Secret is a user's credential.
 type Secret [keyBytes]byte
 
-// NewSecret draws a secret.
+// NewSecret returns a random secret.
 func NewSecret() Secret { return Secret(NewKey()) }
 
-// String is the secret as it stands in a connection string.
+// String returns s as it appears in a connection string.
 func (s Secret) String() string { return base64.RawURLEncoding.EncodeToString(s[:]) }
 
-// ParseSecret reads what String wrote.
+// ParseSecret parses the output of Secret.String.
 func ParseSecret(text string) (s Secret, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) != keyBytes {
@@ -110,11 +108,11 @@ func ParseSecret(text string) (s Secret, err error) {
 	return s, nil
 }
 
-// Verifier is what a cluster keeps of a secret: with Public it checks who logs in,
-// with Node it proves that it is the cluster. Neither lets anybody log in.
+// A Verifier is what the cluster stores instead of a Secret. Public authenticates the user,
+// and Node authenticates the cluster to the user. Neither is sufficient to log in.
 type Verifier struct{ Public, Node []byte }
 
-// Verifier of the secret.
+// Verifier derives the verifier of s.
 func (s Secret) Verifier() Verifier {
 	return Verifier{Public: s.private().Public().(ed25519.PublicKey), Node: derive(s[:], "syncsh 1 node")}
 }
@@ -123,23 +121,23 @@ func (s Secret) private() ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(derive(s[:], "syncsh 1 user"))
 }
 
-// derive makes a key for one purpose.
+// derive derives a key for one purpose from secret.
 func derive(secret []byte, purpose string) []byte {
 	b, err := hkdf.Key(sha256.New, secret, nil, purpose, keyBytes)
 	if err != nil {
-		panic("secure: " + err.Error()) // only for more bytes than there can be
+		panic("secure: " + err.Error()) // fails only if the length is too large
 	}
 	return b
 }
 
 func mac(key []byte, what string, e []byte) []byte {
 	h := hmac.New(sha256.New, key)
-	h.Write([]byte(what)) //nolint:errcheck // never fails
-	h.Write(e)            //nolint:errcheck
+	h.Write([]byte(what))
+	h.Write(e)
 	return h.Sum(nil)
 }
 
-// proofs over an exporter, one for each key.
+// proofs returns each key's proof over the exporter e.
 func (ks Keys) proofs(what string, e []byte) [][]byte {
 	out := make([][]byte, len(ks))
 	for i, k := range ks {
@@ -148,7 +146,7 @@ func (ks Keys) proofs(what string, e []byte) [][]byte {
 	return out
 }
 
-// proven tells whether one of the proofs is by one of the keys.
+// proven reports whether any of the proofs was made with one of the keys.
 func (ks Keys) proven(what string, e []byte, proofs [][]byte) bool {
 	for _, own := range ks.proofs(what, e) {
 		for _, theirs := range proofs {

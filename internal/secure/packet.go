@@ -9,23 +9,22 @@ import (
 	"sync"
 )
 
-// saltBytes name the process that has sealed a packet: each seals under keys of its
-// own, so that no two packets of a cluster have one key and one nonce.
+// saltBytes is the length of the salt that gives each process its own encryption keys, so
+// that no two packets in a cluster share both a key and a nonce.
 const saltBytes = 16
 
-// sendersMax bounds the keys of others that are kept.
+// sendersMax limits the cache of other senders' ciphers.
 const sendersMax = 1024
 
-// Packets seals and opens packets of gossip: AES-256 in GCM with a random nonce,
-// under derive(key, "syncsh 1 gossip" + salt). A sealed packet is the salt, the nonce
-// and the encrypted text. It is safe for any number of goroutines.
+// Packets encrypts and decrypts gossip packets using AES-256-GCM with a random nonce, under
+// derive(key, "syncsh 1 gossip" + salt). A sealed packet consists of the salt, the nonce
+// and the ciphertext. Packets is safe for concurrent use.
 //
-// A packet that somebody has kept and sends again is opened like the first: whoever
-// reads it must take it for a hint.
+// There is no replay protection, so receivers must treat a packet only as a hint.
 type Packets struct {
 	mu   sync.Mutex
 	keys Keys
-	own  []sealing // for each of keys
+	own  []sealing // one per key
 	open map[[saltBytes]byte]cipher.AEAD
 }
 
@@ -49,7 +48,7 @@ func (p *Packets) SetKeys(keys Keys) {
 	p.keys, p.own, p.open = keys, nil, map[[saltBytes]byte]cipher.AEAD{}
 	for _, k := range keys {
 		var salt [saltBytes]byte
-		rand.Read(salt[:]) //nolint:errcheck // never fails
+		rand.Read(salt[:])
 		p.own = append(p.own, sealing{salt, sealer(k, salt)})
 	}
 }
@@ -68,7 +67,7 @@ func (p *Packets) Seal(packet []byte) [][]byte {
 	return out
 }
 
-// Open returns what was sealed; false says that no key fits.
+// Open decrypts a sealed packet. It returns false if no key matches.
 func (p *Packets) Open(sealed []byte) (packet []byte, ok bool) {
 	if len(sealed) < saltBytes {
 		return nil, false
@@ -93,13 +92,13 @@ func (p *Packets) Open(sealed []byte) (packet []byte, ok bool) {
 		if len(p.open) >= sendersMax {
 			clear(p.open)
 		}
-		p.open[salt] = s // of proven senders only
+		p.open[salt] = s // cache only authenticated senders
 		return packet, true
 	}
 	return nil, false
 }
 
-// Overhead is how many bytes a sealed packet is longer.
+// Overhead is the number of bytes that sealing adds to a packet.
 const Overhead = saltBytes + 12 + 16
 
 func sealer(k Key, salt [saltBytes]byte) cipher.AEAD {

@@ -5,16 +5,15 @@ import (
 	"fmt"
 )
 
-// Refusal is what a node answers to a dialer that has proven nothing: a number, whose
-// text the other side knows.
+// A Refusal is the code that a node sends to a dialer that fails to authenticate.
 type Refusal uint8
 
 const (
 	accepted    Refusal = iota
-	NeedsLogin          // the dialer has spoken without TLS
-	WrongKey            // no line of the key file is the cluster's
+	NeedsLogin          // the dialer did not use TLS; clients match on this code's text
+	WrongKey            // none of the dialer's keys is a cluster key
 	WrongLogin          // unknown user or wrong secret
-	Unavailable         // the node doesn't know the user, and nobody can be asked
+	Unavailable         // the node doesn't know the user and can't reach a leader
 	refusalEnd
 )
 
@@ -32,19 +31,19 @@ func (r Refusal) Error() string {
 	return fmt.Sprintf("refused for reason %d, which this version does not know", uint8(r))
 }
 
-// ErrNotProven is returned when the other side has no proof: it is no node of the
-// cluster, or somebody sits between.
+// ErrNotProven is returned when the peer fails to authenticate: it is not a node of this
+// cluster, or the connection is being intercepted.
 var ErrNotProven = errors.New("did not prove that it is of the cluster")
 
-// ErrOpen is returned when the other side has no key and speaks in the clear.
+// ErrOpen is returned when the peer has no key and responds in plaintext.
 var ErrOpen = fmt.Errorf("%w: it runs without a key", ErrNotProven)
 
-// Credentials are what a dialing side proves: Keys, or else a user with a Secret.
+// Credentials authenticate a dialer: either Keys, or User and Secret.
 type Credentials struct {
 	Keys   Keys
 	User   string
 	Secret Secret
 }
 
-// None tells whether there is nothing to prove: the connection is one in the clear.
+// None reports whether c is empty, in which case the connection is plaintext.
 func (c *Credentials) None() bool { return len(c.Keys) == 0 && c.User == "" }

@@ -1,6 +1,5 @@
-// Package textfile accepts UTF-8 text as editors save it: it strips a byte order
-// mark, and rejects UTF-16, UTF-32 and gzip by name, where a parser would only
-// report a syntax error in line 1.
+// Package textfile cleans up text saved by editors. It strips a UTF-8 byte order mark, and
+// gives UTF-16, UTF-32 and gzip input a clearer error than a parser would.
 package textfile
 
 import (
@@ -10,7 +9,7 @@ import (
 	"io"
 )
 
-// These errors are returned when the input starts like the format that they name.
+// These errors are returned when the input is in an unsupported format.
 var (
 	ErrUTF16 = errors.New("input is UTF-16; save it as UTF-8")
 	ErrUTF32 = errors.New("input is UTF-32; save it as UTF-8")

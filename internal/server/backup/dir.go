@@ -40,7 +40,7 @@ func (d Dir) Put(_ context.Context, name string, content *io.SectionReader) erro
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // gone if all went well
+	defer os.Remove(f.Name()) // a no-op after the rename
 	if _, err = io.Copy(f, content); err == nil {
 		err = f.Sync()
 	}

@@ -16,12 +16,12 @@ const Suffix = ".snap"
 
 const timeLayout = "20060102T150405Z"
 
-// Name is what the name of a backup says about it.
+// Name holds the fields encoded in a backup's file name.
 type Name struct {
 	Time    time.Time
 	Cluster string
 	Index   uint64
-	Manual  bool // taken by `syncsh backup`: retention leaves it alone
+	Manual  bool // taken by `syncsh backup`; exempt from retention
 }
 
 func (n Name) String() string {
@@ -46,8 +46,7 @@ func parseName(file string) (Name, bool) {
 	return n, n.String() == file
 }
 
-// compare orders the backups of one cluster, oldest first. The log index decides: unlike a
-// clock it is never wrong.
+// compare orders one cluster's backups by log index, which unlike a clock is never wrong.
 func compare(a, b Name) int { return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) }
 
 // scheduled returns a cluster's scheduled backups, oldest first.
@@ -61,8 +60,8 @@ func scheduled(files []File, cluster string) (names []Name) {
 	return names
 }
 
-// expired returns the files that retention deletes once the backup verified is in the
-// store: the cluster's oldest scheduled backups beyond keep, and its interrupted uploads.
+// expired returns the files to delete now that the verified backup is stored: the cluster's
+// oldest scheduled backups in excess of keep, and its interrupted uploads.
 func expired(files []File, verified Name, keep int) (doomed []string) {
 	older := slices.DeleteFunc(scheduled(files, verified.Cluster), func(n Name) bool { return n.String() == verified.String() || n.Index > verified.Index })
 	for _, n := range older[:max(len(older)-(keep-1), 0)] {
@@ -77,9 +76,9 @@ func expired(files []File, verified Name, keep int) (doomed []string) {
 	return doomed
 }
 
-// Newest returns the name of the newest backup, "" if there is none, and how many clusters
-// have backups among the files. Between clusters the time decides; for a .snap file that
-// the user has named, it is the time of its last modification.
+// Newest returns the name of the newest backup, or "", and the number of clusters that have
+// backups among files. Backups of different clusters are compared by time, and a .snap file
+// with a custom name by its modification time.
 func Newest(files []File) (name string, clusters int) {
 	var candidates []File
 	for _, f := range files {
@@ -98,10 +97,11 @@ func Newest(files []File) (name string, clusters int) {
 	return newest.Name, len(latest)
 }
 
-// Rivals returns the last backup of each cluster, newest first, unless the backup named newest
-// is the obvious one to restore. It is obvious if its cluster can have succeeded all others:
-// a restored cluster begins after its source has ended, and at a higher index. A cluster that
-// was bootstrapped empty by mistake, or ran beside production as a drill, fails that test.
+// Rivals returns each cluster's last backup, newest first, or nil if newest is clearly the
+// one to restore. That is the case if its cluster could be the successor of all the others:
+// a restored cluster starts after its source has stopped, and at a higher index. A cluster
+// that was bootstrapped empty by mistake, or ran alongside production as a drill, fails the
+// test.
 func Rivals(files []File, newest string) []Name {
 	chosen, ok := parseName(newest)
 	if !ok {

@@ -19,7 +19,7 @@ const (
 )
 
 const (
-	// pollMax is how often at least a node checks whether a backup is due.
+	// pollMax is the longest interval between checks for a due backup.
 	pollMax = 30 * time.Second
 	// retryMax caps the backoff after failures: each attempt may cost a snapshot.
 	retryMax = 10 * time.Minute
@@ -27,15 +27,15 @@ const (
 	// abandoned once it has outlasted the interval and attemptTimeout.
 	slowAfter      = time.Minute
 	attemptTimeout = 2 * time.Hour
-	// clockTolerance is how far in the future another node's report may lie.
+	// clockTolerance is how far in the future another node's timestamp may be.
 	clockTolerance = time.Minute
 )
 
-// Schedule takes one backup per interval for the whole cluster.
+// A Schedule takes one backup per interval for the whole cluster.
 //
-// Every node that has a destination runs one. They coordinate through the status that they
-// report, and through the store, rather than the log: a backup does not change the state,
-// and works while writes are refused. The worst a race can cause is one backup too many.
+// Every node with a destination runs one. They coordinate through their reported status and
+// through the store, not through the log, so backups don't change the state and work even
+// while writes are rejected. At worst, a race causes one extra backup.
 type Schedule struct {
 	Store Store
 	Every time.Duration
@@ -76,7 +76,7 @@ func clusterStatus(ctx context.Context, n *node.Node) (*client.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	defer c.Close()
 	return c.Status(ctx)
 }
 
@@ -95,7 +95,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	case self == nil:
 		return
 	case self.ID != s.node.ID().String():
-		s.succeeded() // it is for the responsible node to raise the alarm
+		s.succeeded() // only the responsible node raises the alarm
 		return
 	case s.backoff == 0 && s.checkedThisInterval(now), now.Before(s.retryAt):
 		return
@@ -121,8 +121,8 @@ func (s *Schedule) succeeded() {
 	s.node.BackupFailed(nil)
 }
 
-// checkedThisInterval divides time into fixed intervals, so the schedule neither drifts nor
-// depends on when a node started.
+// checkedThisInterval reports whether a backup was taken or checked in now's interval.
+// Intervals are fixed, so the schedule neither drifts nor depends on a node's start time.
 func (s *Schedule) checkedThisInterval(now time.Time) bool {
 	return time.UnixMilli(s.last.CheckedMs).Truncate(s.Every).Equal(now.Truncate(s.Every))
 }
@@ -166,7 +166,7 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 		}
 	}
 	at := slices.IndexFunc(stored, func(n Name) bool { return s.Store.Location(n.String()) == s.last.Location })
-	if at >= 0 && s.backoff > 0 && s.checkedThisInterval(now) { // only the retention has failed
+	if at >= 0 && s.backoff > 0 && s.checkedThisInterval(now) { // only pruning failed last time
 		return s.prune(ctx, files, stored[at])
 	}
 	if at >= 0 && s.last.Verified && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp {
@@ -198,7 +198,7 @@ func (s *Schedule) take(ctx context.Context, cluster string, now time.Time) (Nam
 	return name, nil
 }
 
-// prune applies the retention. It runs only when the backup verified is in the store.
+// prune deletes expired backups. The verified backup must already be in the store.
 func (s *Schedule) prune(ctx context.Context, files []File, verified Name) error {
 	for _, name := range expired(files, verified, s.Keep) {
 		if err := s.Store.Delete(ctx, name); err != nil {

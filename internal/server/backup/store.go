@@ -30,7 +30,7 @@ type Store interface {
 	Open(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	// Delete removes a file, if it exists.
 	Delete(ctx context.Context, name string) error
-	// Location is the path or URL of a file, as the commands accept it.
+	// Location returns a file's path or URL, in the form that the commands accept.
 	Location(name string) string
 }
 
@@ -60,7 +60,7 @@ type File struct {
 const cleanupTimeout = 5 * time.Second
 
 // Upload stores a snapshot file, reads it back and compares it with meta. A copy that can't
-// be verified is removed again, so that it is never taken for the newest backup.
+// be verified is deleted, so that it is never mistaken for the newest backup.
 func Upload(ctx context.Context, s Store, name string, file io.ReaderAt, meta raft.SnapshotMeta) error {
 	if err := s.Put(ctx, name, io.NewSectionReader(file, 0, int64(meta.Bytes))); err != nil {
 		return fmt.Errorf("write %s: %w", s.Location(name), err)

@@ -8,11 +8,10 @@ import (
 )
 
 const (
-	// heapFloor is how large the heap may grow between collections, however little of it is
-	// live. By default a node with a small state would collect every few megabytes, which a
-	// single method can allocate.
+	// heapFloor is the heap size below which no collection starts. Without it, a node with
+	// a small state would collect every few megabytes, which one method call can allocate.
 	heapFloor = 64 << 20
-	// floorShare keeps the floor to this part of the available memory.
+	// floorShare caps the floor at 1/floorShare of the available memory.
 	floorShare = 8
 	// runtimeFloor is the runtime's own floor, at a GOGC of 100; it scales with GOGC.
 	runtimeFloor = 4 << 20
@@ -34,19 +33,19 @@ func KeepHeapFloor() {
 		if percent != was { // setting it stops the world
 			debug.SetGCPercent(percent)
 		}
-		runtime.AddCleanup(new(*byte), adjust, percent) // garbage at once: runs after the next collection
+		runtime.AddCleanup(new(*byte), adjust, percent) // the object is already garbage, so adjust runs after the next collection
 	}
 	adjust(0)
 }
 
-// gcPercent is the GOGC at which a heap with so many live bytes grows to the floor.
+// gcPercent returns the GOGC at which a heap with the given live size grows to floor.
 func gcPercent(live, floor int64) int {
-	const step = 50 // so that it seldom changes
+	const step = 50 // round, so that the value seldom changes
 	percent := min(100*floor/max(live, 1)-100, 100*floor/runtimeFloor)
 	return int(max(percent/step*step, 100))
 }
 
-// liveBytes is the heap that the last collection found in use.
+// liveBytes returns the live heap size as of the last collection.
 func liveBytes() int64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)

@@ -10,8 +10,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// Available is the smallest of the cgroup's limit, the process's resource limits and
-// the host's RAM, in bytes, as they were when first asked; 0 if none is known.
+// Available returns the smallest of the cgroup limit, the process's resource limits and the
+// host's RAM, in bytes, or 0 if none is known. The result is computed once.
 var Available = sync.OnceValue(func() int64 {
 	return smallest(memlimit.FromCgroup, fromRlimits, memlimit.FromSystem)
 })
@@ -29,14 +29,14 @@ func smallest(sources ...memlimit.Provider) (least int64) {
 }
 
 const (
-	// outsideBytes is what the runtime doesn't count, and a limit may: the program's code
-	// and data, and the stacks of threads.
+	// outsideBytes allows for memory that counts towards a limit but that the Go runtime
+	// doesn't track: the program's code and data, and thread stacks.
 	outsideBytes = 64 << 20
-	// runtimePercent of the rest is the runtime's. The remainder covers fragmentation,
-	// and allocations that overshoot the limit, which is soft.
+	// runtimePercent is the runtime's share of the rest. The remainder covers
+	// fragmentation, and allocations that overshoot the soft limit.
 	runtimePercent = 80
-	// mappedPercent takes its place under a resource limit. That counts address space, which the
-	// runtime never unmaps, so it includes the gaps that are too small for a large allocation.
+	// mappedPercent replaces runtimePercent under an rlimit. Those count address space,
+	// which the runtime never unmaps, including gaps too small for a large allocation.
 	mappedPercent = 60
 )
 
@@ -48,8 +48,8 @@ func SetLimit() {
 	}
 }
 
-// runtimeLimit is the runtime's share of the available memory. mappable is what the resource
-// limits allow, or 0 if there are none.
+// runtimeLimit returns the runtime's share of the available memory. mappable is the limit
+// set by rlimits, or 0 if there is none.
 func runtimeLimit(available, mappable int64) int64 {
 	share := func(n, percent int64) int64 { return max(n-outsideBytes, n/2) / 100 * percent }
 	if mappable == 0 {

@@ -10,7 +10,7 @@ import (
 // reservedStep rounds the address space in use, which differs a little between starts.
 const reservedStep = 128 << 20
 
-// fromRlimits is what ulimit -d and ulimit -v leave for the heap.
+// fromRlimits returns the memory that ulimit -d and ulimit -v leave for the heap.
 func fromRlimits() (uint64, error) {
 	var data, space unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_DATA, &data); err != nil {
@@ -22,7 +22,7 @@ func fromRlimits() (uint64, error) {
 	// The runtime has reserved about 1 GiB of address space that the heap can't use.
 	var pages uint64
 	if statm, err := os.ReadFile("/proc/self/statm"); err == nil {
-		_, _ = fmt.Sscan(string(statm), &pages) // unreadable: nothing is subtracted
+		_, _ = fmt.Sscan(string(statm), &pages) // on failure, nothing is subtracted
 	}
 	reserved := pages * uint64(os.Getpagesize()) / reservedStep * reservedStep
 	return min(data.Cur, space.Cur-min(reserved, space.Cur)), nil

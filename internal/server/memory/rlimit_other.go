@@ -4,5 +4,5 @@ package memory
 
 import "errors"
 
-// fromRlimits has no answer: only Linux is known to apply them to a Go heap.
+// fromRlimits is unsupported: only Linux is known to apply rlimits to a Go heap.
 func fromRlimits() (uint64, error) { return 0, errors.ErrUnsupported }

@@ -11,26 +11,28 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Changed is a command that gave a place another value.
+// Changed describes a command that changed the value at a state path.
 type Changed struct {
 	Index   uint64
 	Clock   int64 // log clock, ms
 	Command []byte
-	// Path is where below the place, a msgpack array of keys, and Value what was there
-	// then, nil for nothing. Many says that the command changed several places below it,
-	// or made a value that is too large to be told: then there is neither.
+	// Path is the changed location relative to the watched path, as a msgpack array of
+	// keys. Value is the new value, or nil if it was removed. Both are unset if Many is
+	// true, which means that the command changed several locations or wrote a value too
+	// large to report.
 	Path, Value []byte
 	Many        bool
-	// Migrated reports that the command ended a stepwise migration, whose changes all count as its own.
+	// Migrated is set if the command completed a stepwise migration, and so stands for all
+	// its changes.
 	Migrated bool
 
-	entry raft.Entry // that has the command
+	entry raft.Entry // log entry that contains the command
 }
 
-// Blame finds the last n commands up to an index that changed what is at a path below an
-// object's state, the newest first. It plays the newest interval between two snapshots
-// first and watches the place: a value that went and came back was changed twice. With a
-// MissingError it returns what it found behind the place where the past begins.
+// Blame returns the last n commands up to index upTo that changed a path in an object's
+// state, newest first. It replays the intervals between snapshots in reverse order, so a
+// change that was later reverted is found too. If history runs out, it returns the changes
+// found so far and a *MissingError.
 func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo uint64, n int) ([]Changed, error) {
 	p.expect(upTo)
 	found, err := p.changes(ctx, object, path, raft.Index(upTo), n)
@@ -41,9 +43,9 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 	return found, err
 }
 
-// changes is Blame without the commands, and perhaps more than n.
+// changes is like Blame, but leaves Command unset and may return more than n changes.
 func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to raft.Index, n int) (found []Changed, err error) {
-	var next *luafsm.Digest // at the beginning of the following interval
+	var next *luafsm.Digest // digest at the start of the following interval
 	for to > 0 && len(found) < n {
 		m, err := p.startWhole(to-1, object)
 		if err != nil {
@@ -59,7 +61,7 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 				changes[0].Migrated = true
 			}
 			migrating = m.Migrating(object)
-			if here = append(here, changes...); len(here) > 2*n { // the last ones count
+			if here = append(here, changes...); len(here) > 2*n { // only the last n are needed
 				here = slices.Delete(here, 0, len(here)-n)
 			}
 			return nil
@@ -77,8 +79,8 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 	return found, nil
 }
 
-// startWhole is start, but passes over snapshots taken during a stepwise migration of the
-// object, which lack the values from before it. It stops where the log has a gap.
+// startWhole is like start, but skips snapshots taken during a stepwise migration of the
+// object, which lack the earlier values. It stops at a gap in the log.
 func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error) {
 	m, err := p.start(at)
 	for err == nil && m.Migrating(object) {
@@ -91,7 +93,7 @@ func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error)
 	return m, err
 }
 
-// continuous reports whether the log has every entry after from, up to to.
+// continuous reports whether the log contains every index in (from, to].
 func (p *Past) continuous(from, to raft.Index) bool {
 	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
 		if from >= to || e.First() != from+1 {
@@ -103,7 +105,7 @@ func (p *Past) continuous(from, to raft.Index) bool {
 	return ignore(err, errEnough) == nil && from >= to
 }
 
-// changesIn are the commands of an entry that changed what is watched.
+// changesIn returns the commands in e that changed the watched path.
 func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 	for _, c := range m.Changes() {
 		if n := len(out); n > 0 && out[n-1].Index == uint64(c.Index) {
@@ -115,9 +117,9 @@ func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 	return out
 }
 
-// commandOf is the command at an index of an entry.
+// commandOf returns the command in e at the given index.
 func commandOf(e raft.Entry, index raft.Index) []byte {
-	batch, _ := command.ReadBatch(e.Data, e.Span) // the machine has read it
+	batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
 	for i, cmd := range batch.Commands() {
 		if e.First()+raft.Index(i) == index {
 			return cmd

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Node answers from one moment of the past what a node would: for the Lua of a shell it
-// is a cluster whose state nobody changes. Any goroutine may use it.
+// A Node serves queries from a historical state. To the shell it looks like a read-only
+// cluster. It is safe for concurrent use.
 type Node struct {
 	name    string
 	version *luafsm.Version
@@ -21,7 +21,7 @@ type Node struct {
 	querier *luafsm.Querier
 }
 
-// NewNode returns a Node that answers from a version, which it keeps.
+// NewNode returns a Node that serves, and retains, v.
 func NewNode(name string, v *luafsm.Version, print func(object, text string)) *Node {
 	q := luafsm.NewQuerier()
 	q.Clock, q.Print = v.Clock(), print
@@ -30,7 +30,7 @@ func NewNode(name string, v *luafsm.Version, print func(object, text string)) *N
 
 func refused(text string) error { return &command.Error{Code: command.CodeDenied, Message: text} }
 
-// answer answers at once.
+// answer executes a query synchronously and rejects all other operations.
 func (n *Node) answer(op wire.Op, payload []byte) (command.Result, error) {
 	if op != wire.OpQuery {
 		return command.Result{}, refused("this is the past, which nobody changes; .explain CALL shows what a call would have done")
@@ -45,17 +45,17 @@ func (n *Node) answer(op wire.Op, payload []byte) (command.Result, error) {
 	return r, err
 }
 
-// Do is part of shell.Cluster.
+// Do implements shell.Cluster.
 func (n *Node) Do(op wire.Op, _ wire.Mode, _ time.Duration, payload []byte, done func(command.Result, error)) {
 	done(n.answer(op, payload))
 }
 
-// Exec is part of shell.Cluster.
+// Exec implements shell.Cluster.
 func (n *Node) Exec(_ context.Context, op wire.Op, _ wire.Mode, payload []byte) (command.Result, error) {
 	return n.answer(op, payload)
 }
 
-// Describe is part of deploy.Deployer.
+// Describe implements deploy.Deployer.
 func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	r, err := n.answer(wire.OpQuery, command.AppendDescribe(nil))
 	if err != nil {
@@ -68,33 +68,29 @@ func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	return out, err
 }
 
-// Deploy is part of deploy.Deployer.
+// Deploy implements deploy.Deployer. Like Drop, Use, Status and Snapshot, it always fails.
 func (n *Node) Deploy(context.Context, []command.Script) ([]string, uint64, error) {
 	return nil, 0, refused("this is the past, in which nothing is deployed; 'syncsh rehearse' tries scripts on it")
 }
 
-// Drop is refused.
 func (n *Node) Drop(context.Context, string) error {
 	return refused("this is the past, in which nothing is dropped")
 }
 
-// Use is refused.
 func (n *Node) Use(context.Context, string) error {
 	return refused("the past has no other nodes")
 }
 
-// NodeStatus says where in the past this is.
+// NodeStatus returns the log index and digest of the historical state.
 func (n *Node) NodeStatus(context.Context) (*client.NodeStatus, error) {
 	v := n.version
 	return &client.NodeStatus{Name: n.name, Role: "past", Leader: n.name, Applied: uint64(v.Index()), Digest: v.Digest().String(), DigestIndex: uint64(v.Index())}, nil
 }
 
-// Status is refused: the past has one state and no cluster.
 func (n *Node) Status(context.Context) (*client.Status, error) {
 	return nil, refused("the past has no cluster")
 }
 
-// Snapshot is refused.
 func (n *Node) Snapshot(context.Context) (uint64, error) {
 	return 0, refused("'syncsh at --backup' makes a file of the state of a moment")
 }

@@ -13,36 +13,35 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Past is what a data directory knows of its past. One goroutine uses it.
+// A Past is the history stored in a data directory. It is not safe for concurrent use.
 type Past struct {
-	// Progress, if set, hears how many of the log's indexes were played, of about how
-	// many.
+	// Progress, if set, is called with the number of indexes replayed and an estimated
+	// total.
 	Progress func(done, total uint64)
-	// Doubts say from where on what was played is not exact.
+	// Doubts holds a warning for each point where a replay did not match a snapshot.
 	Doubts []string
 
 	files *persist.Past
-	last  raft.Index // of the log
-	sure  raft.Index // up to here it is known to be committed
-	whole bool       // the log is there from its first entry on
+	last  raft.Index // last index in the log
+	sure  raft.Index // highest index known to be committed
+	whole bool       // the log starts at index 1
 	memo  *luafsm.Memo
-	at    raft.SnapshotMeta // term and configuration of the machine that was played last
-	total uint64            // to play
+	at    raft.SnapshotMeta // term and configuration of the latest replay
+	total uint64            // indexes to replay
 	done  uint64
 }
 
-// MissingError is returned for what the directory does not have any more, or never
-// had.
+// MissingError is returned when the directory lacks the requested part of the history.
 type MissingError struct{ Text string }
 
 func (e *MissingError) Error() string { return e.Text }
 
 func missing(format string, args ...any) error { return &MissingError{fmt.Sprintf(format, args...)} }
 
-// errEnough ends a walk through the log.
+// errEnough stops an iteration over the log early.
 var errEnough = errors.New("enough")
 
-// Open looks into a data directory. f may be nil: the system's.
+// Open opens the history in a data directory. A nil f means the OS file system.
 func Open(path string, f persist.FS) (*Past, error) {
 	files, err := persist.OpenPast(path, f)
 	if err != nil {
@@ -55,7 +54,7 @@ func Open(path string, f persist.FS) (*Past, error) {
 	}
 	if starts := files.Starts(); len(starts) > 0 && starts[0] == 0 {
 		err = files.Entries(0, func(e raft.Entry, _ bool) error {
-			p.whole = e.First() == 1 // else it begins behind a snapshot that was installed or restored
+			p.whole = e.First() == 1 // otherwise it starts after an installed or restored snapshot
 			return errEnough
 		})
 		if err = ignore(err, errEnough); err != nil {
@@ -71,12 +70,12 @@ func Open(path string, f persist.FS) (*Past, error) {
 	return p, err
 }
 
-// Last is the end of the log, and up to where it is known to be committed: a node
-// stores that with the entries that follow.
+// Last returns the last index in the log and the highest index known to be committed. The
+// latter may lag, because a node stores it with subsequent entries.
 func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
 
-// start is the machine at the newest snapshot that is not behind an index, or the
-// empty one that every log begins with.
+// start returns a state machine restored from the newest snapshot at or before index at, or
+// an empty one if there is none and the log starts at index 1.
 func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 	var first error
 	for _, s := range slices.Backward(p.files.Snapshots) {
@@ -88,7 +87,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 			p.at = s
 			return m, nil
 		}
-		first = errors.Join(first, err) // removed meanwhile, or damaged: an older one will do
+		first = errors.Join(first, err) // deleted or corrupt: try an older one
 	}
 	if !p.whole {
 		return nil, errors.Join(first, missing("the directory does not reach back to index %d%s", at, p.reach()))
@@ -97,7 +96,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 	return luafsm.New(luafsm.Options{Memo: p.memo}), nil
 }
 
-// reach says where the past begins.
+// reach returns a suffix for error messages that says where history begins.
 func (p *Past) reach() string {
 	if len(p.files.Snapshots) == 0 {
 		return ""
@@ -114,11 +113,11 @@ func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return luafsm.Restore(r, luafsm.Options{Memo: p.memo})
 }
 
-// nothing takes results that nobody wants.
+// nothing discards a result.
 func nothing(int, []byte) {}
 
-// play applies what follows, up to an index, which may lie within an entry: then the
-// machine is not to be played on. each, if set, is called after each entry.
+// play applies log entries to m up to index to, calling each, if set, after every entry. If
+// to falls inside an entry, m can't be replayed any further.
 func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
 	if m.Index() >= to {
 		return nil
@@ -140,7 +139,7 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 		}
 		p.at.Term = e.Term
 		if e.Kind == raft.EntryConfig {
-			p.at.Config, _ = raft.DecodeConfiguration(e.Data) // the node took it
+			p.at.Config, _ = raft.DecodeConfiguration(e.Data) // the node has already decoded it
 		}
 		p.played(uint64(e.Span))
 		if each != nil {
@@ -159,7 +158,7 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 	return missing("the log ends at %d, in front of %d", m.Index(), to)
 }
 
-// gap is the error for what is missing between an index and an entry.
+// gap returns the error for missing indexes between last and e.
 func (p *Past) gap(last raft.Index, e raft.Entry) error {
 	goesOn := ""
 	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
@@ -183,14 +182,14 @@ func (p *Past) played(n uint64) {
 	}
 }
 
-// expect says how much is to be played.
+// expect resets the progress and sets its total.
 func (p *Past) expect(n uint64) { p.done, p.total = 0, n }
 
-// cut is the part of an entry up to an index.
+// cut returns e truncated after index to.
 func cut(e raft.Entry, to raft.Index) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if err != nil {
-		return e // it has no effect anyway
+		return e // a malformed batch has no effect anyway
 	}
 	e.Index, e.Span = to, e.Span-uint32(e.Index-to)
 	commands := make([][]byte, batch.Count)
@@ -201,7 +200,7 @@ func cut(e raft.Entry, to raft.Index) raft.Entry {
 	return e
 }
 
-// At is the machine as it was behind an index.
+// At returns the state machine as it was after applying index.
 func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
 	to := raft.Index(index)
 	if to > p.last {
@@ -219,7 +218,7 @@ func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
 	return m, nil
 }
 
-// Backup writes the state behind an index to a file, as a backup of that moment.
+// Backup writes the state after index to a backup file.
 func (p *Past) Backup(ctx context.Context, index uint64, path string) (*luafsm.Machine, raft.SnapshotMeta, error) {
 	m, err := p.At(ctx, index)
 	if err != nil {
@@ -231,7 +230,7 @@ func (p *Past) Backup(ctx context.Context, index uint64, path string) (*luafsm.M
 	return m, meta, err
 }
 
-// First is the first index from which all can be played up to the end of the log.
+// First returns the earliest index from which the log can be replayed to its end.
 func (p *Past) First() (uint64, error) {
 	begin, last := raft.Index(0), raft.Index(0)
 	err := p.files.Entries(0, func(e raft.Entry, _ bool) error {
@@ -242,7 +241,7 @@ func (p *Past) First() (uint64, error) {
 		return nil
 	})
 	switch i, _ := slices.BinarySearchFunc(p.files.Snapshots, begin, byIndex); {
-	case last == 0: // there is but a snapshot
+	case last == 0: // there is only a snapshot
 		begin = p.last
 	case begin > 0 && i < len(p.files.Snapshots):
 		begin = p.files.Snapshots[i].Index
@@ -252,8 +251,8 @@ func (p *Past) First() (uint64, error) {
 
 func byIndex(s raft.SnapshotMeta, index raft.Index) int { return cmp.Compare(s.Index, index) }
 
-// Check plays on from the snapshot in front of an index to the next one and compares
-// the digests: Doubts has what it found.
+// Check replays the interval between snapshots that contains index, and adds any digest
+// mismatch to Doubts.
 func (p *Past) Check(ctx context.Context, index uint64) error {
 	i := slices.IndexFunc(p.files.Snapshots, func(s raft.SnapshotMeta) bool { return uint64(s.Index) >= index })
 	if i < 0 {
@@ -262,25 +261,25 @@ func (p *Past) Check(ctx context.Context, index uint64) error {
 	next := p.files.Snapshots[i]
 	want, err := p.restore(next)
 	if err != nil {
-		return nil // it was removed meanwhile
+		return nil // the snapshot was deleted concurrently
 	}
 	if next.Index == 0 {
 		return nil
 	}
 	m, err := p.start(next.Index - 1)
 	if err != nil {
-		return nil // as below
+		return nil // missing history is not a mismatch
 	}
 	from := m.Index()
 	p.expect(uint64(next.Index - from))
 	if err := p.play(ctx, m, next.Index, nil); err != nil {
-		return ctx.Err() // behind the index something is missing: that makes nothing inexact
+		return ctx.Err() // likewise for a gap after index
 	}
 	p.compare(from, m, want.Digest())
 	return nil
 }
 
-// compare adds a doubt if a machine is not what the snapshot at its index says.
+// compare adds a warning to Doubts if m's digest differs from want.
 func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
 	if got := m.Digest(); got != want {
 		p.Doubts = append(p.Doubts, fmt.Sprintf("not exact behind index %d: at %d the node had the digest %s, what was played has %s; the log was run by another build, or the node's state was wrong",
@@ -288,8 +287,8 @@ func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
 	}
 }
 
-// checked is called behind each entry that a machine plays on, and compares it with the
-// snapshots that it comes to, up to a first doubt.
+// checked returns a callback for play that compares m with each snapshot that it reaches,
+// until the first mismatch.
 func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
 	from := m.Index()
 	return func(raft.Entry) error {
@@ -297,7 +296,7 @@ func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
 		if !found || len(p.Doubts) > 0 {
 			return nil
 		}
-		if want, err := p.restore(p.files.Snapshots[i]); err == nil { // else it was removed meanwhile
+		if want, err := p.restore(p.files.Snapshots[i]); err == nil { // otherwise it was deleted concurrently
 			p.compare(from, m, want.Digest())
 			from = m.Index()
 		}
@@ -305,7 +304,7 @@ func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
 	}
 }
 
-// clockOf is the leader's clock of an entry, 0 if it has none.
+// clockOf returns the leader's timestamp in e, or 0 if there is none.
 func clockOf(e raft.Entry) int64 {
 	if e.Kind != raft.EntryBatch {
 		return 0
@@ -314,12 +313,12 @@ func clockOf(e raft.Entry) int64 {
 	return batch.Clock
 }
 
-// IndexAt is the last index that was there at a time, in ms since 1970 by the log clock. Its
-// stamps never fall, so the segments can be searched.
+// IndexAt returns the last log index at the given log clock time, in Unix milliseconds.
+// Timestamps never decrease, which allows a binary search over the segments.
 func (p *Past) IndexAt(ms int64) (uint64, error) {
 	starts := p.files.Starts()
 	var failed error
-	// The last segment whose first call is not later.
+	// Find the last segment whose first timestamp is not after ms.
 	n, _ := slices.BinarySearchFunc(starts, ms, func(from raft.Index, ms int64) int {
 		clock := int64(0)
 		err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
@@ -331,7 +330,7 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 		if err = ignore(err, errEnough); err != nil {
 			failed = err
 		}
-		if clock == 0 || clock > ms { // none follows
+		if clock == 0 || clock > ms { // 0 means that no later entry has a timestamp
 			return 1
 		}
 		return -1
@@ -343,7 +342,7 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 		return 0, missing("the log of that time is not there%s", p.reach())
 	}
 	last := starts[max(n-1, 0)]
-	var lost error // between the last clock that was read and the next
+	var lost error // a gap between the last timestamp read and the next
 	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
 		if e.First() != last+1 {
 			lost = p.gap(last, e)

@@ -14,18 +14,18 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Rehearsal is what the calls of an interval would have done with other scripts.
+// A Rehearsal reports how past calls would have behaved with different scripts.
 type Rehearsal struct {
-	From, To uint64 // behind From, up to To
-	// Migrates says that the scripts have changed the state by a migrate first: what
-	// they ran on is that state as they have gone on with it, and is not compared.
+	From, To uint64 // the log interval (From, To]
+	// Migrates is set if the scripts migrate the state. The calls then ran on a separate,
+	// migrated copy, and states were not compared.
 	Migrates bool
-	Untried  uint64    // calls from when the scripts could not run, or an object was being migrated
-	Report   []string  // of the deploy, as it would be at the end
-	Methods  []*Method // by name
+	Untried  uint64    // calls skipped because the scripts could not run yet or an object was migrating
+	Report   []string  // output of deploying the scripts at To
+	Methods  []*Method // sorted by name
 }
 
-// Calls is the number of calls that were compared.
+// Calls returns the number of calls that were compared.
 func (r *Rehearsal) Calls() (n uint64) {
 	for _, m := range r.Methods {
 		n += m.Calls
@@ -33,19 +33,19 @@ func (r *Rehearsal) Calls() (n uint64) {
 	return n
 }
 
-// Method is what a rehearsal found of one.
+// Method holds the results of a rehearsal for one method.
 type Method struct {
 	Name        string // object:method
 	Calls       uint64
-	Was, Now    uint64 // steps of all calls
-	Most        uint64 // steps of a call now
+	Was, Now    uint64 // total steps with the old and the new scripts
+	Most        uint64 // most steps in one call with the new scripts
 	Differences []*Difference
 }
 
-// Kind says how a call differs.
+// Kind classifies how a call's outcome differs.
 type Kind string
 
-// What can differ, from the worst on.
+// The kinds of difference, most severe first.
 const (
 	FailsNow    Kind = "fails now"
 	WorksNow    Kind = "works now"
@@ -54,14 +54,13 @@ const (
 	OtherState  Kind = "other state"
 )
 
-// kinds in the order in which they are told.
+// kinds is the order in which differences are reported.
 var kinds = []Kind{FailsNow, WorksNow, OtherError, OtherResult, OtherState}
 
-// Difference is what is told of calls that differ in the same way, with the first as an
-// example.
+// A Difference groups calls that differ in the same way, with the first as an example.
 type Difference struct {
 	Kind    Kind
-	Error   string // without numbers: what the calls have in common; empty for results
+	Error   string // the shared error, with numbers masked; empty if neither run failed
 	Calls   uint64
 	Index   uint64
 	Clock   int64
@@ -69,9 +68,9 @@ type Difference struct {
 	Was, Is []byte // encoded results
 }
 
-// Rehearse replays the calls between two indexes and runs each with scripts too, and with the
-// modules that these require as they are at the end. The scripts are first deployed on the state
-// at the end; an error is that of this deploy or its migrations.
+// Rehearse replays the calls between two indexes, and also runs each with the given scripts
+// and the modules that they require as of index to. It first tries deploying the scripts on
+// the state at to, and fails if that deploy or its migrations fail.
 func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to uint64) (*Rehearsal, error) {
 	end, err := p.At(ctx, to)
 	if err != nil {
@@ -126,7 +125,7 @@ func fired(tick luafsm.Outcome) bool {
 	return r.Len() > 0 && r.Uint() > 0
 }
 
-// postponed reports whether a call was turned away because of a stepwise migration.
+// postponed reports whether a call was rejected because of a stepwise migration.
 func postponed(call luafsm.Outcome) bool { return decode(call.Result).Code == command.CodeOverloaded }
 
 // tryDeploy returns the report of a dry run of a deploy.
@@ -145,10 +144,10 @@ func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Scrip
 	return m.FinishMigrations(scripts, ctx.Err)
 }
 
-// entryEnd is the end of the entry that an index lies in.
+// entryEnd returns the last index of the entry that contains index.
 func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	end = raft.Index(index)
-	p.files.Entries(end, func(e raft.Entry, _ bool) error { //nolint:errcheck // the replay reports the error
+	p.files.Entries(end, func(e raft.Entry, _ bool) error { // the replay reports any error
 		if e.First() <= end {
 			end = e.Index
 		}
@@ -191,7 +190,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 	if err != nil {
 		return err
 	}
-	real := map[uint64]luafsm.Outcome{} // of the entry, by index
+	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
 		if was.Result = bytes.Clone(was.Result); second == nil || postponed(was) {
 			compare(index, cmd, nil, was)
@@ -199,7 +198,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		real[index] = was
 	})
 	migrating, _ := m.Migrations()
-	stepped := migrating > 0 // then ticks no longer fire the same timers on both machines
+	stepped := migrating > 0 // once set, ticks fire different timers on the two state machines
 	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		if c, _ := command.Decode(cmd); !stepped || c.Kind != command.Tick {
 			compare(index, cmd, &now, real[index])
@@ -222,7 +221,8 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 	})
 }
 
-// changesCode reports whether an entry has a command after which a rejected deploy may work.
+// changesCode reports whether e contains a command that could let a rejected deploy
+// succeed.
 func changesCode(e raft.Entry) bool {
 	batch, _ := command.ReadBatch(e.Data, e.Span)
 	for _, cmd := range batch.Commands() {
@@ -233,8 +233,8 @@ func changesCode(e raft.Entry) bool {
 	return false
 }
 
-// redeployed returns an entry whose deploys bring the new scripts in place of those of the same
-// names. It lacks the calls that were postponed: their retries follow.
+// redeployed returns a copy of e whose deploys use the new scripts instead of those with
+// the same names. It omits postponed calls, because their retries appear later in the log.
 func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
@@ -261,7 +261,7 @@ func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.O
 	return e
 }
 
-// reportOf is what a deploy says of itself.
+// reportOf decodes the report lines from a deploy's result.
 func reportOf(result []byte) (report []string, err error) {
 	r := decode(result)
 	if err := r.Err(); err != nil {
@@ -273,7 +273,7 @@ func reportOf(result []byte) (report []string, err error) {
 	return report, rd.End()
 }
 
-// methodOf is what is known of the method that a command calls.
+// methodOf returns the entry in methods for the method that c calls, creating it if needed.
 func methodOf(methods map[string]*Method, c command.Command) *Method {
 	name := "timers"
 	if c.Kind == command.Call {
@@ -287,7 +287,7 @@ func methodOf(methods map[string]*Method, c command.Command) *Method {
 	return m
 }
 
-// add takes what came of a call.
+// add records one call's new and original outcomes. states enables comparing the state.
 func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outcome, states bool) {
 	m.Calls++
 	m.Was += was.Steps
@@ -314,8 +314,8 @@ func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outc
 	m.Differences[i].Calls++
 }
 
-// differ compares two results. Lines of scripts in errors don't count; text is the
-// error, with # for numbers, so that calls that fail for one reason are told as one.
+// differ compares two results, ignoring script line numbers in errors. text is the error
+// with numbers replaced by #, so that calls failing for the same reason are grouped.
 func differ(now, was []byte) (kind Kind, text string) {
 	a, b := decode(now), decode(was)
 	switch {
@@ -336,7 +336,7 @@ func differ(now, was []byte) (kind Kind, text string) {
 
 func decode(result []byte) command.Result {
 	d := codec.NewDecoder(result)
-	r, _ := command.DecodeResult(&d) // the machine has made it
+	r, _ := command.DecodeResult(&d) // the state machine encoded it
 	return r
 }
 

@@ -10,9 +10,9 @@ import (
 	"syscall"
 )
 
-// keepOwner notes who owns dir, or the nearest directory above it that exists. If this process
-// runs as root, the returned function gives that user the files that root has in dir: after
-// sudo, the service must still be able to open them.
+// keepOwner records the owner of dir, or of its nearest existing ancestor. When running as
+// root, the returned function transfers root's files in dir to that owner, so that the
+// service can still open them after a restore with sudo.
 func keepOwner(dir string) func() error {
 	path, _ := filepath.Abs(dir)
 	info, err := os.Stat(path)
@@ -28,7 +28,8 @@ func keepOwner(dir string) func() error {
 	}
 }
 
-// chownTree follows no link, since the owner may have placed one that leads out of dir.
+// chownTree does not follow links, because the owner could have planted one that leaves
+// dir.
 func chownTree(dir string, owner *syscall.Stat_t) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

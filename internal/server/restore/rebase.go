@@ -9,11 +9,11 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A restored or recovered cluster must not issue again what the lost one issued after the
-// state was taken. Nobody knows how far that one got, so identifiers skip ahead by the state's
-// age times a rate that no cluster reaches. The skip grows with time, so a second restore of
-// one backup passes the first. Lua prints 14 digits, which the full rate would use up in
-// months: beyond a week a lower one applies.
+// A restored or recovered cluster must not reissue identifiers that the lost cluster issued
+// after the state was saved. How far that cluster got is unknown, so identifiers skip ahead
+// by the state's age times a rate that no cluster reaches. The skip grows with time, so a
+// second restore of the same backup starts above the first. Lua prints 14 digits, which the
+// full rate would exhaust in months, so a lower rate applies after a week.
 const (
 	skipPerMs     = 5_000
 	skipPerMsLate = 100
@@ -21,10 +21,11 @@ const (
 	skipClockSkew = time.Minute // added to the age: the lost leader's clock may have been ahead
 )
 
-// skipEpoch dates a state whose clock is of no use: unset, or in the future.
+// skipEpoch is the assumed time of a state whose clock is unset or in the future.
 var skipEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// indexesToSkip is how far identifiers advance for a state of this log clock.
+// indexesToSkip returns how far to advance identifiers for a state with the log clock
+// taken.
 func indexesToSkip(taken, now time.Time) uint64 {
 	if now = now.Add(skipClockSkew); taken.Before(skipEpoch) || !taken.Before(now) {
 		taken = skipEpoch
@@ -44,7 +45,7 @@ func (r *rebase) persistOptions() persist.Options {
 	return persist.Options{Sync: true, Rewrite: r.rewrite, FS: r.FS}
 }
 
-// rewrite is a persist.Options.Rewrite.
+// rewrite implements persist.Options.Rewrite.
 func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, func(io.Writer) error, error) {
 	m := luafsm.New(luafsm.Options{})
 	if snapshot != nil {

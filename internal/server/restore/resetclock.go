@@ -9,8 +9,9 @@ import (
 // clockAheadMin is how far a backup's log clock must be ahead of this host's to count as wrong.
 const clockAheadMin = 10 * time.Second
 
-// bundledTimes lists where the bundled scripts store values of now(). Left as they are by a
-// reset of the clock, they would keep locks held and buckets empty for as long as it was ahead.
+// bundledTimes lists the paths where the bundled scripts store values of now(). A clock
+// reset must adjust them, or locks would stay held and buckets empty until the clock caught
+// up.
 var bundledTimes = map[string][]string{
 	"barrier.lua":     {"gathering.*.expires", "ended.*.at"},
 	"election.lua":    {"offices.*.expires"},
@@ -26,7 +27,7 @@ var bundledTimes = map[string][]string{
 	"semaphore.lua":   {"rooms.*.holders.*.expires", "rooms.*.line.*.gone"},
 }
 
-// checkClock notes a log clock that is ahead of now, and resets it if that was requested.
+// checkClock records whether the log clock is ahead of now, and resets it if requested.
 func (r *rebase) checkClock(m *luafsm.Machine, now time.Time) {
 	ahead := time.UnixMilli(m.Clock()).Sub(now)
 	if ahead < clockAheadMin {

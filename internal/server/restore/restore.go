@@ -1,8 +1,8 @@
-// Package restore makes a new cluster out of what is left of a lost one: a backup (Backup) or
-// the data directory of one member (Recover). It also verifies both kinds of source.
+// Package restore creates a new cluster from the remains of a lost one: a backup (Backup)
+// or one member's data directory (Recover). It also verifies both kinds of source.
 //
-// The new cluster has a new id and one voter, and never reissues a log index, fencing token or
-// timer id of the old one; rebase.go has the rule. Package persist writes the files.
+// The new cluster has a new id and one voter, and never reissues a log index, fencing token
+// or timer id of the old one; see rebase.go. Package persist writes the files.
 package restore
 
 import (
@@ -16,12 +16,12 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Options say how the old state becomes the new one.
+// Options control how the old state is converted.
 type Options struct {
-	AfterIndex  uint64     // the log continues after at least this index
+	AfterIndex  uint64     // the new log starts above this index
 	ForgetUsers bool       // leave out the users and their credentials
-	ResetClock  bool       // set a log clock that is ahead back to this host's clock
-	FS          persist.FS // nil for the operating system's
+	ResetClock  bool       // reset the log clock to this host's if it is ahead
+	FS          persist.FS // nil means the OS file system
 }
 
 // Result describes a restored cluster.
@@ -29,11 +29,11 @@ type Result struct {
 	Cluster string
 	Node    raft.ID
 
-	Index     raft.Index // of the old state
-	Digest    string     // of the old state, after ForgetUsers
-	NextIndex raft.Index // where the log continues
+	Index     raft.Index // last log index of the old state
+	Digest    string     // digest of the old state, after ForgetUsers
+	NextIndex raft.Index // first index of the new log
 
-	// ClockAhead is how far the old log clock was ahead of this host's; 0 if not noticeably.
+	// ClockAhead is how far the old log clock was ahead of this host's; 0 if negligible.
 	ClockAhead time.Duration
 	ClockReset bool
 }

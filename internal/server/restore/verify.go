@@ -15,7 +15,7 @@ type Report struct {
 	OK        bool     `json:"ok"`
 	Path      string   `json:"path"`
 	Segments  int      `json:"segments"`
-	Entries   int      `json:"entries"` // after the newest snapshot
+	Entries   int      `json:"entries"` // log entries after the newest snapshot
 	Snapshots []State  `json:"snapshots"`
 	Torn      *Torn    `json:"torn,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
@@ -39,12 +39,12 @@ type Torn struct {
 
 // Damage is one instance of corruption.
 type Damage struct {
-	File   string `json:"file"` // empty if it concerns several
+	File   string `json:"file"` // empty if several files are affected
 	Offset int64  `json:"offset"`
 	Text   string `json:"text"`
 }
 
-// DamageOf converts an error about corruption.
+// DamageOf converts a corruption error to a Damage.
 func DamageOf(err error) Damage {
 	damage := Damage{Text: strings.ReplaceAll(err.Error(), "\n", "; ")}
 	if d, ok := errors.AsType[*persist.DamageError](err); ok {
@@ -96,7 +96,7 @@ func VerifyDir(path string, c *persist.Contents, decode func(raft.Entry) error) 
 	return r, nil
 }
 
-// note adds an error about the data to the report, and returns any other.
+// note adds err to the report if it indicates bad data, and otherwise returns it.
 func (r *Report) note(err error) error {
 	if errors.Is(err, persist.ErrDamage) || errors.Is(err, persist.ErrFormat) || errors.Is(err, luafsm.ErrBadDump) {
 		r.Damage = append(r.Damage, DamageOf(err))

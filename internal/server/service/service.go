@@ -20,7 +20,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// statusTimeout bounds the request for the reason in an error of Client.
+// statusTimeout limits the status request that Client makes to explain a failed wait.
 const statusTimeout = 100 * time.Millisecond
 
 // ErrStopped is returned by Client when the node has stopped.
@@ -32,14 +32,14 @@ type Config struct {
 	node.Config
 	// Scripts are deployed once the cluster is ready. The caller has checked them.
 	Scripts []client.Script
-	// Backups is the backup schedule, if it has a Store.
+	// Backups is the backup schedule. It is disabled if its Store is nil.
 	Backups backup.Schedule
 }
 
 // defaultName prefers the stored name: in a container the host name changes with every run.
 func (c *Config) defaultName() string {
 	if c.Data != "" {
-		if id, _ := persist.ReadIdentity(c.Data); id.Name != "" { // starting the node reports an error
+		if id, _ := persist.ReadIdentity(c.Data); id.Name != "" { // an error here is reported when the node starts
 			return id.Name
 		}
 	}
@@ -57,7 +57,7 @@ type Service struct {
 	done chan struct{}
 
 	ready     chan struct{}
-	deployed  chan struct{} // closed when the scripts are deployed, or have failed to be
+	deployed  chan struct{} // closed once the deploy has succeeded or failed
 	deployErr error
 
 	mu     sync.Mutex
@@ -82,7 +82,7 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	return s, nil
 }
 
-// run accompanies the node until it stops, and leaves no goroutine behind.
+// run runs the background tasks until the node stops, then waits for them to exit.
 func (s *Service) run() {
 	defer close(s.done)
 	var tasks sync.WaitGroup
@@ -92,7 +92,7 @@ func (s *Service) run() {
 
 	server := web.OfNode(s.node, s.cfg.Logger)
 	server.Build = s.cfg.Build
-	tasks.Go(func() { server.Serve(s.node.Web()) }) // it ends with the node
+	tasks.Go(func() { server.Serve(s.node.Web()) }) // returns when the node stops
 	tasks.Go(func() { s.runStartup(ctx) })
 	if schedule := s.cfg.Backups; schedule.Store != nil {
 		schedule.Log = s.cfg.Logger.With("node", s.node.Name())
@@ -108,7 +108,7 @@ func (s *Service) run() {
 	}
 }
 
-// dial returns a client that reaches this node within the process, and others as a member.
+// dial returns a client that reaches this node in-process, and other nodes as a member.
 func (s *Service) dial(ctx context.Context, name string) (*client.Client, error) {
 	return client.Dial(ctx, client.Config{Addrs: []string{cmp.Or(s.node.Addr(), s.node.Name())}, Name: name, Dial: s.node.DialMember})
 }
@@ -139,7 +139,7 @@ func (s *Service) Client(ctx context.Context) (*client.Client, error) {
 	return s.client, nil
 }
 
-// waitsFor says why Client has not returned yet.
+// waitsFor describes what Client is still waiting for.
 func (s *Service) waitsFor() string {
 	select {
 	case <-s.node.Ready():
@@ -163,8 +163,7 @@ func (s *Service) Ready() <-chan struct{} { return s.ready }
 // Node returns the member that the service runs.
 func (s *Service) Node() *node.Node { return s.node }
 
-// Shutdown stops the node and waits until its goroutines have ended. It returns what Err does,
-// and may be called again.
+// Shutdown stops the node, waits for its goroutines and returns Err. It is idempotent.
 func (s *Service) Shutdown(ctx context.Context) error {
 	s.stop.Do(func() { s.node.Stop(ctx) })
 	<-s.done
@@ -174,8 +173,8 @@ func (s *Service) Shutdown(ctx context.Context) error {
 // Done is closed when the node has stopped: after Shutdown, or by itself.
 func (s *Service) Done() <-chan struct{} { return s.done }
 
-// Err returns why the node stopped by itself. It is nil while the node runs and after a clean
-// Shutdown.
+// Err returns the error that stopped the node, or nil if it is running or shut down
+// cleanly.
 func (s *Service) Err() error {
 	select {
 	case <-s.node.Done():

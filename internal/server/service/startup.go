@@ -37,8 +37,8 @@ func (s *Service) runStartup(ctx context.Context) {
 	}
 }
 
-// deploy offers the scripts until the cluster accepts or rejects them. The caller closes the
-// client, which is nil if nothing was offered.
+// deploy submits the scripts until the cluster accepts or rejects them. The caller must
+// close the returned client, which is nil if nothing was submitted.
 func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 	select {
 	case <-s.node.Ready():
@@ -57,7 +57,7 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 		switch client.CodeOf(err).Retry() {
 		case command.Never:
 			return c, err
-		case command.Anywhere: // a full disk may last, and reads still work
+		case command.Anywhere: // a full disk may persist, and reads still work
 			s.node.StartupFailed(err)
 			s.markReady()
 		}
@@ -67,14 +67,14 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 	}
 }
 
-// offer makes one attempt. At machine version 1 it lasts until every member runs a newer
-// build, so readiness must not wait for it: that would stall a rolling upgrade.
+// offer makes one deploy attempt. At machine version 1 it blocks until every member runs a
+// newer build, so readiness must not wait for it: that would stall a rolling upgrade.
 func (s *Service) offer(ctx context.Context, c *client.Client) error {
 	old := func() bool {
 		status, err := c.NodeStatus(ctx)
 		return err == nil && status.Machine < command.Startup.Since()
 	}
-	if old() { // a new cluster starts at version 1 too, but has no scripts before it is raised
+	if old() { // a new cluster also starts at version 1, but has no scripts until it upgrades
 		if d, _, err := c.DescribeSince(ctx, client.Linearizable, 0); err == nil && len(d.Scripts) > 0 && old() {
 			s.markReady()
 		}
@@ -107,7 +107,7 @@ func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before 
 	}
 }
 
-// deployedOf returns the deployed scripts that have the name of a startup script.
+// deployedOf returns the deployed scripts that share a name with a startup script.
 func (s *Service) deployedOf(d *client.Description) []client.Script {
 	return slices.DeleteFunc(slices.Clone(d.Scripts), func(have client.Script) bool {
 		return !slices.ContainsFunc(s.cfg.Scripts, func(own client.Script) bool { return own.Name == have.Name })
@@ -124,7 +124,7 @@ func (s *Service) markReady() {
 	}
 }
 
-// pause reports whether d has passed before ctx ended.
+// pause waits for d. It returns false if ctx is cancelled first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -23,7 +23,7 @@ import (
 // keys, SSO and credential_process from them.
 type sharedConfig struct {
 	config, credentials *ini.File
-	err                 error // why one of them could not be read
+	err                 error // set if either file is malformed
 }
 
 func loadSharedConfig() (c sharedConfig) {
@@ -36,8 +36,8 @@ func loadSharedConfig() (c sharedConfig) {
 		if err == nil {
 			return file
 		}
-		// A service's home directory may be hidden from it. A parse error quotes a line,
-		// which may hold a secret.
+		// Ignore unreadable files: a service may have no access to its home directory.
+		// Don't wrap a parse error, because it quotes a line that may contain a secret.
 		if _, unreadable := errors.AsType[*fs.PathError](err); !unreadable {
 			c.err = fmt.Errorf("%s is not a valid AWS configuration file", path)
 		}
@@ -47,10 +47,10 @@ func loadSharedConfig() (c sharedConfig) {
 	return c
 }
 
-// profile holds the settings of one profile. Those for one service have keys like "s3.endpoint_url".
+// profile holds one profile's settings. Per-service keys look like "s3.endpoint_url".
 type profile map[string]string
 
-// profile returns nil if there is none of that name.
+// profile returns the named profile, or nil if it does not exist.
 func (c sharedConfig) profile(name string) (p profile) {
 	add := func(file *ini.File, sectionName string) {
 		section, err := file.GetSection(sectionName)
@@ -84,9 +84,9 @@ func (p profile) endpoint(service string) string {
 
 func regionFromEnv() string { return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")) }
 
-// bucketRegion returns "" if the region is to be looked up. That is better than the profile's
-// wherever the global endpoint can do it: unlike the AWS CLI, minio-go would not follow a
-// redirect to the bucket's own region.
+// bucketRegion returns the configured region, or "" to have it looked up. Where the global
+// endpoint supports it, a lookup is safer than the profile's region: unlike the AWS CLI,
+// minio-go does not follow a redirect to the bucket's actual region.
 func (p profile) bucketRegion() string {
 	if r := p["region"]; p.endpoint("s3") != "" || strings.HasPrefix(r, "cn-") || strings.Count(r, "-") > 2 { // as in us-gov-west-1
 		return cmp.Or(regionFromEnv(), r)
@@ -162,8 +162,8 @@ func (p profile) hasCredentials() bool {
 	return cmp.Or(p["role_arn"], p["aws_access_key_id"], p["credential_process"], p["sso_session"], p["sso_start_url"]) != ""
 }
 
-// credentialsOf follows a profile's source_profile. selected is the profile that the user
-// chose, and via lists the profiles that led here.
+// credentialsOf returns a profile's credentials, following source_profile. selected is the
+// profile that the user chose, and via lists the profiles already visited.
 func (c sharedConfig) credentialsOf(name string, selected profile, via []string) credentials.Provider {
 	p := c.profile(name)
 	switch {
@@ -209,7 +209,7 @@ func (r *assumedRole) RetrieveWithCredContext(cc *credentials.CredContext) (cred
 	return v, err
 }
 
-// refused is a source of credentials that fails every request before it is sent.
+// refused is a credentials provider that always fails, so that no request is sent.
 type refused struct {
 	credentials.Expiry
 	err error

@@ -17,10 +17,10 @@ import (
 	"github.com/syncsh/syncsh/internal/server/backup"
 )
 
-// Scheme begins the URL of a bucket.
+// Scheme is the prefix of S3 URLs.
 const Scheme = "s3://"
 
-// attempts is how often a request is sent. The schedule has its own, slower retries.
+// attempts limits the attempts per request. The schedule has its own, slower retries.
 const attempts = 3
 
 // Store is a backup.Store under one prefix of a bucket.

@@ -17,7 +17,7 @@ var idleTimeout = time.Minute
 // limitIdleTime makes every request of a transport fail once it stalls, in either direction.
 func limitIdleTime(t *http.Transport) {
 	dial, timeout := t.DialContext, idleTimeout
-	t.DisableKeepAlives = true // backups are rare, and a stopped node must leave no goroutine
+	t.DisableKeepAlives = true // backups are rare, and a stopped node must not leak goroutines
 	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
@@ -27,8 +27,8 @@ func limitIdleTime(t *http.Transport) {
 	}
 }
 
-// idleConn extends both deadlines with every operation: during an upload, a read is already
-// waiting for the response.
+// idleConn extends both deadlines on every read or write, because during an upload a read
+// is already blocked waiting for the response.
 type idleConn struct {
 	net.Conn
 	timeout time.Duration
@@ -57,7 +57,7 @@ func (d *download) Read(p []byte) (int, error) {
 	for attempt := 1; ; attempt++ {
 		n, err := d.ReadCloser.Read(p)
 		if d.offset += int64(n); n > 0 || err == nil {
-			return n, nil // the next Read meets the error again
+			return n, nil // the next Read will hit the error again
 		}
 		if err == io.EOF || attempt == attempts {
 			return 0, err

@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Bucket exists, and is empty, when Start returns.
+// Bucket is the name of the empty bucket that Start creates.
 const Bucket = "backups"
 
 const accessKey, secretKey, region = "test", "test-secret", "us-east-1"
@@ -55,12 +55,12 @@ func Start(t testing.TB) (env []string) {
 	running, exited := context.WithTimeout(context.Background(), wiretest.Patience)
 	done := make(chan struct{})
 	go func() {
-		weed.Wait() //nolint:errcheck // it is killed
+		weed.Wait()
 		exited()
 		close(done)
 	}()
 	stop := func() {
-		weed.Process.Kill() //nolint:errcheck // it may have ended
+		weed.Process.Kill() // it may have exited already
 		<-done
 	}
 	t.Cleanup(stop)
