@@ -168,7 +168,7 @@ func TestRefusedPeerFrames(t *testing.T) {
 		{"chunk shorter than it says", chunk(func(c *raft.SnapshotChunk) { c.Data = c.Data[:1] }), "length 2 with 1 bytes"},
 		{"chunk behind the end", chunk(func(c *raft.SnapshotChunk) { c.Offset = 9 }), "2 bytes at 9 of 10"},
 		{"chunk that overflows", chunk(func(c *raft.SnapshotChunk) { c.Offset = 1 << 63; c.Meta.Bytes = 1 }), "of 1"},
-		{"members out of order", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Members[1].ID = 1 }), "not sorted"},
+		{"members out of order", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Members[1].ID = 1 }), "out of order"},
 		{"member without role", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Members[1].Role = 0 }), "role 0"},
 		{"id 0", chunk(func(c *raft.SnapshotChunk) { c.Meta.Config.Outgoing = []raft.ID{0} }), "id 0"},
 		{"join without id", AppendPeer(nil, PeerMessage{Join: &raft.Member{Role: raft.Voter}}), "member 0000000000000000 with role 1"},
