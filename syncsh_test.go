@@ -201,7 +201,7 @@ func TestErrorsNameFields(t *testing.T) {
 		"Config.BackupEvery":                     {BackupTo: "backups", BackupEvery: time.Millisecond},
 		"Config.Memory":                          {Memory: -1},
 		"Config.Scripts: can't read its root":    {Scripts: os.DirFS("missing")},
-		"give Config.KeyFile":                    {Addr: "0.0.0.0:0"},
+		"set Config.KeyFile":                     {Addr: "0.0.0.0:0"},
 		"Config.KeyFile: key file":               {KeyFile: "missing"},
 		"Config.Library":                         {Library: []string{"countr"}},
 		"Config.Scripts: contains no *.lua":      {Scripts: lua()},

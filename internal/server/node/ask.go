@@ -37,7 +37,7 @@ type answer struct {
 }
 
 // errNoKey means that the remote node has a cluster key and this node has none.
-var errNoKey = errors.New("has a key")
+var errNoKey = errors.New("requires a cluster key")
 
 // askAround probes the join addresses to check that this node can join their cluster. Nodes
 // that don't respond are ignored. The check runs only at startup, before anything is
@@ -73,9 +73,9 @@ func (n *Node) askAll() (answers []answer, silent int) {
 			case errors.Is(err, secure.WrongKey):
 				a = &answer{addr: addr, refusal: fmt.Errorf("has another key: compare %s", n.cfg.Names.KeyFile)}
 			case errors.Is(err, errNoKey):
-				a = &answer{addr: addr, refusal: fmt.Errorf("%w: give %s", err, n.cfg.Names.KeyFile)}
+				a = &answer{addr: addr, refusal: fmt.Errorf("%w; set %s", err, n.cfg.Names.KeyFile)}
 			case err != nil:
-				n.log.Debug("no answer at the start", "addr", addr, "err", err)
+				n.log.Debug("join address did not respond", "addr", addr, "err", err)
 				a = nil
 			}
 			replies <- a
@@ -109,7 +109,7 @@ func (n *Node) foreign(answers []answer) error {
 		case theirs == n.Cluster():
 			return nil
 		case err == nil:
-			err = fmt.Errorf("%w: data directory %s is of cluster %s, but %s at %s is of cluster %s; take that address out of %s, or start with an empty directory",
+			err = fmt.Errorf("%w: data directory %s belongs to cluster %s, but %s at %s belongs to cluster %s; remove that address from %s, or start with an empty directory",
 				ErrRefused, n.cfg.Data, n.Cluster(), a.welcome.NodeName, a.addr, theirs, n.cfg.Names.Join)
 		}
 	}
@@ -142,7 +142,7 @@ func (n *Node) nameTaken(answers []answer) error {
 }
 
 func (n *Node) refusedName(by raft.ID, addr string) error {
-	return fmt.Errorf("%w: the node at %s, which answers, is named %s too (its id is %s); choose another %s, or remove that member first: 'syncsh member remove %s'",
+	return fmt.Errorf("%w: the running node at %s is already named %s (id %s); choose another %s, or remove that member first: 'syncsh member remove %s'",
 		ErrRefused, addr, n.cfg.Name, by, n.cfg.Names.Name, n.cfg.Name)
 }
 

@@ -35,7 +35,7 @@ func TestFullDisksOfOutgoingVoters(t *testing.T) {
 	voter := raft.Member{ID: n.id, Role: raft.Voter}
 	joint := raft.Configuration{Members: []raft.Member{voter}, Outgoing: []raft.ID{n.id, 1002, 1003}, Removed: []raft.ID{1002, 1003}}
 	onLoop(n, func(l *loop) {
-		for full, want := range []string{"", "", "the disks of two, three have no space"} {
+		for full, want := range []string{"", "", "the disks of two, three are full"} {
 			var others []gossip.Member
 			for i, name := range []string{"two", "three"} {
 				others = append(others, gossip.Member{Name: name, Meta: gossip.Meta{ID: raft.ID(1002 + i), Full: i < full}})

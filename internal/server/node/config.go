@@ -114,7 +114,7 @@ const (
 const snapshotEntries = 100_000
 
 // ErrConfig is returned, wrapped, when the configuration is invalid.
-var ErrConfig = errors.New("bad configuration")
+var ErrConfig = errors.New("invalid configuration")
 
 // A ConfigError is an ErrConfig that names the invalid field of syncsh.Config.
 type ConfigError struct{ Field, Text string }
@@ -139,10 +139,10 @@ func (c *Config) complete() error {
 	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 10*time.Minute)
 	if c.FlushInterval < 0 || c.SnapshotEntries < 0 || c.SnapshotInterval < 0 {
-		return badConfig("FlushInterval, SnapshotEntries or SnapshotInterval", "flush interval %v, snapshot entries %d, snapshot interval %v: want more than 0", c.FlushInterval, c.SnapshotEntries, c.SnapshotInterval)
+		return badConfig("FlushInterval, SnapshotEntries or SnapshotInterval", "flush interval %v, snapshot entries %d, snapshot interval %v: must not be negative", c.FlushInterval, c.SnapshotEntries, c.SnapshotInterval)
 	}
 	if t := c.ElectionTimeout; t != 0 && (t < electionTimeoutMin || t > electionTimeoutMax) {
-		return badConfig("ElectionTimeout", "election timeout %v: want %v to %v, or 0 to follow the network", t, electionTimeoutMin, electionTimeoutMax)
+		return badConfig("ElectionTimeout", "election timeout %v: expected %v to %v, or 0 to adapt to the network", t, electionTimeoutMin, electionTimeoutMax)
 	}
 	if err := checkName(c.Name); err != nil {
 		return err
@@ -150,32 +150,32 @@ func (c *Config) complete() error {
 	switch c.Durability {
 	case "fsync", "async", "memory":
 	default:
-		return badConfig("Durability", "durability %q: want fsync, async or memory", c.Durability)
+		return badConfig("Durability", "durability %q: expected fsync, async or memory", c.Durability)
 	}
 	if c.Data == "" {
 		c.Durability = "memory"
 	}
 	if c.Durability == "memory" && c.Data != "" {
 		if _, err := os.Stat(filepath.Join(c.Data, persist.IdentityFile)); err == nil {
-			return badConfig("Durability", "data directory %s holds a node's log, which durability memory would not keep: leave %s out, or use fsync or async", c.Data, c.Names.Data)
+			return badConfig("Durability", "data directory %s contains a log, which durability memory would ignore; omit %s, or use fsync or async", c.Data, c.Names.Data)
 		}
-		c.Logger.Warn("durability memory writes nothing: the data directory is not used", "data", c.Data)
+		c.Logger.Warn("the data directory is not used with durability memory", "data", c.Data)
 		c.Data = ""
 	}
 	if c.Addr == "" && !c.Single {
-		return badConfig("Addr", "an address to listen on is needed")
+		return badConfig("Addr", "a listen address is required")
 	}
 	if err := c.checkAddrs(); err != nil {
 		return err
 	}
 	if (c.Cert == "") != (c.CertKey == "") || c.Cert != "" && c.KeyFile == "" {
-		return badConfig("Cert", "a certificate needs its key, and a cluster with a key file: without one, HTTP is plaintext and for this host only")
+		return badConfig("Cert", "a certificate requires both its private key and a cluster key file")
 	}
 	if c.Priority < -wire.PriorityMax || c.Priority > wire.PriorityMax {
-		return badConfig("Priority", "priority %d: want %d to %d", c.Priority, -wire.PriorityMax, wire.PriorityMax)
+		return badConfig("Priority", "priority %d: expected %d to %d", c.Priority, -wire.PriorityMax, wire.PriorityMax)
 	}
 	if c.Expect < 0 || c.Expect > gossip.ExpectMax {
-		return badConfig("Expect", "expect %d: want 1 to %d", c.Expect, gossip.ExpectMax)
+		return badConfig("Expect", "expect %d: must be between 1 and %d", c.Expect, gossip.ExpectMax)
 	}
 	return nil
 }
@@ -192,16 +192,16 @@ func CheckMember(name, addr string) error {
 // checkName restricts names to characters that need no quoting in a shell, log or table.
 func checkName(name string) error {
 	if name == "" {
-		return badConfig("Name", "a node needs a name")
+		return badConfig("Name", "a node name is required")
 	}
 	if len(name) > gossip.NameBytesMax {
-		return badConfig("Name", "name of %d bytes; at most %d", len(name), gossip.NameBytesMax)
+		return badConfig("Name", "name of %d bytes exceeds the limit of %d", len(name), gossip.NameBytesMax)
 	}
 	for _, c := range []byte(name) {
 		switch {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '.', c == '_', c == '-', c == ':', c == '@':
 		default:
-			return badConfig("Name", "name %q: want letters, digits and any of . _ - : @", name)
+			return badConfig("Name", "name %q: only letters, digits and . _ - : @ are allowed", name)
 		}
 	}
 	return nil
@@ -225,7 +225,7 @@ func (c *Config) checkAddrs() error {
 		if addr = strings.TrimSpace(addr); addr == "" {
 			continue
 		}
-		if err := checkHostPort("Join", "address to join", addr, 1); err != nil {
+		if err := checkHostPort("Join", "join address", addr, 1); err != nil {
 			return err
 		}
 		join = append(join, addr)
@@ -241,7 +241,7 @@ func (c *Config) checkOpen() error {
 	}
 	for _, a := range []struct{ flag, addr string }{{c.Names.Addr, c.Addr}, {c.Names.Advertise, c.Advertise}} {
 		if a.addr != "" && !Loopback(a.addr) {
-			return badConfig("KeyFile", "%s %s can be reached from other machines: give %s (syncsh keygen FILE), or %s to disable authentication", a.flag, a.addr, c.Names.KeyFile, c.Names.Insecure)
+			return badConfig("KeyFile", "%s %s is reachable from other hosts; set %s (syncsh keygen FILE), or %s to disable authentication", a.flag, a.addr, c.Names.KeyFile, c.Names.Insecure)
 		}
 	}
 	return nil
@@ -262,14 +262,14 @@ func Loopback(addr string) bool {
 // the system choose.
 func checkHostPort(field, what, addr string, least uint64) error {
 	if len(addr) > gossip.AddrBytesMax {
-		return badConfig(field, "%s of %d bytes; at most %d", what, len(addr), gossip.AddrBytesMax)
+		return badConfig(field, "%s of %d bytes exceeds the limit of %d", what, len(addr), gossip.AddrBytesMax)
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" && least > 0 {
-		return badConfig(field, "%s %q: want host:port, such as 127.0.0.1:7400", what, addr)
+		return badConfig(field, "%s %q: expected host:port, such as 127.0.0.1:7400", what, addr)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n < least {
-		return badConfig(field, "%s %q: port %q: want a number from 1 to 65535", what, addr, port)
+		return badConfig(field, "%s %q: port %q: expected a number from 1 to 65535", what, addr, port)
 	}
 	return nil
 }

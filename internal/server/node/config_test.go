@@ -36,7 +36,7 @@ func TestOpenListener(t *testing.T) {
 	} {
 		conf := Config{Name: "n1", Addr: k.addr, Advertise: k.advertise}
 		err := conf.complete()
-		if k.refused == "" && err != nil || k.refused != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), k.refused+" can be reached from other machines")) {
+		if k.refused == "" && err != nil || k.refused != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), k.refused+" is reachable from other hosts")) {
 			t.Errorf("%s, %s: %v", k.addr, k.advertise, err)
 		}
 		for _, conf := range []Config{{Insecure: true}, {KeyFile: key}} {

@@ -17,7 +17,7 @@ import (
 // plain restart, the new run itself responds there.
 const (
 	duplicateText = "node %s already runs at %s: a copy of its data directory can't be started"
-	removedText   = "node %s (%s) was removed from the cluster; to come back it needs an empty data directory"
+	removedText   = "node %s (%s) was removed from the cluster; rejoining requires an empty data directory"
 
 	// duplicatePatience is how long startup waits for the other run to exit,
 	// duplicateSilence is how long that run must stay silent, and duplicateAsk bounds one
@@ -97,7 +97,7 @@ func (l *loop) unwanted(why wire.Refusal) {
 	case wire.RefusedRemoved:
 		if !l.removed {
 			l.removed = true
-			l.log.Error("this node was removed and stops contacting its peers", "why", why.Text)
+			l.log.Error("this node was removed from the cluster; disconnecting from its peers", "why", why.Text)
 			time.AfterFunc(removedGrace, func() {
 				l.inbox.do(func(l *loop) {
 					for id, p := range l.peers {

@@ -431,7 +431,7 @@ func TestWatchEvents(t *testing.T) {
 	w := watchAt(t, cl, client.WatchOptions{Topic: "inc", Resume: true})
 	err := w.failure()
 	var lost uint64
-	_, text, _ := strings.Cut(err.Error(), "all after index ")
+	_, text, _ := strings.Cut(err.Error(), "the oldest valid cursor is index ")
 	if _, serr := fmt.Sscan(text, &lost); serr != nil || client.CodeOf(err) != client.CodeNotFound {
 		t.Fatalf("a watch that begins too early: %v", err)
 	}

@@ -238,7 +238,7 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 		return command.AppendError(nil, index, command.CodeBadArgument, text, "", nil)
 	}
 	if before, after, skipped := v.Skipped(raft.Index(w.spec.After)); skipped && w.spec.Start == wire.WatchAfterIndex {
-		text := fmt.Sprintf("index %d is of a history that was lost: the cluster was restored to index %d, and continues after index %d", w.spec.After, before, after)
+		text := fmt.Sprintf("index %d was lost in a restore: the cluster was restored to index %d, and continues after index %d", w.spec.After, before, after)
 		return command.AppendError(nil, index, command.CodeNotFound, text, "", nil)
 	}
 	if !complete {
@@ -280,7 +280,7 @@ func expired(v *luafsm.Version, unit string, cursor uint64) []byte {
 	}
 	value := codec.AppendUint(codec.AppendString(codec.AppendMapLen(nil, 2), "index"), index)
 	value = codec.AppendUint(codec.AppendString(value, "number"), number)
-	text := fmt.Sprintf("events after %s %d are no longer kept; all after %[1]s %[3]d are", unit, cursor, oldest)
+	text := fmt.Sprintf("events after %s %d are no longer kept; the oldest valid cursor is %[1]s %[3]d", unit, cursor, oldest)
 	return command.AppendError(nil, uint64(v.Index()), command.CodeNotFound, text, "", value)
 }
 

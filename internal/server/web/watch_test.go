@@ -219,7 +219,7 @@ func TestQuietTopic(t *testing.T) {
 				t.Fatal("the cursor did not advance")
 			}
 		}
-		s.expect(404, `/all after event 50 are.*"value":\{"index":\d+,"number":50\}`, "GET /v1/watch?topic=noise", "", "Last-Event-ID: 49")
+		s.expect(404, `/the oldest valid cursor is event 50.*"value":\{"index":\d+,"number":50\}`, "GET /v1/watch?topic=noise", "", "Last-Event-ID: 49")
 		if r, _ := s.records(ctx, "/v1/watch?topic=noise", "Last-Event-ID: 50")(); r.Values[0] != 51.0 {
 			t.Errorf("after event 50: %+v", r)
 		}
