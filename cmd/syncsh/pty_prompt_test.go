@@ -151,7 +151,7 @@ func TestPromptOnCluster(t *testing.T) {
 	p.enters("watch('price.n', function(n) print('n is', n) end)", "n is\tnil\n")
 	_ = node.Process.Kill()
 	_ = node.Wait()
-	p.sees("; still trying\n")
+	p.sees("; retrying\n")
 	start()
 	p.until(func() bool { // the watch and the prompt reconnect in either order
 		plain := escapes.ReplaceAll(p.seen, nil)

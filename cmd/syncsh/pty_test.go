@@ -345,13 +345,13 @@ func TestTerminalAdvises(t *testing.T) {
 		{"load queue", "did you mean the command .load queue?\n"},
 		{"print counter", "a call needs parentheses: print(counter)\n"},
 		{"pcall(counter.inc, counter, 'x')", "false\nscript: counter.lua:12: attempt to perform arithmetic on a string value\n"},
-		{"counter:inc('x')", "\ncounter:inc(by?: number) -> number\ntexts are joined"},
+		{"counter:inc('x')", "\ncounter:inc(by?: number) -> number\nstrings are concatenated"},
 		{"help(counter.inc)", "counter:inc(by?: number) -> number  (replicated)\n"},
 		{`\d`, ".objects lists the objects"},
 		{"SELECT * FROM kv;", "there is no SQL: "},
-		{"'a' + 'b'", "texts are joined with .."},
+		{"'a' + 'b'", "strings are concatenated with .."},
 		{"t = {} t.append(1)", "a list has no methods: table.insert(t, v)"},
-		{"(function(self) return self.x end)(5)", "a method is called with a colon, self:add(5)"},
+		{"(function(self) return self.x end)(5)", "call a method with a colon, as in self:add(5)"},
 		{"for k in kv.data do end", "for k, v in pairs(t) do ... end"},
 		{"len(kv.data)", "write #t for the length"},
 		{"while x:", "this is Lua: a block is written while x do ... end"},
@@ -361,22 +361,22 @@ func TestTerminalAdvises(t *testing.T) {
 		{"raise ValueError('x')", "write error(\"text\")\n    1 | raise ValueError('x')\n      |       ^\n"},
 		{"'%d' % 3", "(\"%d\"):format(n)"},
 		{"'a' * 3", "(\"a\"):rep(3)"},
-		{"'total: ' + 3 * 2", "texts are joined with .."},
+		{"'total: ' + 3 * 2", "strings are concatenated with .."},
 		{"ttl = 5 print(ttl + 1)", "\n6\n"},
 		{"set = function(x) return x * 7 end print(set(6))", "\n42\n"},
 		{"time.sleep(1)", "write sleep(1) to wait"},
 		{"print(f'a {x}')", "write \"a \" .. x for f\"a {x}\""},
-		{"string.upper()", "called with a colon: s:upper()"},
+		{"string.upper()", "string methods with a colon: s:upper()"},
 		{"('a b'):split(' ')", "s:gmatch("},
 		{"(' a'):strip()", "s:match("},
 		{"counter inc 5", ": counter:inc(5)\n"},
 		{"kv set colour blue", ": kv:set(\"colour\", \"blue\")\n"},
 		{"kv set colour {r = 1}", ": kv:set(...)\n"},
-		{"counter = 'mine'", "hides the object; counter = nil brings it back\n"},
+		{"counter = 'mine'", "shadows the object; counter = nil restores it\n"},
 		{"counter = nil print(counter:get())", "\n0\n"},
 		{"get x", "kv:get(\"colour\") reads a key\n"},
 		{"counter", "\ncounter = {value = 0}\nmethods: add(by), get()"},
-		{"help", "Type Lua. Objects of the cluster are globals:\n"},
+		{"help", "Enter Lua code. The cluster's objects are global variables:\n"},
 		{"?lock", "  lock:release(name, owner, token?)              replicated\n        Releases a lock or leaves the line.\n"},
 		{"counter:inc(2) counter:nosuch()", "no method 'nosuch' in counter"},
 	} {
@@ -619,7 +619,7 @@ func TestTerminalLosesLeader(t *testing.T) {
 	p.types(".kill n1\r")
 	p.sees("kill n1\n")
 	p.types(".kill n2\r")
-	p.sees("is waiting for one\n")
+	p.sees("is waiting for an election\n")
 	p.types(".restart n1\r")
 	p.sees(" is the leader, term ")
 	p.types("counter:inc(7)\r")

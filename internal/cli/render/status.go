@@ -84,7 +84,7 @@ func WriteStatus(w io.Writer, s *client.Status) {
 		fmt.Fprintln(w, UsageText(s.State))
 	}
 	for _, b := range s.UpgradeHeldBy {
-		fmt.Fprintf(w, "upgrade of the machine version held back: %s %s\n", b.Name, b.Why)
+		fmt.Fprintf(w, "machine version upgrade blocked: %s %s\n", b.Name, b.Why)
 	}
 	if s.Migrating > 0 {
 		fmt.Fprintf(w, "migrating in steps: %s\n", tty.Count(s.Migrating, "object"))
@@ -137,7 +137,7 @@ func keysText(nodes []client.StatusNode) (lines []string) {
 	for _, mark := range slices.Sorted(maps.Keys(knowing)) {
 		who := strings.Join(knowing[mark], ", ")
 		if len(knowing[mark]) == answered {
-			who = "all that answer"
+			who = "all reachable nodes"
 		}
 		if len(knowing) > 1 || len(knowing[mark]) < answered {
 			lines = append(lines, fmt.Sprintf("key %s: known by %s", mark, who))

@@ -73,7 +73,7 @@ func (c *Console) dot(ctx context.Context, line string) error {
 	for _, d := range c.dots {
 		names = append(names, d.Name)
 	}
-	return &shell.UsageError{Text: fmt.Sprintf("no command '%s'%s", name, api.Suggest(name, names))}
+	return &shell.UsageError{Text: fmt.Sprintf("unknown command '%s'%s", name, api.Suggest(name, names))}
 }
 
 func dotHelp(_ context.Context, c *Console, _ string) error {
@@ -209,7 +209,7 @@ func onOff(name string, flag func(*shell.Session) *atomic.Bool) func(context.Con
 			}
 			fmt.Fprintf(c.out, "%s is %s\n", name, state)
 		default:
-			return &shell.UsageError{Text: fmt.Sprintf("on or off expected, not '%s'", arg)}
+			return &shell.UsageError{Text: fmt.Sprintf("invalid argument '%s': expected on or off", arg)}
 		}
 		return nil
 	}

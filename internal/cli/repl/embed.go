@@ -185,7 +185,7 @@ func (d *Dev) on(f func(n *devNode) error) func(context.Context, *Console, strin
 			}
 			names = append(names, n.conf.Name)
 		}
-		return &shell.UsageError{Text: fmt.Sprintf("no node '%s': there are %v", name, names)}
+		return &shell.UsageError{Text: fmt.Sprintf("no node '%s'; the nodes are %v", name, names)}
 	}
 }
 

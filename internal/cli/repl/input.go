@@ -59,7 +59,7 @@ func (s *script) fill(ctx context.Context) bool {
 	s.bulk, s.err = n > 0 && n%pageBytes == 0, err
 	for piece := range bytes.Lines(s.buf[:n]) {
 		if s.partial = append(s.partial, piece...); len(s.partial) > inputBytesMax {
-			s.err = fmt.Errorf("a line is longer than %d bytes", inputBytesMax)
+			s.err = fmt.Errorf("line exceeds %d bytes", inputBytesMax)
 			return false
 		}
 		if piece[len(piece)-1] == '\n' {
@@ -181,7 +181,7 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	case s.err != io.EOF:
 		return fmt.Errorf("%s: %w", c.name, s.err)
 	case len(c.pending) > 0:
-		return &shell.LuaError{Text: fmt.Sprintf("%s:%d: the input ends before this statement does%s", c.name, c.line+1, shell.UnfinishedHint(strings.Repeat("\n", c.line)+c.source))}
+		return &shell.LuaError{Text: fmt.Sprintf("%s:%d: incomplete statement at end of input%s", c.name, c.line+1, shell.UnfinishedHint(strings.Repeat("\n", c.line)+c.source))}
 	}
 	return c.Session.Drain(ctx, false)
 }

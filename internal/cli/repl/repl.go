@@ -397,7 +397,7 @@ func (t *terminal) follow(ctx context.Context) {
 		lost = err != nil
 		if st != nil && leaderless != (st.Leader == "") {
 			if leaderless = st.Leader == ""; leaderless {
-				fmt.Fprintf(t.err, "no leader: %s is waiting for one\n", st.Name)
+				fmt.Fprintf(t.err, "no leader: %s is waiting for an election\n", st.Name)
 			} else {
 				fmt.Fprintf(t.err, "%s is the leader, term %d\n", st.Leader, st.Term)
 			}

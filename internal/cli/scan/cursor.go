@@ -27,9 +27,9 @@ const restartsMax = 5
 
 var (
 	// ErrUnsupported is returned when the node rejects Page queries.
-	ErrUnsupported = errors.New("the node can't read a table in pages")
+	ErrUnsupported = errors.New("the node does not support paginated reads")
 	// ErrLost is returned when the version that was being read is gone.
-	ErrLost = errors.New("the version being read is gone: the connection to its node was lost, or it was idle for 10 minutes")
+	ErrLost = errors.New("the version being read is no longer available: the connection to its node was lost, or the read was idle for 10 minutes")
 )
 
 // Source is where pages come from.
@@ -91,7 +91,7 @@ func (c *Cursor) Page(q command.PageQuery) (command.TablePage, error) {
 	}
 	page, err := command.DecodePage(r.Values)
 	if err != nil {
-		return page, fmt.Errorf("response of the cluster: %w", err)
+		return page, fmt.Errorf("invalid response from the cluster: %w", err)
 	}
 	c.index, c.open = r.Index, c.open || page.More && q.Cursor != 0
 	c.usedAt, c.usedAfter = time.Now(), lastCursor.Load()

@@ -22,7 +22,7 @@ var (
 	ErrClosed = errors.New("session closed")
 	// ErrInstructions is returned when the code of a session has executed as many
 	// instructions as it may.
-	ErrInstructions = errors.New("more instructions than a run may take; a loop without an end?")
+	ErrInstructions = errors.New("instruction limit exceeded; check for an infinite loop")
 )
 
 // ExitError is returned when client code called exit.
@@ -60,7 +60,7 @@ func ErrorText(err error, whole bool) string {
 	for at > errorTextMax-utf8.UTFMax && !utf8.RuneStart(text[at]) {
 		at--
 	}
-	return fmt.Sprintf("%s... (%d bytes more; --json shows all)", text[:at], len(text)-at)
+	return fmt.Sprintf("%s... (%d more bytes; use --json to see everything)", text[:at], len(text)-at)
 }
 
 // noMessage begins the message of an error whose value has no text of its own.

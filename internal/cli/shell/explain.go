@@ -22,7 +22,7 @@ import (
 // nameExplain is the function that .explain calls in place of the method.
 const nameExplain = "\x00explain"
 
-var errNoCall = &UsageError{".explain needs one call of a method, such as .explain counter:inc(5)"}
+var errNoCall = &UsageError{".explain requires a single method call, such as .explain counter:inc(5)"}
 
 // asUser matches "as USER call". Leading newlines give piped input its line numbers.
 var asUser = regexp.MustCompile(`(?s)^(\n*)as\s+([\w.-]+)\s+(.*)`)
@@ -73,12 +73,12 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 func (s *Session) luaExplain(l *lua.LState) int {
 	p := proxyIn(l.Get(1))
 	if p == nil || p.async {
-		l.RaiseError(".explain needs an object of the cluster, not a %s", typeName(l.Get(1)))
+		l.RaiseError(".explain requires a cluster object, not a %s", typeName(l.Get(1)))
 	}
 	object, method := p.name, l.CheckString(2)
 	m, err := s.findMethod(object, method)
 	if err == nil && m.Kind == command.Local {
-		err = fmt.Errorf("%s:%s is a local method: it runs here, as if it had been typed; .explain takes the calls that it makes", object, method)
+		err = fmt.Errorf("%s:%s is a local method and runs in the client; use .explain on the calls that it makes", object, method)
 	}
 	var encoded []byte
 	if err == nil {
@@ -96,7 +96,7 @@ func (s *Session) luaExplain(l *lua.LState) int {
 	s.must(l, err)
 	x, err := explained(r)
 	if err != nil {
-		s.Raise(l, fmt.Errorf("answer of the cluster: %w", err))
+		s.Raise(l, fmt.Errorf("invalid response from the cluster: %w", err))
 	}
 	if s.JSON.Load() {
 		api.WriteJSON(s, x) //nolint:errcheck // as writeLine
@@ -261,7 +261,7 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 	for _, c := range changes {
 		keys, err := decodeValues(c.Path)
 		if err != nil || len(keys) == 0 {
-			return nil, fmt.Errorf("path of a change: %w", err)
+			return nil, fmt.Errorf("invalid path in a change: %w", err)
 		}
 		p := ChangedPlace{Path: lua.LVAsString(keys[0]) + pathText(keys[1:])}
 		if p.before, p.Old, err = seen(c.Old); err != nil {

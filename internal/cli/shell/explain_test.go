@@ -33,7 +33,7 @@ func TestExplainShows(t *testing.T) {
 		{line: "counter:inc(1), 2", fault: errNoCall.Text},
 		{line: "counter:inc(", fault: errNoCall.Text},
 		{line: "counter:ink(1)", fault: "no method 'ink' in counter; did you mean 'inc'?"},
-		{line: "('x'):rep(2)", fault: ".explain needs an object of the cluster, not a string"},
+		{line: "('x'):rep(2)", fault: ".explain requires a cluster object, not a string"},
 		{line: "lock:where(1)", fault: "lock:where is a local method"},
 		{line: "counter:inc(print)", fault: "function"},
 	} {

@@ -184,7 +184,7 @@ func decodeOne(b []byte) (lua.LValue, error) {
 	d := codec.NewDecoder(b)
 	v, err := decodeValue(&d, 0)
 	if err != nil {
-		return lua.LNil, fmt.Errorf("response of the cluster: %w", err)
+		return lua.LNil, fmt.Errorf("invalid response from the cluster: %w", err)
 	}
 	return v, nil
 }

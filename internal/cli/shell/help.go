@@ -13,15 +13,15 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-const helpText = `Type Lua. Objects of the cluster are globals:
+const helpText = `Enter Lua code. The cluster's objects are global variables:
   counter:inc(5)                        call a method and wait for its results
   counter.async:inc(1, function(res, err) print(res, err) end)
                                         call without waiting
   counter.value                         read a field
   for k, v in pairs(kv.data) do print(k, v) end
-  object("hits", "counter")             another object with counter's methods
+  object("hits", "counter")             create an object with counter's methods
   ?counter   ?counter.inc   ?after      documentation
-  ?lua                                  Lua for those who know Python
+  ?lua                                  Lua for Python programmers
   ??counter  ??counter.inc              source
   sleep(s)  after(s, f)  every(s, f)    timers; h = every(...), h:stop()
   watch(kv, f)  watch("topic", f)       changes and events, as they commit
@@ -30,8 +30,8 @@ const helpText = `Type Lua. Objects of the cluster are globals:
 
 // machineHelp is about what a page has not.
 const machineHelp = `  exit([code])  http.get(url)  http.post(url, body)
-                                        answers are {status, ok, body, headers}
-  .help                                 commands that start with a dot
+                                        responses are {status, ok, body, headers}
+  .help                                 list the dot-commands
 `
 
 // Help prints the documentation of an object or a method, without a name what there
@@ -86,9 +86,9 @@ func (s *Session) helpFor(d *command.Description, name string, width int) (strin
 	b.WriteString(o.Name)
 	switch {
 	case o.Prototype != "":
-		fmt.Fprintf(&b, ": has the methods of %s", o.Prototype)
+		fmt.Fprintf(&b, ": an instance of %s", o.Prototype)
 	case o.Script == "":
-		b.WriteString(": no script defines it any more")
+		b.WriteString(": no longer defined by any script")
 	case signature.Text(o.Doc) != "":
 		b.WriteString(": " + signature.Text(o.Doc))
 	}

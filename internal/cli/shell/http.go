@@ -41,7 +41,7 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	if v := options.RawGetString("timeout"); v != lua.LNil {
 		n, ok := v.(lua.LNumber)
 		if !ok || !(n > 0 && n <= lua.LNumber(maxSeconds)) {
-			l.ArgError(optionsAt, "timeout: seconds expected, more than 0")
+			l.ArgError(optionsAt, "timeout must be a positive number of seconds, at most one day")
 		}
 		timeout = time.Duration(float64(n) * float64(time.Second))
 	}
@@ -67,7 +67,7 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	<-over
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		l.RaiseError("http: %s: no answer within %v", url, timeout)
+		l.RaiseError("http: %s: no response within %v", url, timeout)
 	case err != nil:
 		l.RaiseError("http: %s", err.Error())
 	}
@@ -95,7 +95,7 @@ func fetch(req *http.Request) (*http.Response, []byte, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, httpBytesMax+1))
 	if err == nil && len(body) > httpBytesMax {
-		err = fmt.Errorf("%s: the answer is longer than %d bytes", req.URL, httpBytesMax)
+		err = fmt.Errorf("%s: response body exceeds %d bytes", req.URL, httpBytesMax)
 	}
 	return resp, body, err
 }

@@ -35,9 +35,9 @@ func TestHTTP(t *testing.T) {
 	for _, c := range []struct{ in, want string }{
 		{"local r = http.post(url .. '/echo', 'body', {headers = {['X-Mine'] = 'mine: '}})\nprint(r.status, r.ok, r.body, r.headers['x-method'])", "201\ttrue\tmine:body\tPOST"},
 		{"local r = http.get(url .. '/nothing')\nprint(r.status, r.ok)", "404\tfalse"},
-		{"http.get(url .. '/long')", "! stdin:2: http: URL/long: the answer is longer than 16777216 bytes"},
-		{"http.get(url .. '/never', {timeout = 0.01})", "! stdin:2: http: URL/never: no answer within 10ms"},
-		{"http.get('http://127.0.0.1:1/', {timeout = -1})", "! stdin:2: bad argument #2 to get (timeout: seconds expected, more than 0)"},
+		{"http.get(url .. '/long')", "! stdin:2: http: URL/long: response body exceeds 16777216 bytes"},
+		{"http.get(url .. '/never', {timeout = 0.01})", "! stdin:2: http: URL/never: no response within 10ms"},
+		{"http.get('http://127.0.0.1:1/', {timeout = -1})", "! stdin:2: bad argument #2 to get (timeout must be a positive number of seconds, at most one day)"},
 		{"local ok, err = pcall(http.get, 'nowhere')\nprint(ok, err)", "false\tstdin:2: http: Get \"nowhere\": unsupported protocol scheme \"\""},
 		// Others go on while it waits.
 		{"local done = false after(0, function() done = true end) pcall(http.get, url .. '/never', {timeout = 1, headers = {}}) print(done)", "true"},

@@ -60,7 +60,7 @@ func jsonData(v lua.LValue) ([]byte, error) {
 	b, err := encoder{anyTable: true}.value(nil, v, "", 0)
 	if no := (*notData)(nil); errors.As(err, &no) {
 		if p := proxyIn(no.value); p != nil {
-			return nil, fmt.Errorf("an object of the cluster %w; its fields can, such as %s.FIELD", jsonvalue.ErrStrict, p.name)
+			return nil, fmt.Errorf("a cluster object %w; encode its fields instead, such as %s.FIELD", jsonvalue.ErrStrict, p.name)
 		}
 		return nil, fmt.Errorf("%s %w", no.what, jsonvalue.ErrStrict)
 	}

@@ -131,14 +131,14 @@ func (s *Session) methodsOnly(l *lua.LState, name string) string {
 	if !luafsm.IsGlobal(name) {
 		return ""
 	}
-	return "; only replicated code has it" + strings.TrimSuffix(": "+s.asReplicated(l), ": ")
+	return "; it is only available in replicated code" + strings.TrimSuffix(": "+s.asReplicated(l), ": ")
 }
 
 func (s *Session) globalNewIndex(l *lua.LState) int {
 	if name, ok := l.Get(2).(lua.LString); ok {
 		s.declared[string(name)] = true
 		if _, hidden := s.Object(string(name)); hidden && s.conf.Pretty != nil && l.Get(3) != lua.LNil {
-			fmt.Fprintf(s.conf.Err, "%s is a variable now and hides the object; %s = nil brings it back\n", name, name)
+			fmt.Fprintf(s.conf.Err, "the variable %s now shadows the object; %s = nil restores it\n", name, name)
 		}
 	}
 	s.lua.G.Global.RawSet(l.Get(2), l.Get(3))
@@ -190,7 +190,7 @@ func (s *Session) luaPrint(l *lua.LState) int {
 func Seconds(l *lua.LState, n int) time.Duration {
 	f := float64(l.CheckNumber(n))
 	if !(f >= 0 && f <= math.MaxInt64/float64(time.Second)/2) {
-		l.ArgError(n, "seconds expected, 0 or more")
+		l.ArgError(n, "non-negative number of seconds expected")
 	}
 	return time.Duration(f * float64(time.Second))
 }
@@ -311,7 +311,7 @@ func (t *timer) fire() {
 func (s *Session) background(p *Process, where string, f func(*task) error) {
 	ok := s.sched.start(p, p.ctx, func(k *task) { s.uncaught(k.ctx, where, f(k)) })
 	if !ok {
-		s.uncaught(p.ctx, where, &LuaError{Text: fmt.Sprintf("more than %d tasks wait", tasksMax)})
+		s.uncaught(p.ctx, where, &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)})
 	}
 }
 
@@ -343,9 +343,9 @@ func (h *handle) String() string {
 	case h.timer != nil:
 		return "timer"
 	case h.done:
-		return "answer of " + h.name
+		return "completed call to " + h.name
 	}
-	return "open call of " + h.name
+	return "pending call to " + h.name
 }
 
 func (s *Session) newHandle(h *handle) lua.LValue {
@@ -425,7 +425,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	m, err := s.findMethod(object, name)
 	s.must(l, err)
 	if s.open >= openCallsMax {
-		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d calls have no answer yet", s.open)})
+		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("too many asynchronous calls in flight (%d)", s.open)})
 	}
 	h := &handle{proc: s.sched.current.proc, name: object + ":" + name}
 	if m.Kind == command.Local {

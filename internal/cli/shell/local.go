@@ -58,7 +58,7 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 			return f, nil
 		}
 	}
-	return nil, notFound("%s defines no local method '%s' of %s when it runs here", o.Script, method, name)
+	return nil, notFound("%s does not define the local method '%s' of %s when loaded in the client", o.Script, method, name)
 }
 
 // localDefinition is how the definition of a local method begins.
@@ -129,7 +129,7 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 	fn := l.NewFunctionFromProto(proto)
 	fn.Env = env
 	if _, err := Call(l, fn); err != nil {
-		return nil, fmt.Errorf("%s can't be loaded here: %w", sc.Name, s.failure(s.sched.current.ctx, err))
+		return nil, fmt.Errorf("cannot load %s in the client: %w", sc.Name, s.failure(s.sched.current.ctx, err))
 	}
 	return out, nil
 }

@@ -47,7 +47,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		}
 		l.Kind, l.Text = "deploy", "deploy "+strings.Join(sizes, ", ")
 		if c.Kind == command.Startup {
-			l.Text += " at the start of " + Format(lua.LString(c.Node))
+			l.Text += " at startup of " + Format(lua.LString(c.Node))
 		}
 	case command.Create:
 		names := []lua.LValue{lua.LString(c.Object), lua.LString(c.Prototype)}

@@ -44,7 +44,7 @@ func (s *Session) findMethod(object, method string) (command.Method, error) {
 }
 
 func notKnown(text string) error {
-	return &command.Error{Code: command.CodeNoLeader, Message: text + "; the node may be behind, and there is no leader to ask"}
+	return &command.Error{Code: command.CodeNoLeader, Message: text + "; there is no leader, and this node may be lagging"}
 }
 
 // proxyOf returns the one proxy of an object, so that equal objects are equal.
@@ -163,7 +163,7 @@ func (s *Session) assignError(l *lua.LState, name, path string) error {
 		}
 		hint = "call " + strings.Join(calls, " or ")
 	}
-	return fmt.Errorf("%s can't be changed from here: state changes only in replicated methods; %s", path, hint)
+	return fmt.Errorf("%s can't be assigned directly: only replicated methods can change state; %s", path, hint)
 }
 
 func (s *Session) proxyLen(l *lua.LState) int {
@@ -222,7 +222,7 @@ func checkAssign(l *lua.LState) int {
 // arguments takes the arguments of obj:method(...), leaving out obj.
 func arguments(l *lua.LState, object, method string) []lua.LValue {
 	if proxyIn(l.Get(1)) == nil {
-		l.RaiseError("%s.%s(...) is not how a method is called; use %s:%s(...)", object, method, object, method)
+		l.RaiseError("%s.%s(...): methods are called with a colon; use %s:%s(...)", object, method, object, method)
 	}
 	return Args(l, 2)
 }
@@ -290,7 +290,7 @@ func (s *Session) createObject(l *lua.LState) int {
 	name := l.CheckString(1)
 	prototype, ok := l.Get(2).(lua.LString)
 	if !ok {
-		l.RaiseError("an object is defined in a script: write it to a file and use `.load FILE` or `syncsh deploy FILE`; here object(%q, \"prototype\") makes another object with the methods of an existing one", name)
+		l.RaiseError("objects are defined in scripts: write the definition to a file and use `.load FILE` or `syncsh deploy FILE`; to create an instance of an existing object, use object(%q, \"prototype\")", name)
 	}
 	_, err := s.request(l, wire.OpPropose, wire.Linearizable, command.AppendCreate(nil, 0, 0, name, string(prototype)))
 	s.must(l, err)

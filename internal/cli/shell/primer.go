@@ -16,7 +16,7 @@ var primer = [][2]string{
 	{`table.insert(list, "c")`, `list.append("c")`},
 	{`x = table.remove(list, 1)`, `x = list.pop(0)`},
 	{`local t = {name = "ann", [7] = 1}`, `t = {"name": "ann", 7: 1}`},
-	{`x = t.name`, `x = t.get("name"): nil if it is not there`},
+	{`x = t.name`, `x = t.get("name"): nil if the key is absent`},
 	{`t[7] = (t[7] or 0) + 1`, `t[7] = t.get(7, 0) + 1`},
 	{`t.name = nil`, `del t["name"]`},
 	{`local empty = next(t) == nil`, `empty = not t: {} is true in Lua`},
@@ -45,5 +45,5 @@ func primerFor(name string, width int) string {
 	for _, row := range primer {
 		rows = append(rows, row[:])
 	}
-	return tty.Columns(rows, "", width) + "In a method self is the object's state: self.left = 5; ?object shows a whole one."
+	return tty.Columns(rows, "", width) + "In a method, self is the object's state: self.left = 5. See ?object to define an object."
 }

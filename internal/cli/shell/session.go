@@ -172,7 +172,7 @@ func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 			result <- err
 		})
 		if !ok {
-			result <- &LuaError{Text: fmt.Sprintf("more than %d tasks wait", tasksMax)}
+			result <- &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)}
 		}
 	})
 	select {
@@ -587,7 +587,7 @@ func values(r command.Result, err error) ([]lua.LValue, error) {
 	}
 	v, err := decodeValues(r.Values)
 	if err != nil {
-		return nil, fmt.Errorf("answer of the cluster: %w", err)
+		return nil, fmt.Errorf("invalid response from the cluster: %w", err)
 	}
 	return v, nil
 }

@@ -32,7 +32,7 @@ type notData struct {
 }
 
 func (e *notData) Error() string {
-	return fmt.Sprintf("%s: %s can't be replicated: %v", e.path, e.what, ErrNotData)
+	return fmt.Sprintf("%s: %s can't be replicated", e.path, e.what)
 }
 
 func (e *notData) Unwrap() error { return ErrNotData }
@@ -66,7 +66,7 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 		if len(path) > pathMax {
 			path = path[:pathMax] + "..."
 		}
-		return b, &notData{path, fmt.Sprintf("a table that is nested deeper than %d, or inside itself,", depthMax), t}
+		return b, &notData{path, fmt.Sprintf("a table that is cyclic or nested more than %d levels deep", depthMax), t}
 	}
 	if !e.anyTable && t.Metatable != lua.LNil && t.Metatable != nil {
 		return b, &notData{path, "a table with a metatable", t}
@@ -89,7 +89,7 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 			break
 		}
 		if keyRank(k) == rankNoKey {
-			return b, &notData{path, "a key that is a " + typeName(k), k}
+			return b, &notData{path, "a key of type " + typeName(k), k}
 		}
 		at := path + keySuffix(k)
 		b, _ = e.value(b, k, at, depth)
@@ -196,10 +196,10 @@ func item(t *lua.LTable, i int) lua.LValue { return t.RawGet(lua.LNumber(i)) }
 // setField sets a field, refusing what can't be a key.
 func setField(t *lua.LTable, k, v lua.LValue) error {
 	if f, ok := k.(lua.LNumber); ok && f != f {
-		return fmt.Errorf("key %s of a table: %w", formatNumber(float64(f)), codec.ErrRange)
+		return fmt.Errorf("invalid table key %s: %w", formatNumber(float64(f)), codec.ErrRange)
 	}
 	if k == lua.LNil {
-		return fmt.Errorf("key nil of a table: %w", codec.ErrType)
+		return fmt.Errorf("invalid table key nil: %w", codec.ErrType)
 	}
 	t.RawSet(k, v)
 	return nil

@@ -31,7 +31,7 @@ type WorldWatcher interface {
 // parsePath reads OBJECT or a path below it as Lua has it: kv.data.colour,
 // list.items[3], kv.data["a b"].
 func parsePath(text string) (object string, path []lua.LValue, err error) {
-	bad := &UsageError{fmt.Sprintf(`'%s' is no object or path; write it as in Lua, such as kv.data.colour, list.items[3] or kv.data["a b"]`, text)}
+	bad := &UsageError{fmt.Sprintf(`'%s' is not an object or a path; use Lua syntax, such as kv.data.colour, list.items[3] or kv.data["a b"]`, text)}
 	ret := parseExpression(text)
 	if ret == nil {
 		return "", nil, bad
@@ -74,7 +74,7 @@ func WatchPlace(text string) (o client.WatchOptions, err error) {
 func watchKeys(object lua.LValue, keys *lua.LTable) (o client.WatchOptions, err error) {
 	p := proxyIn(object)
 	if p == nil {
-		return o, errors.New("path is a list of keys: object, an object of the cluster, goes with it")
+		return o, errors.New("when path is a list of keys, object must be a cluster object")
 	}
 	o.Object = p.name
 	var path []lua.LValue
@@ -109,7 +109,7 @@ func pathText(keys []lua.LValue) (text string) {
 func WatchTexts(o client.WatchOptions, e client.WatchEvent) (lines []string, err error) {
 	switch e.Kind {
 	case client.WatchLagged:
-		return []string{fmt.Sprintf("%d lagged: this client takes changes too slowly, or one is too large; it starts over", e.Index)}, nil
+		return []string{fmt.Sprintf("%d lagged: this client is too slow or a change is too large; restarting the watch", e.Index)}, nil
 	case client.WatchEmitted:
 		values, err := luaValues(e.Event.Values)
 		return []string{fmt.Sprintf("%d %s emits %s(%s)", e.Index, e.Event.Object, harmless(e.Event.Topic), formatList(values))}, err
@@ -182,7 +182,7 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 		}
 		if from, ok := v.RawGetString("from").(lua.LNumber); ok {
 			if !(from >= 0 && from <= 1<<53) {
-				l.ArgError(1, "from is an index, 0 or more")
+				l.ArgError(1, "from must be a non-negative log index")
 			}
 			o.Resume, o.From = true, uint64(from)
 		}
@@ -226,7 +226,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 			}
 		}
 		if s.conf.KeepGoing && w.fn != nil {
-			o.OnOutage = func(why error) { fmt.Fprintf(s.conf.Err, "watch of %s: %v; still trying\n", w.name, why) }
+			o.OnOutage = func(why error) { fmt.Fprintf(s.conf.Err, "watch of %s: %v; retrying\n", w.name, why) }
 		}
 		o.OnStart = func(uint64, uint64) { s.sched.post(func() { waits = false; wake() }) }
 		if isInWorld {
@@ -285,7 +285,7 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 		w.s.uncaught(t.ctx, where, w.call(t, e))
 	})
 	if !ok {
-		w.s.uncaught(w.s.ctx, where, &LuaError{Text: fmt.Sprintf("more than %d tasks wait", tasksMax)})
+		w.s.uncaught(w.s.ctx, where, &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)})
 		done()
 	}
 }

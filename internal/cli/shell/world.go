@@ -63,7 +63,7 @@ func (s *Session) openWorld() {
 	})
 	setFunctions(l, l.GetGlobal("math").(*lua.LTable), luastd.Library{"random": s.luaRandom, "randomseed": func(*lua.LState) int { return 0 }})
 	none := func(l *lua.LState) int {
-		l.RaiseError("http: there is no network in a simulation; hand the function that calls it in, and another one here")
+		l.RaiseError("http: the network is not available in a simulation; pass in the function that makes the request, and use a stub in tests")
 		return 0
 	}
 	l.SetGlobal("http", functions(l, luastd.Library{"get": none, "post": none}))
@@ -175,7 +175,7 @@ func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 				wake()
 			})
 			if !ok {
-				err = &LuaError{Text: "too many tasks wait"}
+				err = &LuaError{Text: "too many concurrent tasks"}
 				wake()
 			}
 		})

@@ -80,7 +80,7 @@ print(pcall(http.get, "http://127.0.0.1:1/"))
 		t.Fatal(err)
 	}
 	want := "five\nten\n3590\t3590\t5\t6\t0.25\t08:59\nfalse\t"
-	if got := out.Take(); !strings.HasPrefix(got, want) || !strings.Contains(got, "there is no network") {
+	if got := out.Take(); !strings.HasPrefix(got, want) || !strings.Contains(got, "the network is not available") {
 		t.Errorf("got %q", got)
 	}
 	if h.now != 3590*time.Second {

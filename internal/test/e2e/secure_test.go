@@ -359,7 +359,7 @@ func (c *cluster) keyIsReplaced(t *testing.T) {
 		c.copyKey(p.keyFile(c))
 	}
 	c.await("all know the new key", func() bool {
-		return strings.Count(c.syncsh("status", "--wait", "60s", "-c", c.connect()), "known by all that answer") == 2
+		return strings.Count(c.syncsh("status", "--wait", "60s", "-c", c.connect()), "known by all reachable nodes") == 2
 	})
 	b, err := os.ReadFile(c.key)
 	if err != nil {
