@@ -18,15 +18,15 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// table writes rows in columns, as many as the first row has.
+// table writes rows in columns, padding each row to the length of the first.
 func table(w io.Writer, rows [][]string) {
 	for i, r := range rows {
 		rows[i] = append(r, make([]string, len(rows[0])-len(r))...)
 	}
-	io.WriteString(w, tty.Columns(rows, "", 0)) //nolint:errcheck // the reader is gone
+	io.WriteString(w, tty.Columns(rows, "", 0))
 }
 
-// WriteStatus writes the cluster at a glance.
+// WriteStatus writes a summary of the cluster and a table of its nodes.
 func WriteStatus(w io.Writer, s *client.Status) {
 	if s.Cluster == "" {
 		fmt.Fprintf(w, "%s: %s\n", s.Health, s.Why)
@@ -48,8 +48,8 @@ func WriteStatus(w io.Writer, s *client.Status) {
 	}
 	var alarms []string
 	for i, n := range s.Nodes {
-		// Two of one name stand beside each other: a node that lost its data has a
-		// new id, and the old one counts until it is removed.
+		// Add the id if two nodes share a name. A node that lost its data rejoins with a
+		// new id, and the old id remains a member until it is removed.
 		if i > 0 && s.Nodes[i-1].Name == n.Name || i+1 < len(s.Nodes) && s.Nodes[i+1].Name == n.Name {
 			n.Name += " " + n.ID
 		}
@@ -100,7 +100,7 @@ func WriteStatus(w io.Writer, s *client.Status) {
 	}
 }
 
-// roundTripText is empty for a round trip that was not measured.
+// roundTripText formats a round-trip time, or returns "" if it was not measured.
 func roundTripText(ms float64) string {
 	switch {
 	case ms == 0:
@@ -122,7 +122,8 @@ func backupText(b *client.BackupStatus) string {
 	return text + ", " + b.Location
 }
 
-// keysText says who knows which keys while there is more than one.
+// keysText lists the nodes that know each cluster key. It returns nothing if all reachable
+// nodes share a single key.
 func keysText(nodes []client.StatusNode) (lines []string) {
 	knowing := map[string][]string{}
 	answered := 0
@@ -146,7 +147,7 @@ func keysText(nodes []client.StatusNode) (lines []string) {
 	return lines
 }
 
-// WriteMembers writes the members as a node knows them.
+// WriteMembers writes a table of the members.
 func WriteMembers(w io.Writer, members []client.Member) {
 	rows := [][]string{{"NODE", "ID", "ADDRESS", "ROLE", "ALIVE"}}
 	for _, m := range members {
@@ -159,8 +160,8 @@ func WriteMembers(w io.Writer, members []client.Member) {
 	table(w, rows)
 }
 
-// WriteObjects writes the objects with their methods, for a terminal of width
-// columns; 0 is none.
+// WriteObjects writes a table of the objects and their methods, wrapped to width columns. A
+// width of 0 disables wrapping.
 func WriteObjects(w io.Writer, d *command.Description, width int) {
 	if len(d.Objects) == 0 {
 		fmt.Fprintln(w, "no objects: deploy a script with .load FILE or syncsh deploy FILE")
@@ -177,7 +178,7 @@ func WriteObjects(w io.Writer, d *command.Description, width int) {
 		}
 		rows = append(rows, []string{o.Name, script, strings.Join(o.MethodNames(), " ")})
 	}
-	io.WriteString(w, tty.Columns(rows, "", width)) //nolint:errcheck // as in table
+	io.WriteString(w, tty.Columns(rows, "", width))
 }
 
 // WriteScripts writes the deployed scripts with the objects they define.
@@ -201,7 +202,7 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 	table(w, rows)
 }
 
-// usageShown is how many objects the line of a status names.
+// usageShown is the maximum number of objects that UsageText lists.
 const usageShown = 5
 
 // UsageText describes the size of a state and its largest objects on one line.

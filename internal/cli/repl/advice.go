@@ -12,17 +12,17 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// Inputs that other shells would take, and that are not Lua.
+// Patterns for recognising inputs and errors caused by habits from other shells.
 var (
 	unknownName = regexp.MustCompile(`no object or variable '([A-Za-z_][A-Za-z0-9_]*)'`)
 	wrongType   = regexp.MustCompile(`on a \w+ value|attempt to (compare|concatenate)|bad argument`)
-	unexplained = regexp.MustCompile(` near '[^']*'$`) // an error of the syntax without a hint
+	unexplained = regexp.MustCompile(` near '[^']*'$`) // a syntax error without a hint
 	shellWord   = regexp.MustCompile(`^\w+`)
 	assignment  = regexp.MustCompile(`^\w+\s*=`)
 	bareCall    = regexp.MustCompile(`^\s*([A-Za-z_](?:[\w.:]*\w)?)[ \t]+(\w[^\s=]*)\s*$`)
 )
 
-// foreign are inputs of other shells, and what to type here instead.
+// foreign maps commands of other shells to their syncsh equivalents.
 var foreign = []struct {
 	input  *regexp.Regexp
 	advice string
@@ -56,9 +56,10 @@ var foreign = []struct {
 	{regexp.MustCompile(`^(import|from)\s+\w+`), "no import is needed; type help for an introduction"},
 }
 
-// adviseForeign tells what to type in place of an input of another shell.
+// adviseForeign prints advice if input is a command of another shell, and reports whether
+// it did.
 func (c *Console) adviseForeign(ctx context.Context, input string) bool {
-	if assignment.MatchString(input) { // ttl = 5
+	if assignment.MatchString(input) { // such as ttl = 5
 		return false
 	}
 	word := shellWord.FindString(input)
@@ -74,13 +75,12 @@ func (c *Console) adviseForeign(ctx context.Context, input string) bool {
 	return false
 }
 
-// advice is what a person may have meant by an input that failed; empty when it is
-// not known.
+// advice suggests a correction for the input that failed with err, or returns "".
 func (c *Console) advice(err error) string {
 	advice := shell.Advice(err.Error(), c.source)
 	if wrongType.MatchString(err.Error()) {
 		call := strings.TrimSuffix(strings.TrimSpace(c.source), ")")
-		if object, m, ok := shell.OpenCall(c.Session.Description(), call); ok { // it may have been given something else than it takes
+		if object, m, ok := shell.OpenCall(c.Session.Description(), call); ok { // an argument may have the wrong type
 			advice = strings.TrimSpace(shell.Signature(object, m) + "\n" + advice)
 		}
 	}
@@ -95,7 +95,7 @@ func (c *Console) advice(err error) string {
 		return ""
 	}
 	if words := strings.Fields(c.source); len(words) > 1 {
-		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // as syncsh call takes it
+		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // the syntax of syncsh call
 			args := words[2:]
 			for i, a := range args {
 				if v, err := shell.ParseArg(a); err == nil {
@@ -124,20 +124,20 @@ func (c *Console) advice(err error) string {
 	}
 }
 
-// hasDot tells whether there is a dot-command of this name.
+// hasDot reports whether a dot-command with this name exists.
 func (c *Console) hasDot(name string) bool {
 	_, ok := dotNamed(c.dots, "."+name)
 	return ok
 }
 
-// bare carries out help, exit and quit, which other shells take without a dot,
-// unless a variable or an object has that name.
+// bare handles help, exit, quit and other commands that shells accept without a dot, unless
+// a variable or an object has that name.
 func (c *Console) bare(ctx context.Context, word string) (known bool, err error) {
 	switch {
 	case c.pretty != nil && c.adviseForeign(ctx, word):
 		return true, nil
 	case word != "help" && word != "exit" && word != "quit",
-		c.pretty == nil, // in a script they are what Lua makes of them
+		c.pretty == nil, // in a script, these are ordinary Lua names
 		c.Session.Taken(ctx, word):
 		return false, nil
 	case word == "help":

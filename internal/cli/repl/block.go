@@ -13,11 +13,11 @@ import (
 // indentStep is the number of spaces per open block.
 const indentStep = 2
 
-// closesBlock matches a line that belongs one level further out.
+// closesBlock matches a line that must be unindented by one level.
 var closesBlock = regexp.MustCompile(`^(?:(?:end|else|elseif|until)\b|[})])`)
 
-// indentation returns the number of spaces for the line after lines. It is 0 inside a
-// string, where they would change the value.
+// indentation returns the number of spaces to indent the line that follows lines. It
+// returns 0 inside a string literal, where spaces would change the value.
 func indentation(lines []string) int {
 	scanner, lexer := parse.NewScanner(strings.NewReader(strings.Join(lines, "\n")+"\n"), ""), &parse.Lexer{}
 	var open []int // the line of each open block or bracket
@@ -38,8 +38,8 @@ func indentation(lines []string) int {
 	}
 }
 
-// reindent moves a line out by one level when it comes to close a block, and back in when
-// "end" turns into "endpoint". A line that the user indented otherwise stays as it is.
+// reindent unindents a line by one level once it closes a block, and indents it again when
+// "end" turns into "endpoint". It leaves manually indented lines alone.
 func reindent(line string, indent int) (string, bool) {
 	code := strings.TrimLeft(line, " ")
 	switch spaces := len(line) - len(code); {
@@ -52,8 +52,8 @@ func reindent(line string, indent int) (string, bool) {
 	return "", false
 }
 
-// run runs a line. After Ctrl-O, or .edit within a block, it first opens the whole input in
-// the editor. If the editor fails, the earlier lines remain.
+// run executes a line. After Ctrl-O, or .edit within a block, it first opens the whole
+// input in the editor. If the editor fails, the earlier lines are kept.
 func (t *terminal) run(ctx context.Context, line string) (more bool, err error) {
 	c := t.console
 	byCommand := len(c.pending) > 0 && strings.TrimSpace(line) == ".edit"

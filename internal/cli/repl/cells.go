@@ -13,39 +13,39 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// cells keeps the text that is typed in a form that readline can edit. readline has one
-// line, and when it moves the cursor it takes each character for one column. So whatever
-// is something else, a line break, a tab, a wide character, is in its line as one character
-// that stands for it, with fillers behind it up to its width: a line break reaches to the
-// end of the terminal's line. A long text that came in one piece is one such character too,
-// and shown short: readline draws all of its line again for each key.
+// cells encodes the input in a form that readline can edit. readline supports only one line
+// and assumes that each character is one column wide. Line breaks, tabs and wide characters
+// are therefore stored as a placeholder rune (a stand-in), followed by filler runes up to
+// their display width; a line break fills the rest of the terminal row. A long paste is
+// also a single placeholder and is shown abbreviated, because readline redraws the whole
+// line on every key.
 type cells struct {
 	mu    sync.Mutex
-	texts []string // what firstStandIn and those after it stand for
+	texts []string // texts[i] is the text of the placeholder firstStandIn+i
 	known map[string]rune
 	last  []rune // readline's line after the last key
-	at    int    // the cursor in it
+	at    int    // the cursor position in last
 
-	moving bool // the cursor is to go to target
+	moving bool // the cursor must move to target
 	target int
 
-	deleting bool // the character under the cursor is to be deleted
+	deleting bool // the character under the cursor must be deleted
 }
 
 const (
-	// Characters for private use, which nobody types.
+	// Placeholders and fillers are private-use code points, which users do not type.
 	firstStandIn = 0x100000
 	lastStandIn  = 0x10fffd
 	filler       = '\uf8ff'
 
-	// A text with more than that is shown short.
+	// Text that exceeds either limit is shown abbreviated.
 	shownCharactersMax = 5000
 	shownLinesMax      = 100
-	// previewColumns is how much of it is shown.
+	// previewColumns is the width of the preview of abbreviated text.
 	previewColumns = 30
 )
 
-// standIn is the character that stands for a text.
+// standIn returns the placeholder for text, allocating one if needed.
 func (c *cells) standIn(text string) rune {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +62,7 @@ func (c *cells) standIn(text string) rune {
 	return r
 }
 
-// standsFor is the text that a character stands for; others stand for themselves.
+// standsFor returns the text of the placeholder r, or r itself if it is not a placeholder.
 func (c *cells) standsFor(r rune) (text string, standsIn bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +72,7 @@ func (c *cells) standsFor(r rune) (text string, standsIn bool) {
 	return string(r), false
 }
 
-// text is what is typed.
+// text decodes readline's line into the text that the user entered.
 func (c *cells) text(line []rune) string {
 	var b strings.Builder
 	for _, r := range line {
@@ -84,8 +84,8 @@ func (c *cells) text(line []rune) string {
 	return b.String()
 }
 
-// stored is a text as readline's history has it: its search finds what is in it, unless
-// it is long.
+// stored encodes text for readline's history. The result is searchable unless text is long
+// enough to be abbreviated.
 func (c *cells) stored(text string) string {
 	if isLong(text) {
 		return string(c.standIn(text))
@@ -97,7 +97,7 @@ func isLong(text string) bool {
 	return utf8.RuneCountInString(text) > shownCharactersMax || strings.Count(text, "\n") >= shownLinesMax
 }
 
-// look is how a text that a character stands for is shown.
+// look returns the display form of a placeholder's text.
 func look(text string) string {
 	switch {
 	case text == "\n":
@@ -114,10 +114,10 @@ func look(text string) string {
 	case tty.Width(text) == 1 || tty.Width(text) == 2:
 		return text
 	}
-	return " " // a paste, until layOut has seen it
+	return " " // a paste that layOut has not expanded yet
 }
 
-// shown is readline's line as people see it.
+// shown returns the display form of readline's line.
 func (c *cells) shown(line []rune) string {
 	var b strings.Builder
 	for i, r := range line {
@@ -129,7 +129,7 @@ func (c *cells) shown(line []rune) string {
 			b.WriteRune(r)
 		case text == "\n" && filled:
 			b.WriteString(" \n")
-		case isLong(text) && !filled: // layOut has not seen it yet
+		case isLong(text) && !filled: // layOut has not padded it yet
 			b.WriteByte(' ')
 		default:
 			b.WriteString(look(text))
@@ -138,19 +138,20 @@ func (c *cells) shown(line []rune) string {
 	return b.String()
 }
 
-// layOut gives every part of the line its width, on a terminal of so many columns and behind
-// a prompt. left tells that the cursor came from the right: it is never within a part.
+// layOut pads each character or placeholder in line to its display width, given the widths
+// of the prompt and the terminal. The cursor never rests on a filler: it moves to the start
+// of the character if left is set, and past it otherwise.
 func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []rune, newPos int) {
-	part := 0       // where the last one begins
-	here := false   // the cursor is at the next one
-	var text string // of the last one
+	part := 0       // index in out of the last character added
+	here := false   // the cursor belongs on the next character
+	var text string // text of the last character added
 	add := func(s string) {
 		first, size := utf8.DecodeRuneInString(s)
 		width := tty.Width(s)
-		if first < ' ' && s != "\n" && s != "\t" { // a key without a meaning
+		if first < ' ' && s != "\n" && s != "\t" { // an unbound control key
 			return
 		}
-		if s != "\n" && len(out) > part && text != "\n" && (width == 0 || tty.Joins(text, s)) { // an accent or an emoji's modifier: part of the character before it
+		if s != "\n" && len(out) > part && text != "\n" && (width == 0 || tty.Joins(text, s)) { // an accent or emoji modifier joins the previous character
 			s, out = text+s, out[:part]
 			width, size = tty.Width(s), 0
 		}
@@ -160,7 +161,7 @@ func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []
 		at := prompt + len(out)
 		if s == "\n" && columns > 0 {
 			width = columns - at%columns
-		} else if width == 2 && columns > 0 && at%columns == columns-1 { // has no room in this line
+		} else if width == 2 && columns > 0 && at%columns == columns-1 { // does not fit on this row
 			out = append(out, filler)
 		}
 		if part, text = len(out), s; here {
@@ -198,8 +199,8 @@ func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []
 	return out, newPos
 }
 
-// moves tells whether a key moves the cursor to another line of an input of several, or
-// to the begin or end of its line. changed then does it.
+// moves reports whether key moves the cursor within a multi-line input: up, down, or to the
+// start or end of a line. If so, the next call to changed performs the move.
 func (c *cells) moves(key rune) bool {
 	begins, ends, at := []int{0}, []int{}, 0
 	for i, r := range c.last {
@@ -231,15 +232,15 @@ func (c *cells) moves(key rune) bool {
 		column = ends[at] - begins[at]
 	}
 	if to < 0 || to == len(begins) {
-		return false // to the next input of the history
+		return false // let readline step through the history
 	}
 	c.target = min(begins[to]+column, ends[to])
 	c.moving = c.target != c.at
 	return c.moving
 }
 
-// changed is called after each key with readline's line and cursor, and returns what
-// they are to be.
+// changed is called after each key with readline's line and cursor position. It returns
+// their replacements, or false if they need no change.
 func (c *cells) changed(line []rune, pos int, key rune, prompt, columns int) (newLine []rune, newPos int, ok bool) {
 	before := c.last
 	c.last, c.at = line, pos
@@ -250,7 +251,7 @@ func (c *cells) changed(line []rune, pos int, key rune, prompt, columns int) (ne
 	} else if !slices.ContainsFunc(line, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return nil, 0, false
 	}
-	// Backspace behind a part with fillers took one of these.
+	// If Backspace deleted a filler, delete the whole character that it padded.
 	if (key == readline.CharBackspace || key == readline.CharCtrlH) && len(before) == len(line)+1 && before[pos] == filler {
 		at := pos
 		for at > 0 && line[at-1] == filler {
@@ -268,6 +269,6 @@ func (c *cells) changed(line []rune, pos int, key rune, prompt, columns int) (ne
 		return nil, 0, false
 	}
 	c.at = newPos
-	c.last = slices.Clone(newLine) // readline changes the one that it gets
+	c.last = slices.Clone(newLine) // readline modifies the returned slice
 	return newLine, newPos, true
 }

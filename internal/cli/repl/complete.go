@@ -12,7 +12,7 @@ import (
 // completeMax bounds the candidates that Tab offers.
 const completeMax = 200
 
-// complete returns what may follow a text, and the word that it ends with.
+// complete returns the suffixes that can complete the last word of before, and that word.
 func (c *Console) complete(before string) (out [][]rune, word string) {
 	word, candidates := c.candidates(before)
 	slices.Sort(candidates)
@@ -24,7 +24,7 @@ func (c *Console) complete(before string) (out [][]rune, word string) {
 	return out, word
 }
 
-// candidates returns the word before the cursor and what it may become.
+// candidates returns the word before the cursor and its possible completions.
 func (c *Console) candidates(before string) (word string, out []string) {
 	if trimmed := strings.TrimLeft(before, " "); len(c.pending) == 0 && strings.HasPrefix(trimmed, ".") {
 		return c.dotCandidates(trimmed)

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// Node is a Cluster that also tells about itself: a client.Client.
+// Node extends shell.Cluster with status and administration. client.Client implements it.
 type Node interface {
 	shell.Cluster
 	deploy.Deployer
@@ -26,44 +26,43 @@ type Node interface {
 	Use(ctx context.Context, addr string) error
 }
 
-// Console takes lines of input: Lua, whose values are printed, and commands
-// that start with a dot.
+// A Console executes input line by line: Lua, whose results it prints, and dot-commands.
 type Console struct {
 	Session  *shell.Session
 	node     Node
 	out      io.Writer
 	err      io.Writer
 	pretty   *shell.Pretty // nil without a terminal
-	name     string        // of the input in messages
-	numbers  bool          // messages count lines from the start of the whole input
+	name     string        // the input's name in error messages
+	numbers  bool          // errors count lines from the start of the whole input
 	dots     []DotCommand
-	terminal *os.File  // nil without one
+	terminal *os.File  // nil without a terminal
 	history  *history  // nil without a terminal
 	reloader *reloader // nil outside a development cluster
 	// confirm asks a yes-or-no question. It is nil without a terminal.
 	confirm func(question string) bool
 
-	pending []string // lines of an input that is not complete yet
+	pending []string // lines of the current, incomplete input
 	line    int      // lines read before pending
-	source  string   // the last input, for messages that show a place in it
-	left    int      // lines behind it that came in one piece with it
+	source  string   // the last input, which error messages quote
+	left    int      // lines remaining in the current paste
 
 	ahead    *script // the lines after the current one; nil if they are passed one by one
-	ranUntil int     // the last line of the last Lua input
-	returned bool    // the current line has ended its script
+	ranUntil int     // number of the last line of the last Lua input
+	returned bool    // the current line returned from its script
 
 	script bool              // pending is a script that defines objects: .deploy ends it
-	drafts map[string]draft  // edits that could not be deployed, by script
-	files  map[string]string // where scripts came from, by their names
+	drafts map[string]draft  // edits that could not be deployed, by script name
+	files  map[string]string // source file paths, by script name
 }
 
-// errQuit is returned by a line that leaves.
+// errQuit is returned by a command that exits the REPL.
 var errQuit = errors.New("quit")
 
-// helpBehind is a question with its mark behind the name.
+// helpBehind matches a help request with trailing question marks, such as counter?.
 var helpBehind = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.:]*\?\??$`)
 
-// NewConsole makes a console; extra dot-commands come before the common ones.
+// NewConsole returns a Console. The extra dot-commands precede the built-in ones.
 func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *Console {
 	conf := s.Config()
 	return &Console{
@@ -72,7 +71,7 @@ func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *C
 	}
 }
 
-// Line takes one line. more says that the input goes on in the next line.
+// Line processes one line. It returns more == true if the input continues on the next line.
 func (c *Console) Line(ctx context.Context, line string) (more bool, err error) {
 	if c.returned = false; len(c.pending) == 0 {
 		trimmed := strings.TrimSpace(line)
@@ -127,8 +126,8 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 	return false, err
 }
 
-// goesOn is for a line behind which an input is not complete. The user is told at once if it
-// never will be, and with the first empty line how to leave it.
+// goesOn handles a line that leaves the input incomplete. On a terminal, it rejects a
+// Python-style block immediately, and explains at the first blank line how to cancel.
 func (c *Console) goesOn(line string) (more bool, err error) {
 	if c.pretty == nil || c.left > 0 {
 		return true, nil
@@ -144,10 +143,10 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 	return true, nil
 }
 
-// Source is the last Lua input.
+// Source returns the last Lua input.
 func (c *Console) Source() string { return c.source }
 
-// reset forgets an input that is not complete.
+// reset discards an incomplete input.
 func (c *Console) reset() {
 	c.line += len(c.pending)
 	c.pending, c.script = nil, false

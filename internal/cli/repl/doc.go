@@ -1,8 +1,8 @@
-// Package repl is where people type: a line editor with completion, hints and a
-// history, the commands that start with a dot, and clusters within the process
-// for those who have none. What is typed is run by a shell.Session.
+// Package repl implements the interactive shell: a line editor with completion, hints and
+// history, the dot-commands, and in-process clusters for use without a server. A
+// shell.Session executes the Lua input.
 //
-// Start with repl.go, which has the terminal, and console.go, which takes lines
-// from anywhere; dot.go has the commands, embed.go the clusters. cells.go is how text
-// of several lines is edited in readline's one line.
+// Start with repl.go, which drives the terminal, and console.go, which processes lines from
+// any source. dot.go defines the commands and embed.go the in-process clusters. cells.go
+// implements multi-line editing on top of readline's single line.
 package repl

@@ -17,17 +17,17 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// DotCommand is a command of the REPL.
+// A DotCommand is a REPL command such as .help.
 type DotCommand struct {
-	Name string // with its dot
-	Args string // as the help shows them
+	Name string // including the dot
+	Args string // argument synopsis for .help
 	Help string
 	Run  func(ctx context.Context, c *Console, arg string) error
 }
 
 var dotCommands []DotCommand
 
-func init() { // refers to itself through .help
+func init() { // avoids an initialisation cycle through .help
 	dotCommands = []DotCommand{
 		{".help", "", "show this help", dotHelp},
 		{".objects", "", "list objects and their methods", dotObjects},
@@ -51,12 +51,11 @@ func init() { // refers to itself through .help
 	}
 }
 
-// isDot tells whether a line is a dot-command and not a number such as .5.
+// isDot reports whether line is a dot-command, as opposed to a number such as .5.
 func isDot(line string) bool {
 	return len(line) > 1 && line[0] == '.' && (line[1] >= 'a' && line[1] <= 'z' || line[1] >= 'A' && line[1] <= 'Z')
 }
 
-// dotNamed finds a dot-command.
 func dotNamed(dots []DotCommand, name string) (d DotCommand, ok bool) {
 	if i := slices.IndexFunc(dots, func(d DotCommand) bool { return d.Name == name }); i >= 0 {
 		return dots[i], true
@@ -88,7 +87,7 @@ func dotHelp(_ context.Context, c *Console, _ string) error {
 	return err
 }
 
-// width of the terminal, 0 without one.
+// width returns the width of the terminal, or 0 if there is none.
 func (c *Console) width() int {
 	if c.pretty == nil {
 		return 0
@@ -171,7 +170,8 @@ func dotPage(ctx context.Context, c *Console, _ string) error {
 	return runTool("PAGER", pager, strings.NewReader(text))
 }
 
-// runTool runs the program that a variable of the environment names, on this terminal.
+// runTool runs, on this terminal, the program named by an environment variable, or usual if
+// the variable is empty.
 func runTool(variable, usual string, in io.Reader, args ...string) error {
 	words := strings.Fields(os.Getenv(variable))
 	if len(words) == 0 {
@@ -195,7 +195,7 @@ func dotStop(ctx context.Context, c *Console, _ string) error {
 	return err
 }
 
-// onOff sets a flag, or without an argument prints it.
+// onOff returns a command that sets a flag or, without an argument, prints it.
 func onOff(name string, flag func(*shell.Session) *atomic.Bool) func(context.Context, *Console, string) error {
 	return func(_ context.Context, c *Console, arg string) error {
 		f := flag(c.Session)
@@ -216,7 +216,7 @@ func onOff(name string, flag func(*shell.Session) *atomic.Bool) func(context.Con
 }
 
 func dotExplain(ctx context.Context, c *Console, arg string) error {
-	c.source = arg // of which errors show a line
+	c.source = arg // quoted in error messages
 	if c.numbers {
 		arg = strings.Repeat("\n", c.line-1) + arg
 	}
@@ -231,7 +231,7 @@ func dotSnapshot(ctx context.Context, c *Console, _ string) error {
 	return err
 }
 
-// showSource is ??name.
+// showSource implements ??name.
 func (c *Console) showSource(ctx context.Context, name string) error {
 	if name == "" {
 		return &shell.UsageError{Text: "?? requires an object or a method, such as ??counter.inc"}

@@ -18,17 +18,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// stopTimeout bounds how long a node that is stopped may take to hand over and close.
+// stopTimeout bounds the graceful shutdown of an embedded node.
 const stopTimeout = 3 * time.Second
 
-// Embedded is a cluster of one within this process, without a port.
+// Embedded is an in-process, single-node cluster that listens on no port.
 type Embedded struct {
 	Client *client.Client
 	Prints prints
 	node   *service.Service
 }
 
-// StartEmbedded starts it, in memory when data is empty.
+// StartEmbedded starts a node in the directory data, or in memory if data is empty.
 func StartEmbedded(ctx context.Context, data, build string) (*Embedded, error) {
 	e := &Embedded{}
 	var err error
@@ -44,7 +44,7 @@ func StartEmbedded(ctx context.Context, data, build string) (*Embedded, error) {
 	return e, nil
 }
 
-// Done is closed when the node has stopped.
+// Done returns a channel that is closed when the node has stopped.
 func (e *Embedded) Done() <-chan struct{} { return e.node.Done() }
 
 // Close stops the node. If it has failed, Close returns the reason.
@@ -57,7 +57,7 @@ func (e *Embedded) Close() error {
 	return nil
 }
 
-// awaitClient is n.Client with the errors of a command.
+// awaitClient calls n.Client and translates its errors for the command line.
 func awaitClient(ctx context.Context, n *service.Service) (*client.Client, error) {
 	c, err := n.Client(ctx)
 	switch {
@@ -69,7 +69,7 @@ func awaitClient(ctx context.Context, n *service.Service) (*client.Client, error
 	return nil, fmt.Errorf("the node stopped: %w", cmp.Or(n.Err(), err))
 }
 
-// Dev is a whole cluster within this process, on loopback.
+// Dev is an in-process development cluster whose nodes communicate over loopback.
 type Dev struct {
 	Client *client.Client
 	Prints prints
@@ -78,17 +78,16 @@ type Dev struct {
 	nodes  []*devNode
 
 	mu  sync.Mutex
-	cut map[string]bool // nodes that no other reaches
+	cut map[string]bool // partitioned nodes, by name
 }
 
 type devNode struct {
 	conf node.Config
-	node *service.Service // nil while it is off
+	node *service.Service // nil while the node is stopped
 	id   raft.ID
 }
 
-// StartDev starts a cluster of count nodes, named n1, n2 and so on, whose data
-// is deleted when it is closed.
+// StartDev starts a cluster of count nodes, named n1, n2 and so on.
 func StartDev(ctx context.Context, count int, build string) (*Dev, error) {
 	dir, err := os.MkdirTemp("", "syncsh-dev-")
 	if err != nil {
@@ -117,7 +116,7 @@ func (d *Dev) start(ctx context.Context, count int) error {
 		d.mu.Lock()
 		d.nodes = append(d.nodes, n)
 		d.mu.Unlock()
-		// After a restart it must have the same address.
+		// Keep the same address across restarts.
 		n.conf.Addr = n.node.Node().Addr()
 		addrs = append(addrs, n.node.Node().Addr())
 	}
@@ -147,7 +146,7 @@ func (n *devNode) start(ctx context.Context) (err error) {
 	return err
 }
 
-// linked tells whether traffic from the node of that name to a peer may pass.
+// linked reports whether the named node may send traffic to peer.
 func (d *Dev) linked(name string, peer raft.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -162,20 +161,20 @@ func (d *Dev) linked(name string, peer raft.ID) bool {
 	return true
 }
 
-// Close ends all nodes and deletes their data.
+// Close kills all nodes and deletes their data.
 func (d *Dev) Close() {
 	if d.Client != nil {
-		d.Client.Close() //nolint:errcheck // always nil
+		d.Client.Close()
 	}
 	for _, n := range d.nodes {
 		if n.node != nil {
 			n.node.Node().Kill()
 		}
 	}
-	os.RemoveAll(d.dir) //nolint:errcheck // a directory for temporary files
+	os.RemoveAll(d.dir)
 }
 
-// on has a dot-command do something to the node that it names.
+// on returns a dot-command that calls f for the node named by its argument.
 func (d *Dev) on(f func(n *devNode) error) func(context.Context, *Console, string) error {
 	return func(_ context.Context, _ *Console, name string) error {
 		var names []string
@@ -189,7 +188,7 @@ func (d *Dev) on(f func(n *devNode) error) func(context.Context, *Console, strin
 	}
 }
 
-// Commands are the dot-commands of a cluster in one process.
+// Commands returns the dot-commands that kill, restart, partition and heal nodes.
 func (d *Dev) Commands() []DotCommand {
 	cut := func(cut bool) func(n *devNode) error {
 		return func(n *devNode) error {

@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Paint colours the line that is typed and puts the hint below it; readline
-// redraws with what it returns, and removes what is below the line before that.
+// Paint implements readline.Painter: it highlights the current line and adds a hint below
+// it. readline erases the previous hint before it draws the result.
 func (t *terminal) Paint(line []rune, pos int) []rune {
 	if t.console == nil || t.rl == nil {
 		return line // not ready yet
@@ -24,13 +24,13 @@ func (t *terminal) Paint(line []rune, pos int) []rune {
 		out = shell.Highlight(out, func(name string) bool { _, ok := t.console.Session.Object(name); return ok })
 	}
 	out = strings.ReplaceAll(out, "\n", "\r\n")
-	if end { // the line is done: it keeps its colours and loses its hint
+	if end { // a submitted line keeps its colours but has no hint
 		return []rune(out + "\n")
 	}
 	hint := hintFor(t.console.Session.Description(), t.console.dots, t.cells.text(line[:pos]))
 	width := screenWidth()
 	column := tty.Width(t.promptText()) + len(line)
-	// In the last column it depends on the terminal on which line the cursor is.
+	// Terminals disagree on which row the cursor is on after writing to the last column.
 	if hint == "" || column%width == 0 {
 		return []rune(out)
 	}
@@ -41,8 +41,8 @@ func (t *terminal) Paint(line []rune, pos int) []rune {
 	return []rune(fmt.Sprintf("%s\r\n%s\x1b[A\r\x1b[%dC", out, hint, column%width))
 }
 
-// hintFor says what fits at the end of an unfinished input: the signature of the
-// innermost open call and what it does, or the arguments of a dot-command.
+// hintFor returns the hint for an unfinished input: the signature and summary of the
+// innermost open call, or the usage of a dot-command.
 func hintFor(d *command.Description, dots []DotCommand, before string) string {
 	if trimmed := strings.TrimLeft(before, " "); isDot(trimmed) {
 		name, arg, _ := strings.Cut(trimmed, " ")

@@ -17,42 +17,42 @@ import (
 )
 
 const (
-	// historyLinesMax is how many inputs are kept.
+	// historyLinesMax is the number of inputs to keep.
 	historyLinesMax = 10_000
-	// historyBreak is a line break within an input in the file, as psql has it.
+	// historyBreak encodes a line break within an input in the history file, as in psql.
 	historyBreak = "\x01"
 )
 
-// history is what was typed. All of it can be recalled as it was typed; the file
-// has no input with a secret. It leaves such inputs out rather than mask them: one
-// that is recalled in the next session must not store the mask.
+// history records the user's inputs. Within a session, all of them can be recalled
+// verbatim. Inputs that contain a secret are omitted from the file rather than masked,
+// since re-running a masked input in a later session would store the mask as the secret.
 type history struct {
 	rl    *readline.Instance
 	cells *cells
-	file  *os.File // nil when there is no place for it
-	begun bool     // readline has an input
+	file  *os.File // nil if the file cannot be opened
+	begun bool     // readline's history is not empty
 
-	// mu guards the rest, which readline's goroutine uses too.
+	// mu guards the fields below, which readline's goroutine also uses.
 	mu       sync.Mutex
 	inputs   []string // oldest first
 	browsing bool     // the last key was Up or Down
-	prefix   string   // of the current search; empty while readline steps through all inputs
-	at       int      // the input that is shown; len(inputs) for the prefix itself
-	moved    bool     // found has yet to return it
+	prefix   string   // the search prefix; empty while readline steps through all inputs
+	at       int      // index of the input shown; len(inputs) for the prefix itself
+	moved    bool     // at has changed since the last call to found
 }
 
-// newHistory has readline recall what the file has.
+// newHistory loads the history file into readline, and trims it to historyLinesMax.
 func newHistory(rl *readline.Instance, cells *cells) *history {
 	h := &history{rl: rl, cells: cells, file: historyFile()}
 	if h.file == nil {
 		return h
 	}
-	text, _ := io.ReadAll(h.file) // what can't be read is not recalled
+	text, _ := io.ReadAll(h.file) // an unreadable history is ignored
 	lines := strings.SplitAfter(string(text), "\n")
 	if more := len(lines) - historyLinesMax; more > 0 {
 		lines = lines[more:]
 		if h.file.Truncate(0) == nil {
-			h.file.WriteString(strings.Join(lines, "")) //nolint:errcheck // as in add
+			h.file.WriteString(strings.Join(lines, "")) // best effort
 		}
 	}
 	for _, line := range lines {
@@ -62,31 +62,31 @@ func newHistory(rl *readline.Instance, cells *cells) *history {
 	return h
 }
 
-// save gives readline an input. As the first one it would keep an empty line too, which
-// would then be there at the end of all Ups.
+// save adds an input to readline's history. It skips an empty first input, which readline
+// would keep as the oldest entry.
 func (h *history) save(input string) {
 	if h.begun = h.begun || input != ""; h.begun {
 		if h.mu.Lock(); strings.TrimSpace(input) != "" {
 			h.inputs = append(h.inputs[max(len(h.inputs)-historyLinesMax+1, 0):], input)
 		}
 		h.mu.Unlock()
-		h.rl.SaveHistory(h.cells.stored(input)) //nolint:errcheck // readline has no file
+		h.rl.SaveHistory(h.cells.stored(input)) // cannot fail: readline has no history file
 	}
 }
 
 func (h *history) add(input string) {
-	// Without the empty line first readline would store a line that was recalled
-	// and changed in the place of the one that it was.
+	// Save an empty line first. Otherwise, readline would overwrite a recalled entry with
+	// its edited version.
 	h.save("") // stores nothing
 	h.save(input)
 	if h.file != nil && strings.TrimSpace(input) != "" && !secret.MatchString(input) {
 		line := strings.ReplaceAll(input, "\n", historyBreak) + "\n"
-		h.file.WriteString(line) //nolint:errcheck // a history that can't be written must not end the work
+		h.file.WriteString(line) // best effort: a failure must not end the session
 	}
 }
 
-// search sees each key. If Up or Down follows typed text, it moves to the previous or next
-// input that begins with that text, and reports true.
+// search is called for each key. If Up or Down follows typed text, it moves to the previous
+// or next input that starts with that text, and returns true.
 func (h *history) search(key rune, typed []rune) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,7 +113,7 @@ func (h *history) entry(i int) string {
 	return h.inputs[i]
 }
 
-// found returns the line that search has just moved to, if it has.
+// found returns the line that search has just moved to, if any.
 func (h *history) found() (line string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,7 +126,7 @@ func (h *history) found() (line string, ok bool) {
 // historyShown is how many inputs .history lists by default.
 const historyShown = 20
 
-// dotHistory lists the last N inputs, or all that contain a text.
+// dotHistory lists the last N inputs, or all that contain a string.
 func dotHistory(_ context.Context, c *Console, arg string) error {
 	if c.history == nil {
 		return &shell.UsageError{Text: ".history requires a terminal"}
@@ -143,7 +143,7 @@ func dotHistory(_ context.Context, c *Console, arg string) error {
 	return nil
 }
 
-// historyFile is where inputs are kept; nil when there is no place for it.
+// historyFile opens or creates the history file. It returns nil on failure.
 func historyFile() *os.File {
 	dir := os.Getenv("XDG_STATE_HOME")
 	if dir == "" {

@@ -19,14 +19,13 @@ import (
 )
 
 const (
-	// inputBytesMax bounds one line of input that is not a terminal, and how far a
-	// script is read ahead.
+	// inputBytesMax bounds the length of a piped line and how far a script is read ahead.
 	inputBytesMax = 16 << 20
 	// A read of whole pages suggests that the writer has more to send.
 	pageBytes = 4096
-	// A complete statement waits statementWait for a line that might continue it, and
-	// bulkWait if the writer was evidently cut off. An expression otherwise runs at once,
-	// because a program may be waiting for its value.
+	// A complete statement waits statementWait for a line that might continue it, or
+	// bulkWait if the last read appears to have stopped mid-stream. Otherwise, an
+	// expression runs immediately, because a program may be waiting for its value.
 	statementWait = 50 * time.Millisecond
 	bulkWait      = time.Second
 )
@@ -37,16 +36,16 @@ type script struct {
 	in      io.Reader
 	done    <-chan struct{} // cancels a read of standard input
 	lines   []string
-	partial []byte // the start of the line after lines
+	partial []byte // an incomplete line that follows lines
 	buf     []byte
-	bulk    bool  // the last read was whole pages
-	err     error // ends the input; io.EOF at its regular end
+	bulk    bool  // the last read was a multiple of pageBytes
+	err     error // why the input ended; normally io.EOF
 }
 
 // Read reads standard input until done is closed.
 func (s *script) Read(p []byte) (int, error) { return tty.Stdin.ReadUntil(s.done, p) }
 
-// fill reads once. It reports false at the end of the input or of ctx.
+// fill performs one read. It returns false if the input has ended or ctx is done.
 func (s *script) fill(ctx context.Context) bool {
 	if s.err != nil {
 		return false
@@ -88,8 +87,8 @@ func (s *script) next(ctx context.Context) (line string, ok bool) {
 	return line, true
 }
 
-// peek returns the coming lines up to the first that has code, or "" if none arrives
-// within the time that wait returns.
+// peek returns the upcoming lines through the first that contains code, or "" if none
+// arrives within the duration returned by wait.
 func (s *script) peek(ctx context.Context, wait func() time.Duration) string {
 	var text strings.Builder
 	for i := 0; text.Len() < inputBytesMax; i++ {
@@ -130,8 +129,8 @@ func (c *Console) continued(ctx context.Context) bool {
 	return !isCommand && shell.Continues(c.source, next)
 }
 
-// Lines runs what was typed or pasted in one piece: a script that defines objects is
-// deployed as a whole, and anything else runs until it fails or returns.
+// Lines runs text that was typed or pasted as a unit. A script that defines objects is
+// deployed whole; anything else runs until it fails or returns.
 func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
 	lines := strings.Split(text, "\n")
 	c.left = 0
@@ -167,7 +166,7 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 		switch {
 		case errors.Is(err, errQuit):
 			return nil
-		case errors.As(err, &usage), errors.As(err, &badFile): // of a dot-command: the script is wrong, not the command line
+		case errors.As(err, &usage), errors.As(err, &badFile): // a bad dot-command is a script error, not a usage error
 			return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, err)}
 		case err != nil || c.Session.Err() != nil:
 			return cmp.Or(err, c.Session.Err())
@@ -186,8 +185,8 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	return c.Session.Drain(ctx, false)
 }
 
-// late reports whether an indented line continues the input before it, which ran because
-// the line had not arrived yet. Unindented, it is taken for an expression of its own.
+// late reports whether an indented line continues the previous input, which has already run
+// because the line arrived too late. An unindented line counts as a new expression.
 func (c *Console) late(line string) bool {
 	trimmed := strings.TrimLeft(line, " \t")
 	return len(c.pending) == 0 && trimmed != line && !isDot(trimmed) && c.ranUntil == c.line && shell.Continues(c.source, "\n"+line)

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// prints passes on what replicated code prints in nodes of this process. The zero
-// value drops it: a node that starts runs what is in its log once more.
+// prints forwards the print output of replicated code from in-process nodes. The zero value
+// discards it, because a starting node replays its log.
 type prints struct{ to atomic.Pointer[io.Writer] }
 
 func (p *prints) redirect(w io.Writer) { p.to.Store(&w) }

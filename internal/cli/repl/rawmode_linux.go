@@ -2,13 +2,13 @@ package repl
 
 import "golang.org/x/sys/unix"
 
-// typedAhead reports whether a complete line or a Ctrl-D waits in a terminal that is
-// about to enter raw mode, where Linux delivers a waiting Ctrl-D as a zero byte.
+// typedAhead reports whether a complete line or a Ctrl-D is pending on a terminal that is
+// about to enter raw mode, in which Linux delivers a pending Ctrl-D as a zero byte.
 func typedAhead(fd int) bool {
-	// From here on Ctrl-D arrives as itself, so none is lost before the switch.
+	// Disable EOF handling, so that a Ctrl-D typed before the switch arrives unchanged.
 	if mode, err := unix.IoctlGetTermios(fd, unix.TCGETS); err == nil {
 		mode.Cc[unix.VEOF] = 0
-		unix.IoctlSetTermios(fd, unix.TCSETS, mode) //nolint:errcheck // entering raw mode reports it
+		unix.IoctlSetTermios(fd, unix.TCSETS, mode) // entering raw mode reports any failure
 	}
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return err != nil || n > 0

@@ -2,7 +2,7 @@
 
 package repl
 
-// typedAhead is false: only Linux turns a waiting Ctrl-D into a zero byte.
+// typedAhead returns false: only Linux turns a pending Ctrl-D into a zero byte.
 func typedAhead(int) bool { return false }
 
 // inForeground assumes that the process may change the terminal.

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// watchPeriod is that of --watch, and of .watch without one.
+	// watchPeriod is the refresh interval of --watch and the default for .watch.
 	watchPeriod = time.Second
-	// watchPeriodMin keeps a typing error from loading the cluster.
+	// watchPeriodMin keeps a typo from overloading the cluster.
 	watchPeriodMin = 100 * time.Millisecond
 )
 
 var errWatchArgs = &shell.UsageError{Text: ".watch requires an expression, such as .watch counter.value or .watch 1s counter.value"}
 
-// dotWatch is .watch [PERIOD] EXPR. On a terminal a period has it redraw in place
-// until Ctrl-C; without one, or elsewhere, it prints lines until .stop.
+// dotWatch implements .watch [PERIOD] EXPR. Given a period and a terminal, it redraws the
+// value in place until Ctrl-C. Otherwise it prints a line per period until .stop.
 func dotWatch(ctx context.Context, c *Console, arg string) error {
 	period, expr := watchPeriod, arg
 	first, rest, _ := strings.Cut(arg, " ")
@@ -43,20 +43,20 @@ func dotWatch(ctx context.Context, c *Console, arg string) error {
 	return c.Session.PrintEvery(ctx, period, expr)
 }
 
-// redraw shows the value of an expression in one place of the terminal until ctx
-// ends. An error is shown there too, and does not end it.
+// redraw shows the value of an expression, updating it in place until ctx is done.
+// Evaluation errors are displayed and do not stop it.
 func (c *Console) redraw(ctx context.Context, period time.Duration, expr string) error {
 	value, err := c.Session.Prepare("watch", expr)
 	if err != nil {
 		return err
 	}
 	p := *c.pretty
-	p.Colours = false // lines are cut to the width
+	p.Colours = false // lines are truncated, which would break escape sequences
 	at := redrawn{terminal: c.terminal}
 	return repeatEvery(ctx, c.Session.Done(), period, func() error {
 		values, err := value(ctx)
 		if ctx.Err() != nil || c.Session.Err() != nil {
-			return c.Session.Err() // Ctrl-C is how it ends
+			return c.Session.Err() // nil after Ctrl-C, the normal way to stop
 		}
 		lines := []string{fmt.Sprintf("every %v: %s  %s  Ctrl-C to stop", period, expr, time.Now().Format(time.TimeOnly))}
 		if err != nil {
@@ -68,7 +68,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 	})
 }
 
-// repeatEvery calls f every period until it fails, ctx ends or over is closed.
+// repeatEvery calls f every period until it fails, ctx is done or over is closed.
 func repeatEvery(ctx context.Context, over <-chan struct{}, period time.Duration, f func() error) error {
 	for {
 		if err := f(); err != nil {
@@ -84,10 +84,10 @@ func repeatEvery(ctx context.Context, over <-chan struct{}, period time.Duration
 	}
 }
 
-// redrawn is where lines are drawn over those before.
+// redrawn is a region of the terminal that is redrawn in place.
 type redrawn struct {
 	terminal *os.File
-	drawn    int // lines that stand there
+	drawn    int // number of lines currently shown
 }
 
 func (p *redrawn) draw(lines []string) error {
@@ -97,8 +97,8 @@ func (p *redrawn) draw(lines []string) error {
 	return err
 }
 
-// overdraw writes lines over those that were drawn before; the cursor is below them.
-// Lines that do not fit into the terminal are left out: it would scroll.
+// overdraw returns the output that replaces the drawn lines above the cursor with lines. It
+// omits lines that do not fit, which would scroll the terminal.
 func overdraw(lines []string, drawn, width, height int) string {
 	var b strings.Builder
 	if drawn > 0 {
@@ -114,12 +114,13 @@ func overdraw(lines []string, drawn, width, height int) string {
 	return b.String()
 }
 
-// cutShort is the last line of what is higher than the terminal.
+// cutShort is the last line of output that is too tall for the terminal.
 const cutShort = "..."
 
-// Repeat writes what f does to standard output, once or, with more, every second until ctx
-// ends: inPlace over what it wrote before, if that is a terminal. After the first
-// time an error is printed, and does not end it.
+// Repeat writes the output of f to standard output: once or, if more is set, every second
+// until ctx is done. If inPlace is set and standard output is a terminal, each output
+// replaces the previous one. An error from the first call is returned; later ones are
+// printed.
 func Repeat(ctx context.Context, more, inPlace bool, f func(w io.Writer) error) error {
 	if !more {
 		return f(tty.Stdout)

@@ -44,7 +44,7 @@ func (r *reloader) read() ([]command.Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Of files with one name, the one that was loaded last counts.
+	// If several files have the same name, the one loaded last wins.
 	byName := map[string]string{}
 	for _, file := range files {
 		byName[strings.TrimSuffix(filepath.Base(file), ".lua")] = file

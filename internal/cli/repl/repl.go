@@ -21,27 +21,27 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Config says how a person, or a pipe, talks to a cluster.
+// Config configures Run.
 type Config struct {
 	Node    Node
 	Timeout time.Duration
-	Mode    client.Mode // of reads
+	Mode    client.Mode // read consistency mode
 	JSON    bool
 	Banner  string // printed first on a terminal
 	Extra   []DotCommand
-	Files   []string // the scripts that it was started with
-	Prints  *prints  // of nodes in this process; nil: there are none
-	// Reload has files and directories whose scripts are redeployed when they are saved, as
-	// are those of .load. It is nil outside a development cluster.
+	Files   []string // script files given at startup
+	Prints  *prints  // output of in-process nodes; nil if there are none
+	// Reload lists the files and directories whose scripts are redeployed when saved, in
+	// addition to those deployed with .load. It is nil outside a development cluster.
 	Reload  []string
-	Stopped <-chan struct{} // ends the REPL: its embedded node has stopped
+	Stopped <-chan struct{} // closed when the embedded node stops, which ends the REPL
 }
 
-// statusPeriod is how often the prompt looks for changes.
+// statusPeriod is how often the node's status is polled to update the prompt.
 const statusPeriod = time.Second
 
-// Run reads standard input until its end: as a person's input when it is a
-// terminal, else as a script.
+// Run reads standard input until EOF: interactively if it is a terminal, and otherwise as a
+// script.
 func Run(ctx context.Context, conf Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -61,7 +61,7 @@ func Run(ctx context.Context, conf Config) error {
 	return Interruptible(ctx, func(ctx context.Context) error { return RunInput(ctx, c, os.Stdin) })
 }
 
-// terminal is a REPL on a terminal.
+// terminal is an interactive REPL.
 type terminal struct {
 	conf    Config
 	rl      *readline.Instance
@@ -69,23 +69,23 @@ type terminal struct {
 	console *Console
 	keys    *typeahead
 	cells   cells
-	typed   []string // of an input that is not complete yet
+	typed   []string // lines of the current, incomplete input
 	prompt  atomic.Pointer[string]
-	more    atomic.Bool                     // the prompt is that of a further line
-	ended   atomic.Pointer[shell.ExitError] // by a signal
+	more    atomic.Bool                     // show the continuation prompt
+	ended   atomic.Pointer[shell.ExitError] // set when a signal ends the REPL
 	colours bool
 
 	question atomic.Pointer[string] // replaces the prompt during confirm
 	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
 	editing  atomic.Bool            // the line was ended by editKey
 
-	reading  atomic.Bool // a line is typed
+	reading  atomic.Bool // readline is reading a line
 	out, err io.Writer
 }
 
-// screen writes above the line that is typed, or straight to the terminal while an input
-// runs. readline alone notices only a while after Enter that no line is typed any more, and
-// would draw its prompt again into what the input prints.
+// screen writes above the line being edited, or directly to the terminal while an input
+// runs. readline notices the end of editing only some time after Enter, and would otherwise
+// redraw its prompt in the middle of the output.
 type screen struct {
 	reading      *atomic.Bool
 	above, plain io.Writer
@@ -154,14 +154,14 @@ func runTerminal(ctx context.Context, conf Config) error {
 			rl.Close()
 		}
 	}()
-	// So that completion knows the objects at the first Tab.
+	// Load the objects now, so that the first Tab can complete their names.
 	if err := s.Refresh(ctx); err != nil {
 		fmt.Fprintf(t.err, "%v\n", err)
 	}
 	return t.loop(ctx, s)
 }
 
-// screenWidth is the width of the terminal, or the usual one if it does not tell.
+// screenWidth returns the width of the terminal, or a default if it is unknown.
 func screenWidth() int {
 	const usual = 80
 	if width := readline.GetScreenWidth(); width > 0 {
@@ -170,11 +170,11 @@ func screenWidth() int {
 	return usual
 }
 
-// heightOf is the height of a terminal, or the usual one if it does not tell.
+// heightOf returns the height of a terminal, or a default if it is unknown.
 func heightOf(tty *os.File) int {
 	const (
 		usual = 24
-		least = 3 // the expression, a line of its value, and the cursor's
+		least = 3 // the expression, one line of its value, and the cursor's line
 	)
 	if _, height, err := term.GetSize(int(tty.Fd())); err == nil && height >= least {
 		return height
@@ -182,14 +182,14 @@ func heightOf(tty *os.File) int {
 	return usual
 }
 
-// Do completes; it is asked before the console exists.
+// Do implements readline.AutoCompleter. It may be called before the console exists.
 func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 	if t.console == nil {
 		return nil, 0
 	}
 	rest, word := t.console.complete(t.cells.text(line[:pos]))
 	if strings.ContainsFunc(word, func(r rune) bool { return r > '~' }) {
-		return rest, 0 // readline would show the word as its line has it
+		return rest, 0 // readline would display the word's placeholders
 	}
 	return rest, len(word)
 }
@@ -197,7 +197,7 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 // OnChange implements readline.Listener: it is called after each key.
 func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, newPos int, ok bool) {
 	if t.rl.Operation.IsSearchMode() && (key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH) {
-		return nil, 0, false // it needs the line as the history has it
+		return nil, 0, false // the search needs the line as stored in the history
 	}
 	text, replaced := t.history.found()
 	if !replaced && pos == len(line) && key > ' ' && key <= '~' {
@@ -213,9 +213,9 @@ func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, new
 	return slices.Clone(line), pos, true
 }
 
-// filter sees each key before readline does. Ctrl-C clears the line at once, and a paste
-// is no answer to a list of completions or a search: readline alone would only close
-// these, or take it for one.
+// filter intercepts each key before readline handles it. It closes an open completion list
+// or search on Ctrl-C or a paste. Otherwise readline would not clear the line on Ctrl-C,
+// and would treat the paste as input to the list or search.
 func (t *terminal) filter(key rune) (rune, bool) {
 	if t.rl != nil && (key == readline.CharInterrupt || key >= firstStandIn) {
 		if t.rl.Operation.IsInCompleteMode() {
@@ -231,7 +231,7 @@ func (t *terminal) filter(key rune) (rune, bool) {
 	}
 	if key == deleteKey {
 		t.cells.deleting = true
-		return readline.CharBell, true // ends a search or a list, and OnChange deletes
+		return readline.CharBell, true // closes any search or list; OnChange does the deletion
 	}
 	if t.console == nil || t.rl.Operation.IsSearchMode() || t.rl.Operation.IsInCompleteMode() {
 		return key, true
@@ -239,7 +239,7 @@ func (t *terminal) filter(key rune) (rune, bool) {
 	switch key {
 	case readline.CharPrev, readline.CharNext, readline.CharLineStart, readline.CharLineEnd:
 		if t.cells.moves(key) {
-			return readline.CharBell, true // does nothing, and OnChange moves the cursor
+			return readline.CharBell, true // a no-op; OnChange moves the cursor
 		}
 	}
 	if t.history.search(key, t.cells.last[:t.cells.at]) {
@@ -249,9 +249,9 @@ func (t *terminal) filter(key rune) (rune, bool) {
 }
 
 func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
-	// At the prompt Ctrl-C is a key. Before the prompt is there, and when nothing
-	// runs any more, it is a signal that would end the process. That stays so to the
-	// end: one that is on its way then must not leave the terminal in raw mode.
+	// At the prompt, Ctrl-C is a key. Between the prompt and a running input it is a
+	// signal, which would kill the process. The handler is never removed, so that a signal
+	// in flight at exit cannot leave the terminal in raw mode.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	for {
@@ -260,7 +260,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		}
 		t.rl.SetPrompt(t.promptText())
 		line, err := t.readInput(indentation(t.console.pending))
-		interrupted(interrupts) // one that came before Enter is not for what runs now
+		interrupted(interrupts) // an interrupt from before Enter must not cancel this input
 		switch ended := t.ended.Load(); {
 		case ended != nil:
 			return ended
@@ -286,7 +286,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			return nil
 		case s.Err() != nil:
 			return s.Err()
-		case errors.As(err, &exit): // a signal ended it
+		case errors.As(err, &exit): // terminated by a signal
 			return err
 		case err != nil:
 			t.report(err)
@@ -309,12 +309,12 @@ func (t *terminal) confirm(question string) bool {
 func (t *terminal) readInput(indent int) (string, error) {
 	t.indent.Store(int32(indent))
 	t.editing.Store(false)
-	if t.colours { // what an input printed may have left a colour set
+	if t.colours { // the last output may have left a colour set
 		fmt.Fprint(tty.Stdout, tty.Reset)
 	}
 	if os.Getenv("TERM") != "dumb" {
-		io.WriteString(os.Stdout, pasteOn)        //nolint:errcheck // readline will tell
-		defer io.WriteString(os.Stdout, pasteOff) //nolint:errcheck // as above
+		io.WriteString(os.Stdout, pasteOn) // readline reports a broken terminal
+		defer io.WriteString(os.Stdout, pasteOff)
 	}
 	t.reading.Store(true)
 	line, err := t.rl.ReadlineWithDefault(strings.Repeat(" ", indent))
@@ -322,20 +322,20 @@ func (t *terminal) readInput(indent int) (string, error) {
 	return strings.TrimRight(t.cells.text([]rune(line)), "\n"), err
 }
 
-// remember keeps an input in the history, all of its lines as one.
+// remember adds the lines typed so far to the history as one entry.
 func (t *terminal) remember() {
 	t.history.add(strings.Join(t.typed, "\n"))
 	t.typed = nil
 }
 
-// forget drops the lines of an input that is not complete.
+// forget discards an incomplete input, but keeps it in the history.
 func (t *terminal) forget() {
 	t.remember()
 	t.console.reset()
 	t.more.Store(false)
 }
 
-// interrupted takes an interrupt that waits, and tells whether there was one.
+// interrupted consumes a pending interrupt and reports whether there was one.
 func interrupted(interrupts <-chan os.Signal) bool {
 	select {
 	case <-interrupts:
@@ -345,13 +345,13 @@ func interrupted(interrupts <-chan os.Signal) bool {
 	}
 }
 
-// report says what went wrong and, where it is known, shows the place.
+// report prints an error with its source line, traceback and advice, where available.
 func (t *terminal) report(err error) {
 	text := shell.ErrorText(err, t.console.Session.JSON.Load())
 	var failed *command.Error
-	if errors.As(err, &failed) && failed.Code == command.CodeScript { // others may have deployed
+	if errors.As(err, &failed) && failed.Code == command.CodeScript { // another client may have redeployed the script
 		ctx, cancel := context.WithTimeout(context.Background(), shell.CompleteTimeout)
-		t.console.Session.Refresh(ctx) //nolint:errcheck // what is known already is shown then
+		t.console.Session.Refresh(ctx) // on failure, the cached source is shown
 		cancel()
 	}
 	place := shell.PlaceOf(err, t.console.source, t.console.Session.Description())
@@ -371,8 +371,8 @@ func (t *terminal) report(err error) {
 	fmt.Fprintln(t.err, text)
 }
 
-// follow updates the prompt when node, role or term change, and prints once that the
-// connection was lost, and that it is back.
+// follow polls the node and updates the prompt when its name, role or term changes. It also
+// announces when the connection or the leader is lost or regained.
 func (t *terminal) follow(ctx context.Context) {
 	tick := time.NewTicker(statusPeriod)
 	defer tick.Stop()
@@ -431,7 +431,7 @@ func (t *terminal) promptText() string {
 	return text
 }
 
-// prompt names the node that the REPL talks to; nil is none.
+// prompt returns the prompt for the connected node. st is nil if there is none.
 func prompt(st *client.NodeStatus) string {
 	if st == nil {
 		return "syncsh (no node)> "

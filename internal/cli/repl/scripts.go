@@ -22,9 +22,9 @@ import (
 const (
 	// deployLine ends a script that is typed line by line.
 	deployLine = ".deploy"
-	// newScript is what .edit takes for a script that is not there yet.
+	// newScript is the argument of .edit that creates a script.
 	newScript = "new"
-	// template is what .edit new begins with.
+	// template is the initial text for .edit new.
 	template = `--- A stock of items. ?stock shows this comment.
 local Stock = object "stock"
 
@@ -49,8 +49,8 @@ end
 // definition finds the name of the first object that a script defines.
 var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']([A-Za-z0-9_]+)["']`)
 
-// scriptName is the name for a script that has no file: that of the script which defines
-// its first object now, else that of the object.
+// scriptName names a script that has no file. It uses the deployed script that currently
+// defines the first object in source, or else that object's name.
 func (c *Console) scriptName(source string) string {
 	m := definition.FindStringSubmatch(source)
 	if m == nil {
@@ -84,7 +84,7 @@ func (c *Console) deployTyped(ctx context.Context, source string) error {
 	return c.deploy(ctx, to, scripts)
 }
 
-// over returns a Deployer that replaces scripts only while they are as in read.
+// over returns a Deployer that fails if a script to be replaced has changed since read.
 func (c *Console) over(read *command.Description) deploy.Deployer {
 	if cl, ok := c.node.(*client.Client); ok {
 		return deploy.Over{Client: cl, Read: read}
@@ -110,8 +110,8 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 	return err
 }
 
-// CameFrom remembers the file of a script, which .edit then writes too. One of the library
-// has none.
+// CameFrom records the file that a script was loaded from, so that .edit can update it.
+// Bundled scripts have no file and are ignored.
 func (c *Console) CameFrom(file string) {
 	if whole, err := filepath.Abs(file); err == nil && isFile(whole) {
 		c.files[filepath.Base(file)] = whole
@@ -141,7 +141,7 @@ func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []comm
 // A draft is an edit that was not deployed. The next .edit of its script opens it again.
 type draft struct {
 	text string
-	base string // the deployed source that it was made from
+	base string // the deployed source that the edit started from
 }
 
 func dotEdit(ctx context.Context, c *Console, arg string) error {
@@ -189,7 +189,8 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	return err
 }
 
-// saveDraft writes a draft to a file that outlasts the session, and says where.
+// saveDraft writes a draft to a file that outlives the session, and returns a message for
+// the user with its path.
 func saveDraft(name string, d draft) string {
 	file, err := writeTemp(name, []byte(d.text))
 	if err != nil {
@@ -227,8 +228,8 @@ func edit(name string, text []byte) (edited []byte, err error) {
 	return edited, cmp.Or(failed, err)
 }
 
-// writeBack writes an edited script to the file that it came from, unless others have
-// changed that meanwhile.
+// writeBack writes an edited script to the file that it was loaded from, unless the file
+// differs from the previously deployed source.
 func (c *Console) writeBack(script command.Script, edited []byte) error {
 	file, ok := c.files[script.Name]
 	if !ok {
@@ -238,7 +239,7 @@ func (c *Console) writeBack(script command.Script, edited []byte) error {
 		fmt.Fprintf(c.err, "%s differs from the previous deploy and was not updated\n", file)
 		return nil
 	}
-	if err := os.WriteFile(file, edited, 0o644); err != nil { // a new file would have these rights; this one keeps its own
+	if err := os.WriteFile(file, edited, 0o644); err != nil { // an existing file keeps its permissions
 		return &shell.LuaError{Text: err.Error()}
 	}
 	fmt.Fprintln(c.out, "written to "+file)
@@ -265,12 +266,12 @@ func dotDrop(ctx context.Context, c *Console, name string) error {
 	return c.Session.Refresh(ctx)
 }
 
-// fieldsShown bounds the fields that confirmDrop names.
+// fieldsShown is the maximum number of fields that confirmDrop lists.
 const fieldsShown = 8
 
 func (c *Console) confirmDrop(ctx context.Context, name string) bool {
 	state := "its state"
-	if fields, _ := shell.KeysAt(ctx, c.node, []string{name}, ""); len(fields) > 0 { // the warning holds without them
+	if fields, _ := shell.KeysAt(ctx, c.node, []string{name}, ""); len(fields) > 0 { // the field names are optional
 		if slices.Sort(fields); len(fields) > fieldsShown {
 			fields = append(fields[:fieldsShown], "...")
 		}

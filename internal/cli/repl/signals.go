@@ -16,32 +16,31 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// exitSignalled is added to the number of a signal, as shells do for a process
-// that one has ended.
+// exitSignalled plus the signal number is the conventional exit code after a signal.
 const exitSignalled = 128
 
-// endSignals are the signals that ask a process to end. Without a handler they would
-// end it at once: the terminal would stay in raw mode, and the directories of a
-// development cluster would not be deleted.
+// endSignals returns the termination signals to handle. Their default action would leave
+// the terminal in raw mode and a development cluster's directories on disk.
 func endSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, syscall.SIGHUP}
-	// nohup has SIGHUP ignored, so that a command outlives its terminal: that stays.
+	// Keep ignored signals ignored: nohup ignores SIGHUP so a command outlives its
+	// terminal.
 	return slices.DeleteFunc(signals, signal.Ignored)
 }
 
-// forceDelay is how long the process may still end in order after a second signal.
-// Signals often come in pairs: timeout(1) sends two, and so does a closing terminal.
+// forceDelay is the time left for a clean shutdown after a second signal. Signals often
+// come in pairs: timeout(1) sends two, and so does a closing terminal.
 const forceDelay = 300 * time.Millisecond
 
-// toolRuns is set while an editor or pager has the terminal. Ctrl-C is meant for it then.
+// toolRuns is set while an editor or pager owns the terminal, and with it Ctrl-C.
 var toolRuns atomic.Bool
 
 // temporary holds the directories that a forced exit must delete.
 var temporary sync.Map
 
-// Interruptible runs f with a context that Ctrl-C, SIGTERM or SIGHUP cancels. If f ends
-// because of one of the latter, the error carries the signal's exit code. If f does not
-// end, a second signal restores the terminal and exits the process.
+// Interruptible runs f with a context that is cancelled by Ctrl-C, SIGTERM or SIGHUP. If
+// SIGTERM or SIGHUP interrupts f, the error carries the signal's exit code. If f does not
+// return, a second signal restores the terminal and exits the process.
 func Interruptible(ctx context.Context, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -95,7 +94,7 @@ func saveTerminal() (restore func()) {
 	}
 }
 
-// signalExit is the error of what a signal ended.
+// signalExit returns the ExitError for termination by s.
 func signalExit(s os.Signal) *shell.ExitError {
 	return &shell.ExitError{Code: exitSignalled + int(s.(syscall.Signal))}
 }

@@ -11,29 +11,29 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typeahead is a terminal's input. While code runs, the terminal and not readline
-// edits lines. A Ctrl-D that is typed then arrives as a zero byte when readline
-// reads again: it is made Ctrl-D. Other zero bytes come from keys such as Ctrl-Space
-// and are dropped, as readline would take them for the end of the input.
+// typeahead filters terminal input for readline. While code runs, the terminal is in cooked
+// mode, and a Ctrl-D typed then reaches readline as a zero byte; typeahead turns it back
+// into Ctrl-D. It drops other zero bytes, which come from keys such as Ctrl-Space and which
+// readline would treat as EOF.
 //
-// readline draws the whole line again for each character: a pasted line of 10 KB took
-// 12 s. So a text that is pasted, or arrives in one piece, becomes one key.
+// It also turns a paste, or any long text that arrives in one read, into a single
+// placeholder key. readline redraws the whole line per character, which takes 12 s for a 10
+// KB line.
 type typeahead struct {
 	in    io.Reader
 	cells *cells
 	ahead atomic.Bool // the next Read returns what was typed while code ran
-	read  []byte      // what may be the beginning of more
-	keys  []byte      // for readline
+	read  []byte      // unprocessed input, such as an incomplete escape sequence
+	keys  []byte      // processed input, ready for readline
 
 	cooked atomic.Pointer[readline.State] // what exitRaw restores
 }
 
 const (
-	// The terminal is asked to put these around a paste.
+	// Escape sequences that enable bracketed paste mode and delimit a paste.
 	pasteOn, pasteOff     = "\x1b[?2004h", "\x1b[?2004l"
 	pasteBegin, pasteEnds = "\x1b[200~", "\x1b[201~"
-	// pasteMin is from how many characters on a text is a paste without them: nobody
-	// types so fast.
+	// pasteMin is the length at which an unbracketed burst of text counts as a paste.
 	pasteMin = 16
 
 	// readline can't tell the Delete key from Ctrl-D, which exits on an empty line, so
@@ -47,8 +47,8 @@ const (
 	editKey = '\ufffe'
 )
 
-// otherKeys are Home, End and the arrows with Ctrl as tmux, screen, PuTTY and rxvt send
-// them, which readline takes for text: Ctrl-A, Ctrl-E, Alt-B and Alt-F do the same.
+// otherKeys translates Home, End, Ctrl-Left and Ctrl-Right as sent by tmux, screen, PuTTY
+// and rxvt, which readline would insert as text, to Ctrl-A, Ctrl-E, Alt-B and Alt-F.
 var otherKeys = strings.NewReplacer(
 	"\x1b[1~", "\x01", "\x1b[7~", "\x01", "\x1b[4~", "\x05", "\x1b[8~", "\x05",
 	"\x1b[1;5D", "\x1bb", "\x1bOd", "\x1bb", "\x1b[1;5C", "\x1bf", "\x1bOc", "\x1bf",
@@ -102,7 +102,7 @@ func (t *typeahead) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// take makes keys of what was read; over says that nothing more comes.
+// take converts t.read into keys. It holds back incomplete sequences unless over is set.
 func (t *typeahead) take(over bool) {
 	for len(t.read) > 0 {
 		typed, rest, pasted := bytes.Cut(t.read, []byte(pasteBegin))
@@ -125,15 +125,15 @@ func (t *typeahead) take(over bool) {
 	}
 }
 
-// endsWithinKey reports whether what was read ends within the mark of a paste, or
-// within the Delete key.
+// endsWithinKey reports whether read ends in the middle of the escape sequence for the
+// start of a paste or for the Delete key.
 func endsWithinKey(read []byte) bool {
 	at := bytes.LastIndexByte(read, readline.CharEsc)
 	return at >= 0 && (strings.HasPrefix(pasteBegin, string(read[at:])) || string(read[at:]) == strings.TrimSuffix(deleteSequence, "~"))
 }
 
-// pastedText is a paste as text: terminals send line breaks as Enter. What is neither
-// text nor layout is dropped.
+// pastedText normalises a paste. It converts carriage returns, which terminals send for
+// line breaks, to newlines, and drops control characters other than newline and tab.
 func pastedText(text string) string {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.ToValidUTF8(text, "\ufffd"))
 	return strings.Map(func(r rune) rune {
@@ -144,10 +144,10 @@ func pastedText(text string) string {
 	}, text)
 }
 
-// fold replaces each long text between other keys by one key.
+// fold replaces each long run of printable text with a single placeholder key.
 func (t *typeahead) fold(keys []byte) []byte {
 	keys = bytes.ReplaceAll(keys, []byte{ctrlO}, []byte(string(editKey)+"\r"))
-	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // a key of several characters
+	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // an escape sequence
 		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter
 		return []byte(otherKeys.Replace(text))
 	}
@@ -169,7 +169,7 @@ func (t *typeahead) fold(keys []byte) []byte {
 		} else {
 			out = append(out, rest[:end]...)
 		}
-		if rest = rest[end:]; len(rest) > 0 { // what ended the text, up to the next one
+		if rest = rest[end:]; len(rest) > 0 { // copy the control keys up to the next run of text
 			size := max(1, bytes.IndexFunc(rest[1:], unicode.IsPrint)+1)
 			out, rest = append(out, rest[:size]...), rest[size:]
 		}

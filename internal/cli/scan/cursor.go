@@ -1,11 +1,11 @@
-// Package scan reads tables of any size from a cluster, page by page and from one
-// version of the state.
+// Package scan reads tables of any size from a cluster, page by page, from a single version
+// of the state.
 //
-// The node keeps that version for the connection. It is gone when the client moves
-// to another node, so Read starts over and an Iterator resumes if the entries it has
+// The node retains that version for the connection, so it is lost when the client moves to
+// another node. Read then starts over, and an Iterator resumes if the entries it has
 // returned are unchanged. Neither ever mixes two versions.
 //
-// Nodes that predate Page queries are read with one Get, which a message limits.
+// Nodes that predate Page queries are read with one Get, up to the message size limit.
 package scan
 
 import (
@@ -32,10 +32,10 @@ var (
 	ErrLost = errors.New("the version being read is no longer available: the connection to its node was lost, or the read was idle for 10 minutes")
 )
 
-// Source is where pages come from.
+// A Source sends page queries to a cluster.
 type Source struct {
-	// Query executes a query. One that continues a read needs no leader and should be
-	// sent as a stale read.
+	// Query executes a query. If continues is set, the query continues an earlier read; it
+	// needs no leader and should be sent as a stale read.
 	Query func(query []byte, continues bool) (command.Result, error)
 	// Post sends a query as a stale read without waiting. Any goroutine may call it.
 	Post func(query []byte)
@@ -44,7 +44,7 @@ type Source struct {
 // lastCursor numbers the cursors of this process.
 var lastCursor atomic.Uint64
 
-// Cursor reads from the version of an object's state that its first page finds. It
+// A Cursor reads one version of an object's state, which is fixed by the first page. It
 // must be closed, and is not safe for concurrent use.
 type Cursor struct {
 	Source Source
@@ -52,10 +52,10 @@ type Cursor struct {
 	object string
 	id     uint64
 	index  uint64 // 0 before the first page
-	open   bool   // the node keeps the version
+	open   bool   // the node is retaining the version
 
 	usedAt    time.Time
-	usedAfter uint64 // lastCursor at the time
+	usedAfter uint64 // the value of lastCursor at usedAt
 }
 
 // Open returns a cursor on an object.
@@ -63,18 +63,18 @@ func (s Source) Open(object string) *Cursor {
 	return &Cursor{Source: s, object: object, id: lastCursor.Add(1)}
 }
 
-// Index is the log index of the version being read.
+// Index returns the log index of the version being read.
 func (c *Cursor) Index() uint64 { return c.index }
 
-// Close releases the version; a later page comes from a new one.
+// Close releases the version. A later call to Page reads from a new version.
 func (c *Cursor) Close() {
 	if c.open {
 		c.Source.Post(command.AppendCloseCursor(nil, c.id))
 	}
-	c.id, c.index, c.open = lastCursor.Add(1), 0, false // the node may see the next page first
+	c.id, c.index, c.open = lastCursor.Add(1), 0, false // a new id, as the next page query may overtake the close
 }
 
-// All is the query for all entries at a path, in the order of pairs.
+// All returns the query for all entries at path, in the iteration order of pairs.
 func All(path command.Path) command.PageQuery {
 	return command.PageQuery{Path: path, Entries: command.AllEntries, Bytes: PageBytes}
 }
@@ -98,7 +98,7 @@ func (c *Cursor) Page(q command.PageQuery) (command.TablePage, error) {
 	return page, nil
 }
 
-// explain adds ErrUnsupported or ErrLost to the errors that can mean them.
+// explain maps the node's errors to ErrUnsupported or ErrLost where they apply.
 func (c *Cursor) explain(err error) error {
 	var failed *command.Error
 	switch unsupported := command.Unsupported(err); {
@@ -110,8 +110,8 @@ func (c *Cursor) explain(err error) error {
 	return err
 }
 
-// Each calls yield for the entries of the table whose first page the query All(path)
-// has returned. The value of an entry is nil if it is a table larger than a page.
+// Each calls yield for each entry of the table at path. page must be the first page
+// returned for All(path). An entry's value is nil if it is a table larger than a page.
 func (c *Cursor) Each(path command.Path, page command.TablePage, yield func(command.Entry) error) (err error) {
 	for q := All(path); ; {
 		for _, e := range page.Entries {
@@ -138,7 +138,7 @@ func (c *Cursor) Append(b []byte, path command.Path) ([]byte, error) {
 	return c.AppendFrom(b, path, page)
 }
 
-// AppendFrom is Append for a caller that has the first page.
+// AppendFrom is like Append, for a caller that already has the first page.
 func (c *Cursor) AppendFrom(b []byte, path command.Path, page command.TablePage) ([]byte, error) {
 	switch {
 	case page.Scalar != nil:
@@ -172,7 +172,7 @@ func (s Source) Read(object string, path command.Path) (value []byte, err error)
 	return value, err
 }
 
-// Get is Read with a single Get query, for nodes that don't support pages.
+// Get is like Read, but uses a single Get query, for nodes that do not support pages.
 func (s Source) Get(object string, path command.Path) (value []byte, index uint64, err error) {
 	r, err := s.Query(command.AppendGet(nil, object, path.Append(nil)), false)
 	if err != nil {

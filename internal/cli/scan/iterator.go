@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A node closes the cursors that are idle longest. An iterator marks its own as used
-// after so much time, or after so many others were opened, as by an inner loop.
+// A node closes its least recently used cursors. An iterator refreshes its cursor after
+// keepAliveAfter, or once keepAliveCursors others have been opened, as by an inner loop.
 const (
 	keepAliveAfter   = time.Minute
 	keepAliveCursors = 32
@@ -21,15 +21,15 @@ const (
 type Iterator struct {
 	cursor *Cursor
 	first  command.PageQuery
-	query  command.PageQuery // of the next page
-	page   command.TablePage // Entries are those not returned yet
+	query  command.PageQuery // the query for the next page
+	page   command.TablePage // Entries holds those not yet returned
 
-	index uint64       // of the version that it has resumed on; 0: the first
-	count int          // of the entries returned
-	sum   maphash.Hash // of their bytes
+	index uint64       // log index of the version it resumed on; 0 if it never resumed
+	count int          // number of entries returned
+	sum   maphash.Hash // hash of the entries returned
 }
 
-// Iterate continues from page, which c has returned for q.
+// Iterate returns an Iterator that starts with page, which c returned for q.
 func (c *Cursor) Iterate(q command.PageQuery, page command.TablePage) *Iterator {
 	return &Iterator{cursor: c, first: q, query: q, page: page}
 }
@@ -70,13 +70,13 @@ func (it *Iterator) step() (e command.Entry, err error) {
 	it.page.Entries = it.page.Entries[1:]
 	it.query.Key, it.query.After = e.Key, true
 	it.count++
-	it.sum.Write(e.Key)   //nolint:errcheck // never fails
-	it.sum.Write(e.Value) //nolint:errcheck // never fails
+	it.sum.Write(e.Key)
+	it.sum.Write(e.Value)
 	return e, nil
 }
 
-// resume moves to the current version, provided that the table there starts with the
-// entries returned so far: then all of them are of that version.
+// resume switches to the current version if the table there starts with the entries
+// returned so far, so that the whole iteration is consistent with that version.
 func (it *Iterator) resume() error {
 	it.cursor.Close()
 	page, err := it.cursor.Page(it.first)

@@ -2,12 +2,12 @@ package shell
 
 import "regexp"
 
-// Errors at run time that come of habits from other languages, and what Lua has.
+// habits maps run-time errors caused by habits from other languages to the Lua idiom.
 var habits = []struct {
 	message *regexp.Regexp
 	advice  string
 }{
-	// A + before the other sign is what failed: "total: " + price * 2.
+	// If a + precedes the % or *, as in "total: " + price * 2, the + is what failed.
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*%\s`), `("%d"):format(n) formats values into a string`},
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*\*`), `("a"):rep(3) repeats a string; tonumber(s) converts a string to a number`},
 	{regexp.MustCompile(`arithmetic on a string value`), `strings are concatenated with .., not +: "a" .. "b"; tonumber(s) converts a string to a number`},
@@ -26,8 +26,8 @@ var habits = []struct {
 	{regexp.MustCompile(`call a table value`), "to loop over a table, write for k, v in pairs(t) do ... end; for a list, write for i, v in ipairs(t) do ... end"},
 }
 
-// Advice is what may help with the message of an error in code, as far as that is there;
-// empty if nothing is known.
+// Advice returns a hint for an error message, or "" if there is none. code is the source
+// that failed, if available.
 func Advice(message, code string) string {
 	for _, h := range habits {
 		if h.message.MatchString(message + "\n" + code) {

@@ -9,14 +9,14 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// Where a function is there.
+// Where a built-in function is available, as shown in its help.
 const (
 	everywhere = ""
 	inMethods  = "in methods"
 	inClient   = "in the REPL, syncsh run and local methods"
 )
 
-// builtin is a function that nobody has to define, or one way of calling it.
+// builtin documents one form of a built-in function.
 type builtin struct{ where, call, doc string }
 
 func (b builtin) name() string {
@@ -24,8 +24,8 @@ func (b builtin) name() string {
 	return name
 }
 
-// builtinHelp is the documentation of a built-in function, or of all of a library such as
-// string; empty if there is none of that name.
+// builtinHelp returns the documentation of a built-in function or of a whole library such
+// as string. For other names it returns the result of primerFor.
 func builtinHelp(there []builtin, name string, width int) string {
 	var rows [][]string
 	for _, b := range there {
@@ -44,7 +44,7 @@ func builtinHelp(there []builtin, name string, width int) string {
 	return strings.TrimRight(tty.Columns(rows, "", width), "\n")
 }
 
-// Builtins are the names of the functions that nobody has to define.
+// Builtins returns the sorted names of the built-in functions.
 func Builtins() []string { return namesOf(builtins) }
 
 func namesOf(there []builtin) []string {
@@ -56,12 +56,13 @@ func namesOf(there []builtin) []string {
 	return slices.Compact(names)
 }
 
-// hasBuiltins are those in methods and what the session has: a page has no os.
+// hasBuiltins returns the built-ins that are available in methods or in this session. In a
+// browser, for example, the session has no os library.
 func (s *Session) hasBuiltins() []builtin {
 	return slices.DeleteFunc(slices.Clone(builtins), func(b builtin) bool { return b.where != inMethods && s.builtin(b.name()) == lua.LNil })
 }
 
-// builtin is what the session has under a name such as string.rep.
+// builtin returns the session's global with a dotted name such as string.rep.
 func (s *Session) builtin(name string) lua.LValue {
 	v := lua.LValue(s.lua.G.Global)
 	for _, part := range strings.Split(name, ".") {
@@ -72,7 +73,7 @@ func (s *Session) builtin(name string) lua.LValue {
 	return v
 }
 
-// builtinName is the name under which the session has a function.
+// builtinName returns the name of the built-in function f, or "" if f is not one.
 func (s *Session) builtinName(f *lua.LFunction) string {
 	for _, b := range s.builtins {
 		if s.builtin(b.name()) == f {
@@ -82,7 +83,7 @@ func (s *Session) builtinName(f *lua.LFunction) string {
 	return ""
 }
 
-// builtins is the one list of these functions; docs/LUA.md has examples of those in methods.
+// builtins lists all built-in functions. docs/LUA.md has examples for those in methods.
 var builtins = []builtin{
 	{inMethods, "after(seconds, method, ...)", `Schedules a call to a replicated method of the same object, by the log clock: after(60, "expire", id). Returns the timer's id. The timer survives restarts.`},
 	{inClient, "after(seconds, f)", "Calls f once after a delay. Returns a handle; h:stop() cancels the timer."},

@@ -9,21 +9,20 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Cluster is what a session asks of: a client.Client, or a fake in tests.
+// Cluster executes a session's requests. It is a client.Client, or a fake in tests.
 type Cluster interface {
-	// Do sends one request and returns at once; done is called once, on any
-	// goroutine. timeout 0 is the client's own. The error of an answer that is
-	// not OK, or that never came, is a *command.Error.
+	// Do sends a request without waiting, and calls done exactly once, on any goroutine. A
+	// timeout of 0 means the client's default. A failed or missing response is reported as
+	// a *command.Error.
 	Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error))
-	// Exec sends a request and waits, and tries again what certainly did not
-	// happen.
+	// Exec sends a request and waits for the response. It retries failures that are known
+	// to have had no effect.
 	Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (command.Result, error)
 }
 
-// send is Do with further tries of what certainly did not happen, as during an
-// election; the cluster of a World does that itself. The first try is sent
-// before send returns, so requests that are sent one after the other arrive in
-// that order while there is a leader.
+// send is like c.Do, but retries failures that are known to have had no effect, as during
+// an election. A World's cluster retries by itself. The first attempt is sent before send
+// returns, so consecutive requests arrive in order while there is a leader.
 func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if s.conf.World != nil {
 		c.Do(op, mode, timeout, payload, done)

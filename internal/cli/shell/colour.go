@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// Colours of Lua on a terminal: parameters of the escape sequence that selects one.
+// Syntax highlighting colours, as ANSI SGR parameters.
 const (
 	colourKeyword = "35"
 	colourObject  = "34"
@@ -17,8 +17,8 @@ const (
 	ColourComment = tty.Grey
 )
 
-// Highlight colours Lua, complete or not; objects are the names that
-// the cluster's objects have. Without the colours the text is as it was.
+// Highlight adds terminal colours to Lua source, which may be incomplete, and changes
+// nothing else. objects, if not nil, reports whether a name is a cluster object.
 func Highlight(text string, objects func(name string) bool) string {
 	var b strings.Builder
 	for text != "" {
@@ -29,7 +29,7 @@ func Highlight(text string, objects func(name string) bool) string {
 	return b.String()
 }
 
-// Token is the length and the colour of what a text in Lua begins with.
+// Token returns the length and colour of the first Lua token in s, which must not be empty.
 func Token(s string, objects func(string) bool) (n int, colour string) {
 	switch c := s[0]; {
 	case strings.HasPrefix(s, "--"):
@@ -59,7 +59,7 @@ func Token(s string, objects func(string) bool) (n int, colour string) {
 		}
 		return n, ""
 	}
-	for n = 1; n < len(s) && s[n] >= 0x80; n++ { // the rest of a character
+	for n = 1; n < len(s) && s[n] >= 0x80; n++ { // the rest of a multi-byte character
 	}
 	return n, ""
 }
@@ -68,8 +68,8 @@ func isWord(c byte) bool {
 	return c == '_' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
 }
 
-// quoted is the length of the string literal that s begins with, to the end if
-// it is not closed.
+// quoted returns the length of the string literal that starts s, or len(s) if it is
+// unterminated.
 func quoted(s string) int {
 	for i := 1; i < len(s); i++ {
 		switch s[i] {
@@ -82,7 +82,7 @@ func quoted(s string) int {
 	return len(s)
 }
 
-// colourOf is the colour of a value that is not a table.
+// colourOf returns the colour of a scalar value.
 func colourOf(v lua.LValue) string {
 	switch v.Type() {
 	case lua.LTString:

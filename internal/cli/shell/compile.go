@@ -17,24 +17,23 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// ErrIncomplete is returned when input ends where more has to follow.
+// ErrIncomplete is returned when the input ends in the middle of a statement.
 var ErrIncomplete = errors.New("incomplete")
 
-// UnfinishedHint says why an input may have ended too early; empty if it is not known.
+// UnfinishedHint returns a likely reason why source is incomplete, or "".
 func UnfinishedHint(source string) string {
 	return luacode.UnfinishedHint(source, luacode.Tokens(source))
 }
 
-// BlockHint says how Lua writes the block that a line begins as Python does; empty if there
-// is none.
+// BlockHint returns the Lua syntax for a line that opens a Python-style block, or "".
 func BlockHint(line string) string { return luacode.BlockHint(line, 1) }
 
-// compileInput compiles an input of the REPL: an expression, whose values it
-// returns, or statements. line is that of its first line within the whole input.
+// compileInput compiles a REPL input, either as an expression whose values the chunk
+// returns or as statements. line is the number of its first line within the whole input.
 func (s *Session) compileInput(src, name string, line int) (*lua.FunctionProto, error) {
 	lead := strings.Repeat("\n", max(line-1, 0))
 	const ret = "return "
-	tokens := luacode.Tokens(lead + src) // without what is not typed: columns are those of the input
+	tokens := luacode.Tokens(lead + src) // without ret, so that columns match the input
 	proto, asExpr := s.compileTyped(lead+ret+src, name, tokens, true)
 	if asExpr == nil {
 		return proto, nil
@@ -48,9 +47,9 @@ func (s *Session) compileInput(src, name string, line int) (*lua.FunctionProto, 
 	case errors.Is(asStmt, ErrIncomplete):
 		return nil, asStmt
 	}
-	// Of the two readings the one that got further is what was meant.
+	// Report the error from whichever parse got further.
 	var e, st *syntaxError
-	if !errors.As(asExpr, &e) { // it is an expression, with an error of another kind
+	if !errors.As(asExpr, &e) { // it parsed as an expression but failed to compile
 		return nil, asExpr
 	}
 	if errors.As(asStmt, &st) {
@@ -86,7 +85,7 @@ func CompileScript(name, source string) (*lua.FunctionProto, error) {
 
 func parseChunk(src, name string) ([]ast.Stmt, error) {
 	src = deploy.PlainSource(src)
-	// The newline makes an unfinished string end at its line, not at the end.
+	// The newline makes an unterminated string fail on its own line instead of at EOF.
 	stmts, err := parse.Parse(strings.NewReader(src+"\n"), name)
 	if err != nil {
 		return nil, parseFailure(err, name, src)
@@ -102,7 +101,7 @@ func compile(stmts []ast.Stmt, tokens []ast.Token, name string) (*lua.FunctionPr
 	return proto, err
 }
 
-// syntaxError is an error of the parser in the form of Lua's own messages.
+// syntaxError is a parse error, formatted like those of standard Lua.
 type syntaxError struct {
 	name, message, token, hint string
 	line, column               int
@@ -129,18 +128,18 @@ func parseFailure(err error, name, src string) error {
 		return fmt.Errorf("%s: syntax error at the end of the input: %w", name, ErrIncomplete)
 	}
 	token, column := strings.TrimSpace(p.Token), p.Pos.Column
-	// The parser is behind the token that it can't go on with.
+	// The parser reports the end of the offending token; point at its start instead.
 	if begin := column - len(token) + 1; len(token) > 1 && begin > 0 && strings.HasPrefix(textAt(src, p.Pos.Line, begin), token) {
 		column = begin
 	}
-	if text := textAt(src, p.Pos.Line, p.Pos.Column); token == "" && text != "" { // it names no token that is a single character
+	if text := textAt(src, p.Pos.Line, p.Pos.Column); token == "" && text != "" { // the parser omits single-character tokens
 		r, _ := utf8.DecodeRuneInString(text)
 		token = string(r)
 	}
 	return &syntaxError{name, p.Message, token, luacode.SignHint(src, p.Pos.Line, p.Pos.Column), p.Pos.Line, column}
 }
 
-// textAt is the text from a line and a column in bytes on, both from 1.
+// textAt returns src from the given line and byte column onwards. Both are 1-based.
 func textAt(src string, line, column int) string {
 	for ; line > 1; line-- {
 		_, src, _ = strings.Cut(src, "\n")
@@ -157,7 +156,7 @@ var (
 	continuation = regexp.MustCompile(`^(?:[-+*/%^<>=~.,;\[{("']|:[^:]|and\b|or\b)`)
 )
 
-// skipComments returns text from its first token on.
+// skipComments returns text without its leading whitespace and comments.
 func skipComments(text string) string {
 	for {
 		text = strings.TrimLeft(text, " \t\r\n")
@@ -172,7 +171,7 @@ func skipComments(text string) string {
 	}
 }
 
-// HasCode reports whether text has anything but spaces and comments.
+// HasCode reports whether text contains anything other than whitespace and comments.
 func HasCode(text string) bool { return skipComments(text) != "" }
 
 // IsExpression reports whether text is a complete list of expressions.
@@ -181,10 +180,10 @@ func IsExpression(text string) bool {
 	return err == nil
 }
 
-// Continues reports whether next, which begins with a line break, continues the last
-// statement of input as it would in a file. One case is read otherwise, for programs that
-// send an expression per line: an unindented expression after an expression, such as "a"
-// after f(), stands alone.
+// Continues reports whether next, which starts with a line break, continues the last
+// statement of input as it would in a file. As an exception for programs that send one
+// expression per line, an unindented expression after an expression, such as "a" after f(),
+// stands alone.
 func Continues(input, next string) bool {
 	code := skipComments(next)
 	if code == "" || !continuation.MatchString(code) && !strings.HasSuffix(strings.TrimSpace(input), "return") {
@@ -198,7 +197,7 @@ func Continues(input, next string) bool {
 	return indented || !IsExpression(input) || !IsExpression(code) && (err == nil || code[0] != '.')
 }
 
-// Jumps reports whether input has a top-level label or a goto to a label that it lacks.
+// Jumps reports whether input has a top-level label, or a goto to an undefined label.
 func Jumps(input string) bool {
 	if !strings.Contains(input, "::") && !strings.Contains(input, "goto") {
 		return false

@@ -12,23 +12,23 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// CompleteTimeout bounds how long a Tab waits for a cluster: names are a help, a line that
-// hangs is none. Tests give it more.
+// CompleteTimeout bounds how long Tab completion waits for the cluster, so that the prompt
+// stays responsive. Tests raise it.
 var CompleteTimeout = 500 * time.Millisecond
 
-// keyTablesMax bounds the tables of an object whose keys a Tab asks for.
+// keyTablesMax bounds how many of an object's tables are queried for keys to complete.
 const keyTablesMax = 8
 
-// lastName is the dotted name that the text before the cursor ends with.
+// lastName matches the dotted name at the end of the text before the cursor.
 var lastName = regexp.MustCompile(`(?:[A-Za-z_][A-Za-z0-9_]*[.:])*[A-Za-z0-9_]*$`)
 
-// Completer knows what may follow an unfinished input.
+// A Completer suggests completions for an unfinished input.
 type Completer struct {
 	Session *Session
 	Cluster Cluster
 }
 
-// Candidates returns the word at the end of a text and what it may become.
+// Candidates returns the last word of before and its possible completions.
 func (c Completer) Candidates(before string) (word string, out []string) {
 	if word, ok := openString(before); ok {
 		return word, c.keys(before[:len(before)-len(word)-1], word, before[len(before)-len(word)-1:][:1])
@@ -47,7 +47,7 @@ func (c Completer) Candidates(before string) (word string, out []string) {
 	name := lastName.FindString(before)
 	at := strings.LastIndexAny(name, ".:")
 	if at < 0 {
-		if _, _, ok := OpenCall(c.Session.Description(), before); ok && name == "" { // not all that there is
+		if _, _, ok := OpenCall(c.Session.Description(), before); ok && name == "" { // offer keys rather than every global
 			for _, key := range c.keys(before, "", `"`) {
 				out = append(out, `"`+key)
 			}
@@ -79,11 +79,11 @@ func (c Completer) Candidates(before string) (word string, out []string) {
 	return word, out
 }
 
-// openString is what a text has behind the quote of a string that it does not close.
+// openString returns the contents of an unterminated string literal at the end of before.
 func openString(before string) (word string, ok bool) {
 	for rest := before; rest != ""; {
 		n, colour := Token(rest, nil)
-		// One character more would belong to it.
+		// The string is unterminated if one more character would extend the token.
 		if more, _ := Token(rest+" ", nil); n == len(rest) && more > n && colour == ColourString && rest[0] != '[' {
 			return rest[1:], true
 		}
@@ -92,8 +92,9 @@ func openString(before string) (word string, ok bool) {
 	return "", false
 }
 
-// keys are the keys of the state that a string behind a text may name, in its quotes: those
-// at the path that it indexes, or those in the tables of the object whose method is called.
+// keys returns state keys, with their closing quote, that can complete a string literal
+// after before. They come from the table being indexed, or from the tables of the object
+// whose method is being called.
 func (c Completer) keys(before, word, quote string) (out []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
@@ -101,7 +102,7 @@ func (c Completer) keys(before, word, quote string) (out []string) {
 	if table, indexed := strings.CutSuffix(strings.TrimRight(before, " "), "["); indexed {
 		paths = [][]string{strings.Split(lastName.FindString(table), ".")}
 	} else if object, _, ok := OpenCall(c.Session.Description(), before); ok {
-		fields, _ := KeysAt(ctx, c.Cluster, []string{object}, "") // nothing is offered after an error
+		fields, _ := KeysAt(ctx, c.Cluster, []string{object}, "") // on error, offer nothing
 		for _, field := range fields[:min(len(fields), keyTablesMax)] {
 			paths = append(paths, []string{object, field})
 		}
@@ -110,7 +111,7 @@ func (c Completer) keys(before, word, quote string) (out []string) {
 		if _, ok := c.Session.Object(path[0]); !ok {
 			continue
 		}
-		keys, _ := KeysAt(ctx, c.Cluster, path, word) // as above
+		keys, _ := KeysAt(ctx, c.Cluster, path, word) // on error, offer nothing
 		for _, key := range keys {
 			if !strings.ContainsAny(key, "\\\"'") && key == harmless(key) {
 				out = append(out, key+quote)
@@ -120,23 +121,23 @@ func (c Completer) keys(before, word, quote string) (out []string) {
 	return out
 }
 
-// names are those that client code knows, or in a global table such as string.
+// names returns the globals of client code or, given a path, the fields of a global table.
 func (c Completer) names(path ...string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
 	return c.Session.Names(ctx, path...)
 }
 
-// fields are the names at a path of an object's state that begin with a word.
+// fields returns the field names that start with word at a path in an object's state.
 func (c Completer) fields(path []string, word string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
-	names, _ := KeysAt(ctx, c.Cluster, path, word) // nothing is offered after an error
+	names, _ := KeysAt(ctx, c.Cluster, path, word) // on error, offer nothing
 	return slices.DeleteFunc(names, func(name string) bool { return !IsName(name) })
 }
 
-// Hint says what fits at the end of an unfinished input: the signature of the innermost
-// open call and what it does.
+// Hint returns the signature and summary of the innermost open call in an unfinished input,
+// or "" if it is not a method call.
 func Hint(d *command.Description, before string) string {
 	object, m, ok := OpenCall(d, before)
 	if !ok {
@@ -146,13 +147,13 @@ func Hint(d *command.Description, before string) string {
 	return strings.TrimSpace(Signature(object, m) + "  " + first)
 }
 
-// nameBytesMax bounds the name of a method with that of its object that is looked for.
+// nameBytesMax bounds how far OpenCall looks back for an object:method name.
 const nameBytesMax = 200
 
-// OpenCall finds the innermost call whose parenthesis is still open at the end of a
-// text, if it is one of an object's method.
+// OpenCall finds the innermost call whose parenthesis is still open at the end of before.
+// ok is false unless it calls a method of a cluster object.
 func OpenCall(d *command.Description, before string) (object string, m command.Method, ok bool) {
-	var stack []string // what stands before the brackets that are open
+	var stack []string // the name before each open bracket, if any
 	for rest := before; rest != ""; {
 		n, colour := Token(rest, nil)
 		at := len(before) - len(rest)

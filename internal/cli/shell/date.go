@@ -8,8 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// luaDate is os.date, in the C locale. gopher-lua's returns "mon" for every %a, the time
-// of day for %x and 0 for yday, and lacks %T, %j and others.
+// luaDate implements os.date in the C locale. gopher-lua's version returns "mon" for every
+// %a, the time of day for %x and 0 for yday, and lacks %T, %j and others.
 func luaDate(l *lua.LState) int {
 	format, utc := strings.CutPrefix(l.OptString(1, "%c"), "!")
 	t := time.Now()

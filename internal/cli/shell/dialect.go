@@ -15,10 +15,10 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// dialect is the Lua of client code: gopher-lua's tables, the numbers and texts of
-// replicated code, and checks where a method of an object is called that may not
-// exist, and where a copy of an object's state is assigned to: both would go wrong
-// silently or with a message about a nil value.
+// dialect is the Lua dialect of client code: gopher-lua's tables, with the number and
+// string semantics of replicated code. It also checks calls to missing methods and
+// assignments to a copy of an object's state, which would otherwise fail silently or with a
+// confusing error about a nil value.
 var dialect = luacode.Dialect{
 	Table: goFunction(makeTable), More: goFunction(growTable),
 	Concat: goFunction(basics[".."]), Bound: goFunction(basics["for"]),
@@ -29,8 +29,8 @@ var dialect = luacode.Dialect{
 
 func goFunction(f lua.LGFunction) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: f} }
 
-// host is a Lua state of client code as the functions for numbers and text see it.
-// Work costs nothing there, unless the session's instructions are counted.
+// host adapts a client Lua state to luastd.Host. It charges for work only if the session
+// has an instruction budget.
 type host struct{ *lua.LState }
 
 func hostOf(l *lua.LState) luastd.Host { return host{l} }
@@ -81,7 +81,7 @@ func (h host) Show(v lua.LValue) string         { return v.String() }
 func (h host) Index(t, k lua.LValue) lua.LValue { return h.GetTable(t, k) }
 
 func (h host) Metamethod(v lua.LValue, event string) lua.LValue {
-	if v.Type() == lua.LTString { // whose operators are those that ask
+	if v.Type() == lua.LTString { // string metamethods call the operators, so this would recurse
 		return lua.LNil
 	}
 	return h.GetMetaField(v, event)
@@ -91,7 +91,7 @@ func (h host) Iterator(f luastd.Function) lua.LValue {
 	return h.NewFunction(func(l *lua.LState) int { return f(hostOf(l), l) })
 }
 
-// openBasics replaces what gopher-lua's libraries do with numbers, text and errors.
+// openBasics replaces gopher-lua's functions for numbers, strings and errors.
 func openBasics(l *lua.LState) {
 	set := func(table string, functions luastd.Library) *lua.LTable {
 		return setFunctions(l, l.GetGlobal(table).(*lua.LTable), functions)
@@ -106,14 +106,14 @@ func openBasics(l *lua.LState) {
 	set("package", nil).RawGetString("loaders").(*lua.LTable).RawSetInt(2, l.NewFunction(loadPackage))
 	text := l.GetMetatable(lua.LString("")).(*lua.LTable)
 	text.RawSetString("__index", set("string", luastd.Strings(hostOf)))
-	for _, op := range []string{"add", "sub", "mul", "div", "unm"} { // with a text that is a number
+	for _, op := range []string{"add", "sub", "mul", "div", "unm"} { // arithmetic on numeric strings
 		text.RawSetString("__"+op, l.NewFunction(basics[op]))
 	}
 	openYield(l)
 }
 
-// openYield makes coroutine.yield a Lua function that calls gopher-lua's, which can't
-// go on when the function of a coroutine ends with return coroutine.yield().
+// openYield wraps coroutine.yield in a Lua function, because gopher-lua cannot resume a
+// coroutine whose function ends with the tail call return coroutine.yield().
 func openYield(l *lua.LState) {
 	library := l.GetGlobal("coroutine").(*lua.LTable)
 	load(l, "local yield, select, check = ... return function(...) check() return select(1, yield(...)) end", "coroutine")
@@ -125,10 +125,10 @@ func openYield(l *lua.LState) {
 	l.Pop(1)
 }
 
-// checkYield refuses to leave functions of Go, such as pcall and those that call
-// iterators and metamethods: a coroutine can't come back into them.
+// checkYield rejects a yield across a Go function, such as pcall or one that calls an
+// iterator or metamethod, because the coroutine could not be resumed there.
 func checkYield(l *lua.LState) int {
-	const levelsMax = 1000 // each takes as long as it is deep
+	const levelsMax = 1000 // GetStack takes time proportional to the level
 	for level := 1; level < levelsMax; level++ {
 		dbg, ok := l.GetStack(level)
 		if !ok {
@@ -141,15 +141,15 @@ func checkYield(l *lua.LState) int {
 	return 0
 }
 
-// makeTable is a table constructor: the layout of its fields, then their values.
+// makeTable implements a table constructor. Its arguments are the field layout and values.
 func makeTable(l *lua.LState) int {
 	t := &lua.LTable{Metatable: lua.LNil}
 	fillTable(l, t, 0, 1)
 	return Return(l, t)
 }
 
-// growTable adds the next fields of a long constructor: the table, how many items
-// it has, the layout, the values.
+// growTable adds the next fields of a long constructor. Its arguments are the table, the
+// number of list items so far, the layout and the values.
 func growTable(l *lua.LState) int {
 	fillTable(l, l.Get(1).(*lua.LTable), int(l.Get(2).(lua.LNumber)), 3)
 	return 0
@@ -175,8 +175,8 @@ func fillTable(l *lua.LState, t *lua.LTable, items, layout int) {
 	}
 }
 
-// items is the length of a table. One with gaps has several by Lua's manual; methods
-// have the first, and so has client code unless the first gap is behind exact.
+// items returns the length of t. For a table with holes, Lua allows any border. Replicated
+// code uses the first, and so does items if that hole is within the first 64 elements.
 func items(t *lua.LTable) int {
 	const exact = 64
 	n := t.Len()
@@ -186,10 +186,10 @@ func items(t *lua.LTable) int {
 		}
 	}
 	first, gap := min(n, exact), n+1
-	for item(t, gap) != lua.LNil { // it goes on in the hash part
+	for item(t, gap) != lua.LNil { // the sequence continues in the hash part
 		first, gap = gap, 2*gap
 	}
-	for gap-first > 1 { // first is there, gap isn't
+	for gap-first > 1 { // invariant: t[first] is set and t[gap] is nil
 		if i := (first + gap) / 2; item(t, i) == lua.LNil {
 			gap = i
 		} else {
@@ -199,7 +199,7 @@ func items(t *lua.LTable) int {
 	return first
 }
 
-// length is #v.
+// length implements #v.
 func length(l *lua.LState) int {
 	switch v := l.Get(1).(type) {
 	case lua.LString:
@@ -215,7 +215,7 @@ func length(l *lua.LState) int {
 	}
 }
 
-// tableInsert is table.insert(t, [position,] v).
+// tableInsert implements table.insert(t, [position,] v).
 func tableInsert(l *lua.LState) int {
 	t := l.CheckTable(1)
 	at := items(t) + 1
@@ -237,7 +237,7 @@ func tableInsert(l *lua.LState) int {
 	return 0
 }
 
-// tableRemove is table.remove(t [, position]).
+// tableRemove implements table.remove(t [, position]).
 func tableRemove(l *lua.LState) int {
 	t := l.CheckTable(1)
 	n := items(t)
@@ -246,7 +246,7 @@ func tableRemove(l *lua.LState) int {
 		return Return(l, lua.LNil)
 	}
 	if n == t.Len() {
-		return Return(l, t.Remove(at)) // cuts the array, which t.Len goes through from its end
+		return Return(l, t.Remove(at)) // shrinks the array, which t.Len scans from the end
 	}
 	v := item(t, at)
 	for ; at < n; at++ {
@@ -256,7 +256,7 @@ func tableRemove(l *lua.LState) int {
 	return Return(l, v)
 }
 
-// luaIpairs is ipairs(t).
+// luaIpairs implements ipairs(t).
 func luaIpairs(l *lua.LState) int {
 	return Return(l, nextItem, l.CheckTable(1), lua.LNumber(0))
 }
@@ -280,7 +280,7 @@ func tableMaxn(l *lua.LState) int {
 	return Return(l, most)
 }
 
-// luaUnpack is unpack(t [, i [, j]]).
+// luaUnpack implements unpack(t [, i [, j]]).
 func luaUnpack(l *lua.LState) int {
 	h, t := hostOf(l), l.CheckTable(1)
 	i, j := luastd.OptInt(h, l, 2, 1), luastd.OptInt(h, l, 3, int64(items(t)))
@@ -297,7 +297,7 @@ func luaUnpack(l *lua.LState) int {
 	return int(j - i + 1)
 }
 
-// tableConcat is table.concat(t [, separator [, i [, j]]]).
+// tableConcat implements table.concat(t [, separator [, i [, j]]]).
 func tableConcat(l *lua.LState) int {
 	h, t := hostOf(l), l.CheckTable(1)
 	separator := ""
@@ -320,21 +320,22 @@ func tableConcat(l *lua.LState) int {
 	return Return(l, lua.LString(b.String()))
 }
 
-// luaPCall is pcall(f, ...).
+// luaPCall implements pcall(f, ...).
 func luaPCall(l *lua.LState) int {
 	l.CheckAny(1)
 	return protected(l, l.GetTop()-1, nil)
 }
 
-// luaXPCall is xpcall(f, handler).
+// luaXPCall implements xpcall(f, handler).
 func luaXPCall(l *lua.LState) int {
 	handler := lua.LValue(l.CheckFunction(2))
 	l.SetTop(1)
 	return protected(l, 0, handler)
 }
 
-// guard calls its first argument, whose errors say what was nil. PCall writes a
-// traceback for each that has none; protected needs none.
+// guard returns a function that calls its first argument and rewrites its errors with
+// named. PCall builds a traceback for any error without one; a non-empty traceback avoids
+// that cost.
 func guard(traceback string) *lua.LFunction {
 	return goFunction(func(l *lua.LState) int {
 		l.Panic = func(l *lua.LState) {
@@ -347,12 +348,12 @@ func guard(traceback string) *lua.LFunction {
 
 var traced, untraced = guard(""), guard("none")
 
-// machineError finds gopher-lua's errors of operators, behind their places.
+// machineError matches gopher-lua's operator errors, including their source position.
 var machineError = regexp.MustCompile(`(?s)^(\S+:\d+:) (?:attempt to index a non-table object\((\w+)\) with key .*|cannot perform \w+ operation between (\w+) and (\w+)|` +
 	`attempt to (call) a non-function object|__unm (undefined)|(attempt to compare \w+ with \w+))$`)
 
-// named is an error of gopher-lua's in the words that methods have, with what was
-// nil and its place.
+// named rewrites a gopher-lua operator error in the wording of replicated code, which names
+// the offending operand and its position.
 func named(l *lua.LState, v lua.LValue) lua.LValue {
 	text, _ := v.(lua.LString)
 	m := machineError.FindStringSubmatch(string(text))
@@ -377,7 +378,7 @@ func named(l *lua.LState, v lua.LValue) lua.LValue {
 		}
 	}
 	at, what := luacode.Operand(l, operand)
-	if name := luacode.NameIn(what); operand == luacode.Called && strings.HasPrefix(name, "table.") { // of another Lua
+	if name := luacode.NameIn(what); operand == luacode.Called && strings.HasPrefix(name, "table.") { // may belong to another Lua version
 		if _, use, ok := strings.Cut(luafsm.Missing(name), "; "); ok {
 			what += "; " + use
 		}
@@ -387,11 +388,10 @@ func named(l *lua.LState, v lua.LValue) lua.LValue {
 
 var nothing = goFunction(func(*lua.LState) int { return 0 })
 
-// protected calls the function that lies under nargs arguments, and returns as
-// pcall does.
+// protected calls the function below the top nargs stack values, with the results of pcall.
 func protected(l *lua.LState, nargs int, handler lua.LValue) int {
 	l.Push(nothing)
-	l.Call(0, 0) // fails if the stack is full: PCall would lose some of the calls on it
+	l.Call(0, 0) // fail now if the stack is full, since PCall would lose frames
 	l.Insert(untraced, l.GetTop()-nargs)
 	err := luacode.PCall(l, nargs+1, lua.MultRet, handler)
 	if err == nil {
@@ -405,7 +405,7 @@ func protected(l *lua.LState, nargs int, handler lua.LValue) int {
 	return Return(l, lua.LFalse, value)
 }
 
-// load pushes the function of a chunk, or nil and what is wrong with it.
+// load compiles a chunk and pushes its function, or nil and an error message.
 func load(l *lua.LState, source, name string) int {
 	proto, err := CompileScript(name, source)
 	if err != nil {
@@ -414,7 +414,7 @@ func load(l *lua.LState, source, name string) int {
 	return Return(l, l.NewFunctionFromProto(proto))
 }
 
-// luaLoad is load(f [, name]), where f returns the parts of a chunk, and
+// luaLoad implements load(f [, name]), where f returns the pieces of a chunk, and
 // loadstring(s [, name]).
 func luaLoad(l *lua.LState) int {
 	name := strings.TrimLeft(l.OptString(2, "chunk"), "=@")
@@ -451,7 +451,7 @@ func luaDoFile(l *lua.LState) int {
 	return returnCall(l, l.Get(-1))
 }
 
-// loadPackage finds the file of require(name) by package.path.
+// loadPackage is the require loader that searches package.path.
 func loadPackage(l *lua.LState) int {
 	name := strings.ReplaceAll(l.CheckString(1), ".", string(os.PathSeparator))
 	path := lua.LVAsString(l.GetField(l.GetGlobal("package"), "path"))

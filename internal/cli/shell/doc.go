@@ -1,27 +1,27 @@
-// Package shell is client-side Lua: code that has the objects of a cluster as
-// globals, and the text forms of values and errors. It needs no
-// terminal and no node, and builds for js/wasm; internal/cli/repl has the terminal.
+// Package shell runs client-side Lua, in which a cluster's objects are globals, and formats
+// values and errors as text. It needs no terminal or node, and builds for js/wasm. Package
+// repl provides the terminal.
 //
-// # What it promises
+// # Guarantees
 //
-// A Session is one Lua state with the full standard library and the objects of a
-// cluster as globals. Client code is cooperative: a chunk, a timer's function, a
-// callback each run as a task of their own, one task at a time, and a task gives
-// way only where it waits (a call, sleep, await, a command, I/O). A task that waits holds up no
-// other. Callbacks run in the order in which replies and timers arrived.
+// A Session is one Lua state with the full standard library. Scheduling is cooperative:
+// each chunk, timer function and callback runs as a task, one task runs at a time, and a
+// task yields only when it waits (for a call, sleep, await, a command or I/O). A waiting
+// task does not block the others. Callbacks run in the order in which their responses
+// arrived or their timers fired.
 //
-// Replicated methods are proposed, query methods asked of the cluster, fields
-// read remotely, local methods run here. State can't be assigned from here;
-// trying to says what to call instead.
+// Replicated methods are proposed to the log, queries and field reads are sent to the
+// cluster, and local methods run in the client. Assigning to state is an error that
+// suggests a method to call instead.
 //
-// # What it asks of the caller
+// # Requirements
 //
-// Methods of Session may be called from any goroutine, except from functions
-// that Lua calls. Close ends what still runs.
+// Session methods may be called from any goroutine but, unless documented otherwise, not
+// from functions that Lua calls. Close stops any running tasks.
 //
 // # Where to start reading
 //
-// session.go has Session, task.go how tasks take turns, objects.go the proxies,
-// fields.go and paging.go reads of state,
-// io.go and file.go I/O, local.go local methods, compile.go how input becomes code.
+// session.go defines Session, task.go the scheduler, and objects.go the object proxies.
+// fields.go and paging.go read state, io.go and file.go implement I/O, local.go runs local
+// methods, and compile.go compiles input.
 package shell

@@ -8,9 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// emptyLists are the tables that arrived as empty arrays, so that they leave as such. An
-// LTable has no room for the mark, and scripts would see a metatable.
-var emptyLists sync.Map // of weak.Pointer[lua.LTable]
+// emptyLists marks the tables that were decoded from empty arrays, so that they are encoded
+// as arrays again. An LTable has no room for a flag, and scripts would see a metatable.
+var emptyLists sync.Map // keyed by weak.Pointer[lua.LTable]
 
 func markList(t *lua.LTable) {
 	key := weak.Make(t)

@@ -14,14 +14,13 @@ import (
 )
 
 var (
-	// ErrInterrupted is returned when what ran was cancelled, as by Ctrl-C.
+	// ErrInterrupted is returned when running code is cancelled, for example by Ctrl-C.
 	ErrInterrupted = errors.New("interrupted")
-	// ErrInterruptedWrite is the ErrInterrupted of code that was waiting for a replicated call.
+	// ErrInterruptedWrite wraps ErrInterrupted when a replicated call was in flight.
 	ErrInterruptedWrite = fmt.Errorf("%w; a call was already sent and may still be applied", ErrInterrupted)
 	// ErrClosed is returned when the session was closed.
 	ErrClosed = errors.New("session closed")
-	// ErrInstructions is returned when the code of a session has executed as many
-	// instructions as it may.
+	// ErrInstructions is returned when a session exceeds Config.Instructions.
 	ErrInstructions = errors.New("instruction limit exceeded; check for an infinite loop")
 )
 
@@ -30,23 +29,21 @@ type ExitError struct{ Code int }
 
 func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }
 
-// LuaError is an error that client code raised and nobody caught, or that kept
-// it from being compiled.
+// A LuaError is a compile error or an uncaught error in client code.
 type LuaError struct{ Text string }
 
 func (e *LuaError) Error() string { return e.Text }
 
-// UsageError is returned for a command line that can't be carried out as
-// written.
+// UsageError is returned for an invalid command or invalid arguments.
 type UsageError struct{ Text string }
 
 func (e *UsageError) Error() string { return e.Text }
 
-// errorTextMax bounds how much of an error people get to see: code may raise as
-// much as a string may hold. What the machine says is shorter.
+// errorTextMax bounds the displayed length of an error, since scripts can raise strings of
+// any size. The state machine's own messages are shorter.
 const errorTextMax = 8 << 10
 
-// ErrorText is an error as people read it; whole is for programs.
+// ErrorText formats an error for display. It truncates long messages unless whole is set.
 func ErrorText(err error, whole bool) string {
 	text := err.Error()
 	var call *command.Error
@@ -63,11 +60,11 @@ func ErrorText(err error, whole bool) string {
 	return fmt.Sprintf("%s... (%d more bytes; use --json to see everything)", text[:at], len(text)-at)
 }
 
-// noMessage begins the message of an error whose value has no text of its own.
+// noMessage is the prefix of the message for a raised value that has no text.
 const noMessage = "(error object is a "
 
-// raisedText is the message of a failed call. If the script raised a value that is
-// not a text, the place comes from the traceback, and the text from the value.
+// raisedText returns the message of a failed call. If the script raised a non-string value,
+// it takes the source position from the traceback and the text from the value.
 func raisedText(e *command.Error) string {
 	if e.Value == nil {
 		return e.Message
@@ -85,9 +82,9 @@ func raisedText(e *command.Error) string {
 	return text
 }
 
-// errorObject makes the value that Lua code gets for a failed call: a table with
-// code, message, value, index and traceback, whose text is that of the error. Of a
-// value that is a table it has the fields too.
+// errorObject returns the Lua value for a failed call: a table with the fields code,
+// message, value, index and traceback, which converts to the error's text. If the raised
+// value is a table, its fields are accessible too.
 func (s *Session) errorObject(e *command.Error) lua.LValue {
 	t := &lua.LTable{Metatable: s.errorMeta}
 	t.RawSetString("code", lua.LString(e.Code.String()))
@@ -107,7 +104,8 @@ func (s *Session) errorObject(e *command.Error) lua.LValue {
 	return t
 }
 
-// CallError is the failed call that an error object stands for.
+// CallError converts an error object back to a *command.Error, and reports whether v is
+// one.
 func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 	t, ok := v.(*lua.LTable)
 	if !ok || t.Metatable != s.errorMeta {
@@ -120,7 +118,7 @@ func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 	}, true
 }
 
-// errorMetatable is that of error objects.
+// errorMetatable returns the metatable for error objects.
 func errorMetatable(l *lua.LState) *lua.LTable {
 	text := func(l *lua.LState, v lua.LValue) string {
 		if t, ok := v.(*lua.LTable); ok {
@@ -145,7 +143,7 @@ func errorMetatable(l *lua.LState) *lua.LTable {
 	return mt
 }
 
-// Raise raises a Go error in Lua code: a failed call as an error object.
+// Raise raises err as a Lua error. A failed call is raised as an error object.
 func (s *Session) Raise(l *lua.LState, err error) {
 	var call *command.Error
 	if errors.As(err, &call) {
@@ -154,14 +152,14 @@ func (s *Session) Raise(l *lua.LState, err error) {
 	l.Error(lua.LString(err.Error()), 1)
 }
 
-// must raises a Go error, if there is one.
+// must raises err if it is not nil.
 func (s *Session) must(l *lua.LState, err error) {
 	if err != nil {
 		s.Raise(l, err)
 	}
 }
 
-// failure turns what ended a task into the error that is reported.
+// failure converts the error that ended a task into the error to report.
 func (s *Session) failure(ctx context.Context, err error) error {
 	if exit := s.exit.Load(); exit != nil {
 		return exit
@@ -202,7 +200,7 @@ func (s *Session) failure(ctx context.Context, err error) error {
 	return traced
 }
 
-// notFound is the error for an object or method that does not exist.
+// notFound returns the error for a missing object or method.
 func notFound(format string, args ...any) error {
 	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
 }

@@ -27,11 +27,11 @@ var errNoCall = &UsageError{".explain requires a single method call, such as .ex
 // asUser matches "as USER call". Leading newlines give piped input its line numbers.
 var asUser = regexp.MustCompile(`(?s)^(\n*)as\s+([\w.-]+)\s+(.*)`)
 
-// explainTextMax bounds a value in a line of an explanation; --json has it whole.
+// explainTextMax bounds the length of a value in .explain output; JSON is not truncated.
 const explainTextMax = 200
 
-// Explain prints what a call, written as object:method(args), would do. After "as USER" it is
-// that user's call.
+// Explain dry-runs a call of the form object:method(args) and prints its effects. With the
+// prefix "as USER", the call runs as that user.
 func (s *Session) Explain(ctx context.Context, name, src string) error {
 	proto, err := s.compileExplain(src, name)
 	if err != nil {
@@ -64,12 +64,11 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 		n.SetLine(call.Line())
 		n.SetLastLine(call.LastLine())
 	}
-	tokens := append([]ast.Token{{Type: parse.TIdent, Str: nameExplain}}, luacode.Tokens(src)...) // as the call is now
+	tokens := append([]ast.Token{{Type: parse.TIdent, Str: nameExplain}}, luacode.Tokens(src)...) // match the rewritten call
 	return s.compileInScope([]ast.Stmt{ret}, tokens, name, true)
 }
 
-// luaExplain is explain(object, method, user, ...): it asks what the call would do and
-// prints that.
+// luaExplain implements explain(object, method, user, ...), the compiled form of .explain.
 func (s *Session) luaExplain(l *lua.LState) int {
 	p := proxyIn(l.Get(1))
 	if p == nil || p.async {
@@ -99,14 +98,14 @@ func (s *Session) luaExplain(l *lua.LState) int {
 		s.Raise(l, fmt.Errorf("invalid response from the cluster: %w", err))
 	}
 	if s.JSON.Load() {
-		api.WriteJSON(s, x) //nolint:errcheck // as writeLine
+		api.WriteJSON(s, x) // write errors are ignored, as in writeLine
 	} else {
 		s.writeLine(strings.Join(x.lines, "\n"))
 	}
 	return 0
 }
 
-// An explanation, as .json on prints it and in lines for people.
+// An explanation is the outcome of a dry run, both as JSON and as lines of text.
 type (
 	explanation struct {
 		Index     uint64         `json:"index"`
@@ -149,7 +148,7 @@ func (x *explanation) line(what, format string, args ...any) {
 	x.lines = append(x.lines, fmt.Sprintf("%-9s", what)+fmt.Sprintf(format, args...))
 }
 
-// explained reads the answer to a question for an explanation.
+// explained decodes the response to an Explain query.
 func explained(r command.Result) (*explanation, error) {
 	d := codec.NewDecoder(r.Values)
 	if err := d.FixedArray(1); err != nil {
@@ -198,7 +197,7 @@ func explained(r command.Result) (*explanation, error) {
 	return x, nil
 }
 
-// result takes what the call would return.
+// result adds the call's encoded result to x.
 func (x *explanation) result(b []byte) error {
 	d := codec.NewDecoder(b)
 	r, err := command.DecodeResult(&d)
@@ -221,7 +220,7 @@ func (x *explanation) result(b []byte) error {
 	return err
 }
 
-// changed takes the places of the state that the call would give other values.
+// changed adds the call's state changes to x.
 func (x *explanation) changed(changes []command.Changed) (err error) {
 	if len(changes) == 0 {
 		x.line("changes", "none")
@@ -241,22 +240,22 @@ func (x *explanation) changed(changes []command.Changed) (err error) {
 	return nil
 }
 
-// ChangedPlace is a place of the state that has another value than before.
+// A ChangedPlace is a state path with its old and new values.
 type ChangedPlace struct {
 	Path string `json:"path"`
-	Old  *any   `json:"old,omitempty"` // nil: too large
+	Old  *any   `json:"old,omitempty"` // nil if too large
 	New  *any   `json:"new,omitempty"`
 
 	before, after string
 }
 
-// Name is the place, as people write it.
+// Name returns the path in Lua notation, escaped for display.
 func (c *ChangedPlace) Name() string { return harmless(c.Path) }
 
-// Values are what was there and what is.
+// Values formats the change as "old -> new".
 func (c *ChangedPlace) Values() string { return c.before + " -> " + c.after }
 
-// ChangedPlaces reads what the machine tells of changes.
+// ChangedPlaces decodes the changes reported by the state machine.
 func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error) {
 	for _, c := range changes {
 		keys, err := decodeValues(c.Path)
@@ -275,8 +274,8 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 	return places, nil
 }
 
-// PlaceValue is what is at a place, where path, a msgpack array of keys, continues the name
-// of it: as people read it, cut if it is long, and for JSON.
+// PlaceValue decodes the value found at path, a msgpack array of keys below place. It
+// returns the full path, the value as possibly truncated text, and the value for JSON.
 func PlaceValue(place string, path, value []byte) (where, text string, plain any, err error) {
 	keys, err := decodeValues(path)
 	if err != nil {
@@ -289,7 +288,7 @@ func PlaceValue(place string, path, value []byte) (where, text string, plain any
 	return place + pathText(keys), text, *v, nil
 }
 
-// ResultText is an encoded result as people read it.
+// ResultText formats an encoded result for display.
 func ResultText(result []byte) string {
 	var x explanation
 	if err := x.result(result); err != nil {
@@ -299,7 +298,7 @@ func ResultText(result []byte) string {
 	return strings.TrimLeft(text, " ")
 }
 
-// seen is what is at a place of the state, as text and for JSON.
+// seen decodes a state value into its text and JSON forms.
 func seen(v command.Seen) (string, *any, error) {
 	if v.TooLarge {
 		return "(too large to show)", nil, nil

@@ -16,28 +16,29 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// field is a path under an object's state that has not been read yet. It stands in
-// for inv.rows while inv.rows[5].who, #inv.rows or pairs(inv.rows) is evaluated.
-// Lua code never sees one: a value that it keeps is a real table, its own copy.
+// A field is a lazily read path in an object's state. It represents inv.rows while
+// inv.rows[5].who, #inv.rows or pairs(inv.rows) is evaluated. Lua code never sees a field:
+// any value that the code keeps is copied into a real table.
 type field struct {
 	object string
 	keys   []lua.LValue
-	sites  []site // where each key is applied
+	sites  []site // the source position of each key
 
-	// Once it is read, value is what the first depth keys lead to, unless err is set.
+	// After a successful read, value is the value at keys[:depth].
 	value lua.LValue
 	depth int
 	err   error
 
-	// A large table that an input returns has its first page read, for printField.
+	// If an input returns a large table, its first page is kept here for printField.
 	cursor *scan.Cursor
 	page   command.TablePage
 }
 
-// site is where code indexes a value and what it calls that value, as errors show them.
+// site holds the position of an index expression and a description of its operand, for
+// errors.
 type site struct{ at, what string }
 
-// fieldIn is the field that a value is, nil for others.
+// fieldIn returns the field that v wraps, or nil.
 func fieldIn(v lua.LValue) *field {
 	if u, ok := v.(*lua.LUserData); ok {
 		f, _ := u.Value.(*field)
@@ -46,7 +47,7 @@ func fieldIn(v lua.LValue) *field {
 	return nil
 }
 
-// openFields sets up fields, and the functions that read them in pages.
+// openFields installs the field metatable and the functions that read fields in pages.
 func (s *Session) openFields(l *lua.LState) {
 	s.fieldMeta = functions(l, luastd.Library{
 		"__index": func(l *lua.LState) int { return s.indexField(l, fieldIn(l.Get(1)), l.Get(2)) },
@@ -55,8 +56,8 @@ func (s *Session) openFields(l *lua.LState) {
 	s.openPaging(l)
 }
 
-// indexField is f[key] within an __index metamethod. It reads the value only if the
-// code needs it.
+// indexField evaluates f[key] in an __index metamethod. It reads the value only if the code
+// needs it.
 func (s *Session) indexField(l *lua.LState, f *field, key lua.LValue) int {
 	at, what := luacode.Operand(l, 1)
 	f.keys, f.sites = append(f.keys, key), append(f.sites, site{cmp.Or(at, l.Where(1)+" "), what})
@@ -76,8 +77,8 @@ func (s *Session) indexField(l *lua.LState, f *field, key lua.LValue) int {
 	return Return(l, s.fieldValue(l, f))
 }
 
-// readFields reads the fields that the current task is in the middle of, before it
-// changes the state: in q.items[q:pop()], items is read first.
+// readFields reads the current task's pending fields. It is called before a write to
+// preserve evaluation order: in q.items[q:pop()], items is read first.
 func (s *Session) readFields(l *lua.LState) {
 	for t := s.sched.current; len(t.unread) > 0; {
 		s.readField(l, t.unread[0])
@@ -92,8 +93,8 @@ func (s *Session) take(f *field) {
 
 func (f *field) isRead() bool { return f.value != nil }
 
-// readField reads the value of f. If its path runs into a value that is no table, it
-// reads that one.
+// readField reads the value of f. If the path passes through a non-table value, it reads
+// that value instead.
 func (s *Session) readField(l *lua.LState, f *field) {
 	if s.take(f); f.isRead() {
 		return
@@ -111,7 +112,7 @@ func hasCode(err error, code command.Code) bool {
 	return errors.As(err, &failed) && failed.Code == code
 }
 
-// fieldValue is a copy of the value of f. It raises the errors that indexing a copy
+// fieldValue returns a copy of the value of f. It raises the same errors as indexing a copy
 // of the whole object would.
 func (s *Session) fieldValue(l *lua.LState, f *field) lua.LValue {
 	s.readField(l, f)
@@ -144,11 +145,10 @@ func (s *Session) read(l *lua.LState, object string, keys ...lua.LValue) (lua.LV
 	return decodeOne(b)
 }
 
-// canPage reports whether Page queries are worth trying. The nodes of a World keep
-// no cursors.
+// canPage reports whether to try Page queries. Simulated nodes do not support cursors.
 func (s *Session) canPage() bool { return s.conf.World == nil && !s.noPages }
 
-// source reads pages for whichever task is current, while other tasks run.
+// source returns a scan.Source whose queries suspend only the current task.
 func (s *Session) source(l *lua.LState) scan.Source {
 	cluster := s.conf.Cluster
 	return scan.Source{
@@ -169,13 +169,13 @@ func encodePath(keys []lua.LValue) (path command.Path) {
 	return path
 }
 
-// encodeKey encodes a key; one that no replicated table can have becomes nil, which
-// finds nothing either.
+// encodeKey encodes a table key. A key that is invalid in replicated tables is encoded as
+// nil, which matches nothing.
 func encodeKey(k lua.LValue) []byte {
 	if !luastd.Ordered(k) {
 		k = lua.LNil
 	}
-	b, _ := encoder{}.value(nil, k, "", 0) // fails only for what is no data
+	b, _ := encoder{}.value(nil, k, "", 0) // cannot fail for a scalar
 	return b
 }
 

@@ -17,17 +17,17 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// readBufferBytes is how much a file reads between two turns of the other tasks.
+// readBufferBytes is the size of a file's read buffer. Each refill yields to other tasks.
 const readBufferBytes = 32 << 10
 
 // file is a Lua file handle. Its reads and writes yield to other tasks.
 type file struct {
 	r      *bufio.Reader // nil if it is not readable
 	w      io.Writer     // nil if it is not writable
-	buffer *bufio.Writer // in front of w, after setvbuf
+	buffer *bufio.Writer // wraps w after setvbuf
 	seeker io.Seeker     // nil unless it is a regular file
 	closer io.Closer     // nil for the standard streams, which stay open
-	cmd    *exec.Cmd     // of io.popen
+	cmd    *exec.Cmd     // set by io.popen
 	closed bool
 	busy   chan struct{} // non-nil while a task uses the file; closed when it is done
 }
@@ -40,7 +40,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// newFile wraps an open file. stream reads it unless it is a regular file.
+// newFile wraps an open file. Reads go through stream unless f is a regular file.
 func (s *Session) newFile(f *os.File, stream *tty.Reader, readable, writable bool) *file {
 	out := &file{closer: f}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {

@@ -28,14 +28,14 @@ const helpText = `Enter Lua code. The cluster's objects are global variables:
   json.encode(v)  json.decode(s)  await(call)
 `
 
-// machineHelp is about what a page has not.
+// machineHelp covers the features that are unavailable in a browser.
 const machineHelp = `  exit([code])  http.get(url)  http.post(url, body)
                                         responses are {status, ok, body, headers}
   .help                                 list the dot-commands
 `
 
-// Help prints the documentation of an object or a method, without a name what there
-// is to type.
+// Help prints the documentation of an object, method or built-in function, or an
+// introduction if name is empty.
 func (s *Session) Help(ctx context.Context, name string) error {
 	return s.do(ctx, func(t *task) error { return s.help(t.thread, name) })
 }
@@ -58,12 +58,11 @@ func (s *Session) help(l *lua.LState, name string) error {
 	return err
 }
 
-// ObjectIn is the object of a name such as counter, counter.inc or counter:inc.
+// ObjectIn returns the object part of a name such as counter, counter.inc or counter:inc.
 func ObjectIn(name string) string { return name[:strings.IndexAny(name+".", ".:")] }
 
-// helpFor is the documentation of an object, or of a method when name is
-// object.method or object:method.
-// It is written for a terminal of width columns; 0 is none.
+// helpFor returns the documentation of an object, a built-in function, or a method written
+// as object.method or object:method. It wraps to width columns unless width is 0.
 func (s *Session) helpFor(d *command.Description, name string, width int) (string, error) {
 	objectName, method, ok := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
 	if ok {
@@ -101,7 +100,7 @@ func (s *Session) helpFor(d *command.Description, name string, width int) (strin
 	return strings.TrimRight(text+tty.Columns(rows, "  ", width), "\n"), nil
 }
 
-// sentence is the first sentence of a documentation.
+// sentence returns the first sentence of doc.
 func sentence(doc string) string {
 	text := strings.Join(strings.Fields(doc), " ")
 	if i := strings.Index(text, ". "); i >= 0 {
@@ -110,13 +109,12 @@ func sentence(doc string) string {
 	return text
 }
 
-// Signature is how a method is called and what it returns.
+// Signature formats a method's name, parameters and results.
 func Signature(object string, m command.Method) string {
 	return object + ":" + m.Name + signature.Of(m).String()
 }
 
-// methodDoc is the documentation of a method, with what is said of its parameters and
-// results.
+// methodDoc returns a method's documentation, including that of its parameters and results.
 func methodDoc(m command.Method) string {
 	s := signature.Of(m)
 	lines := []string{s.Doc}

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// httpTimeout bounds a request that names no timeout of its own.
+	// httpTimeout is the default request timeout.
 	httpTimeout = 10 * time.Second
-	// httpBytesMax bounds the body of an answer: it is kept in memory as one string.
+	// httpBytesMax bounds a response body, which is held in memory as one string.
 	httpBytesMax = 16 << 20
 )
 
-// openHTTP makes the table http: get(url [, options]) and
-// post(url, body [, options]). They wait; other tasks go on meanwhile.
+// openHTTP defines http.get(url [, options]) and http.post(url, body [, options]). Both
+// block only the calling task.
 func (s *Session) openHTTP(l *lua.LState) {
 	l.SetGlobal("http", functions(l, luastd.Library{
 		"get":  func(l *lua.LState) int { return s.luaHTTP(l, http.MethodGet, "", 2) },
@@ -32,8 +32,8 @@ func (s *Session) openHTTP(l *lua.LState) {
 	}))
 }
 
-// luaHTTP sends a request and returns {status, ok, body, headers}. An answer is
-// no error whatever its status; none in time is one, and one that is too long.
+// luaHTTP sends a request and returns {status, ok, body, headers}. It raises an error for a
+// network failure, a timeout or an oversized body, but not for an HTTP error status.
 func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int {
 	url := l.CheckString(1)
 	options := l.OptTable(optionsAt, l.NewTable())
@@ -83,10 +83,10 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	return Return(l, t)
 }
 
-// maxSeconds is the longest timeout, a day.
+// maxSeconds is the maximum request timeout.
 const maxSeconds = 24 * 60 * 60
 
-// fetch carries out a request and reads its body.
+// fetch sends a request and reads the response body.
 func fetch(req *http.Request) (*http.Response, []byte, error) {
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

@@ -2,5 +2,5 @@ package shell
 
 import lua "github.com/yuin/gopher-lua"
 
-// openHTTP has nothing to open: in a page there is no table http.
+// openHTTP does nothing: the http library is unavailable in a browser.
 func (s *Session) openHTTP(*lua.LState) {}

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// ioLibrary is Lua's io library and os.execute. gopher-lua's block the whole Lua state,
-// which stops timers and lease renewals, and cannot be interrupted.
+// ioLibrary implements Lua's io library and os.execute. gopher-lua's versions cannot be
+// interrupted and block the whole Lua state, which would stall timers and lease renewals.
 type ioLibrary struct {
 	*Session
 	meta          *lua.LTable
@@ -25,7 +25,7 @@ type ioLibrary struct {
 	temporary     []string       // removed when the session closes
 }
 
-// A fileMethod gets its arguments without the file.
+// A fileMethod implements a method of f. The Lua stack holds only the other arguments.
 type fileMethod func(l *lua.LState, f *file) int
 
 var openModes = map[string]int{
@@ -50,7 +50,7 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 		"input":  func(l *lua.LState) int { return b.setDefault(l, &b.input, "r") },
 		"output": func(l *lua.LState) int { return b.setDefault(l, &b.output, "w") },
 		"close": func(l *lua.LState) int {
-			l.Push(b.output) // the first argument, if there is no other
+			l.Push(b.output) // becomes the first argument if none was given
 			return b.onFirst(l, b.close)
 		},
 	})
@@ -68,7 +68,8 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	return b
 }
 
-// standard returns the file for one of the session's outputs. Unlike print, it may draw.
+// standard wraps the session's stdout or stderr in a file. Unlike print, writes to it may
+// move the cursor.
 func (b *ioLibrary) standard(w io.Writer) *file {
 	if g, ok := w.(tty.Guard); ok {
 		w = &tty.Canvas{Terminal: g.Terminal}
@@ -127,7 +128,7 @@ func (b *ioLibrary) onFirst(l *lua.LState, m fileMethod) int {
 	return b.on(l, f, m)
 }
 
-// result returns v, or nil, a message and a number if err is set.
+// result returns v to Lua or, if err is set, nil, the message and an error number.
 func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 	if b.sched.current.ctx.Err() != nil {
 		b.Raise(l, ErrInterrupted)
@@ -175,7 +176,7 @@ func (b *ioLibrary) luaPopen(l *lua.LState) int {
 	return b.result(l, b.value(f), err)
 }
 
-// execute is os.execute. It returns 0 if the command succeeded and 1 otherwise.
+// execute implements os.execute. It returns 0 if the command succeeded and 1 otherwise.
 func (b *ioLibrary) execute(l *lua.LState) int {
 	cmd, status := shellCommand(l.CheckString(1)), 1
 	cmd.Stdin, cmd.Stdout = os.Stdin, os.Stdout
@@ -185,7 +186,7 @@ func (b *ioLibrary) execute(l *lua.LState) int {
 	return b.result(l, lua.LNumber(status), nil)
 }
 
-// setDefault is io.input and io.output.
+// setDefault implements io.input and io.output.
 func (b *ioLibrary) setDefault(l *lua.LState, current *lua.LValue, mode string) int {
 	if name, ok := l.Get(1).(lua.LString); ok {
 		f, err := b.openFile(string(name), mode)
@@ -228,7 +229,7 @@ func (b *ioLibrary) read(l *lua.LState, f *file) int {
 	return top
 }
 
-// lines is io.lines.
+// lines implements io.lines.
 func (b *ioLibrary) lines(l *lua.LState) int {
 	if l.Get(1) == lua.LNil {
 		return b.iterate(l, fileIn(b.input), false)

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// JSON is a Lua value as JSON on one line, for programs that know only JSON.
+// JSON encodes a Lua value as one line of plain JSON, without jsonvalue's extensions.
 func JSON(v lua.LValue) (string, error) {
 	b, err := jsonData(v)
 	if err != nil {
@@ -25,8 +25,8 @@ func JSON(v lua.LValue) (string, error) {
 	return string(b), err
 }
 
-// resultsJSON is the results of a call as one JSON value: nothing is null, one is
-// itself, several are an array.
+// resultsJSON encodes the results of a call as one JSON value: null for no results, the
+// value itself for one, and an array for several.
 func resultsJSON(values []lua.LValue) (string, error) {
 	list := make([]json.RawMessage, len(values))
 	for i, v := range values {
@@ -46,7 +46,7 @@ func resultsJSON(values []lua.LValue) (string, error) {
 	return strings.TrimSuffix(b.String(), "\n"), err
 }
 
-// plainValue is a Lua value by the rules of package jsonvalue.
+// plainValue encodes a Lua value as JSON by the rules of package jsonvalue.
 func plainValue(v lua.LValue) (json.RawMessage, error) {
 	b, err := jsonData(v)
 	if err != nil {
@@ -55,7 +55,7 @@ func plainValue(v lua.LValue) (json.RawMessage, error) {
 	return jsonvalue.Append(nil, b)
 }
 
-// jsonData encodes a value that is to be written as JSON.
+// jsonData encodes v as msgpack, for conversion to JSON.
 func jsonData(v lua.LValue) ([]byte, error) {
 	b, err := encoder{anyTable: true}.value(nil, v, "", 0)
 	if no := (*notData)(nil); errors.As(err, &no) {
@@ -67,7 +67,7 @@ func jsonData(v lua.LValue) ([]byte, error) {
 	return b, err
 }
 
-// plainOrText is plainValue, and in Lua notation what JSON can't hold.
+// plainOrText is like plainValue, but falls back to Lua notation if v cannot be encoded.
 func plainOrText(v lua.LValue) any {
 	plain, err := plainValue(v)
 	if err != nil {
@@ -76,7 +76,7 @@ func plainOrText(v lua.LValue) any {
 	return plain
 }
 
-// plainList is plainOrText of each.
+// plainList applies plainOrText to each value.
 func plainList(values []lua.LValue) []any {
 	list := make([]any, len(values))
 	for i, v := range values {
@@ -85,7 +85,7 @@ func plainList(values []lua.LValue) []any {
 	return list
 }
 
-// luaEncode is json.encode.
+// luaEncode implements json.encode.
 func luaEncode(l *lua.LState) int {
 	text, err := JSON(l.Get(1))
 	if err != nil {
@@ -94,8 +94,8 @@ func luaEncode(l *lua.LState) int {
 	return Return(l, lua.LString(text))
 }
 
-// luaDecode is json.decode. It uses the parser of methods, in which keys such as "$bytes"
-// have no special meaning.
+// luaDecode implements json.decode. It uses the same parser as replicated code, in which
+// keys such as "$bytes" have no special meaning.
 func luaDecode(l *lua.LState) int {
 	h, tree := hostOf(l), jsonTree{open: []jsonLevel{{}}}
 	var v lua.LValue
@@ -152,7 +152,7 @@ func (t *jsonTree) End(array bool) error {
 	return t.add(object)
 }
 
-// ParseJSON reads a command-line argument by the rules of package jsonvalue; null is nil.
+// ParseJSON parses a command-line argument by the rules of package jsonvalue.
 func ParseJSON(text string) (lua.LValue, error) {
 	v, err := jsonvalue.Parse([]byte(text))
 	if err != nil {
@@ -161,7 +161,7 @@ func ParseJSON(text string) (lua.LValue, error) {
 	return luaValue(v)
 }
 
-// luaValue is a value of the Go client as Lua has it.
+// luaValue converts a value from the Go client to a Lua value.
 func luaValue(v any) (lua.LValue, error) {
 	values, err := luaValues([]any{v})
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// printField prints the large table that an input such as inv.rows names, without
-// building it in memory.
+// printField prints the large table returned by an input such as inv.rows, without building
+// it in memory.
 func (s *Session) printField(f *field) error {
 	c, page, path := f.cursor, f.page, encodePath(f.keys)
 	defer c.Close()
 	switch {
-	case s.JSON.Load(): // the form of an object depends on all of its keys
+	case s.JSON.Load(): // a table's JSON form depends on all of its keys
 		b, err := c.AppendFrom(nil, path, page)
 		if err == nil {
 			b, err = jsonvalue.Append(nil, b)
@@ -35,7 +35,7 @@ func (s *Session) printField(f *field) error {
 		}
 		return err
 	}
-	// Other tasks wait from here on: they would print into the middle of the line.
+	// Stop yielding to other tasks, which could print in the middle of the line.
 	t := s.sched.current
 	c.Source.Query = func(query []byte, _ bool) (command.Result, error) {
 		return t.proc.cluster.Exec(t.ctx, wire.OpQuery, wire.Stale, query)
@@ -78,8 +78,8 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 	return out.WriteByte('}')
 }
 
-// preview shows the first page of a large table, which is more than fits on a screen,
-// and leaves the rest to .all.
+// preview shows the first page of a large table, which already fills a screen. The .all
+// command shows the rest.
 func (s *Session) preview(w *printer, lead string, f *field, c *scan.Cursor, page command.TablePage) error {
 	w.sizes, w.cut = map[*lua.LTable]int{}, true
 	t, err := firstEntries(c, encodePath(f.keys), page, w.sizes)
@@ -90,7 +90,7 @@ func (s *Session) preview(w *printer, lead string, f *field, c *scan.Cursor, pag
 	return err
 }
 
-// firstEntries is the table of the entries of a page; sizes gets its real size.
+// firstEntries builds a table from one page, and records the table's full size in sizes.
 func firstEntries(c *scan.Cursor, path command.Path, page command.TablePage, sizes map[*lua.LTable]int) (*lua.LTable, error) {
 	t := &lua.LTable{Metatable: lua.LNil}
 	sizes[t] = page.Size
@@ -115,7 +115,7 @@ func firstEntries(c *scan.Cursor, path command.Path, page command.TablePage, siz
 	return t, nil
 }
 
-// wholeResults are the last results, with a table that was previewed read in full.
+// wholeResults returns the last results. If they were a preview, it reads the whole table.
 func (s *Session) wholeResults(l *lua.LState) ([]lua.LValue, error) {
 	f := fieldIn(s.results[0])
 	if f == nil {

@@ -19,14 +19,13 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// openCallsMax bounds the asynchronous calls without an answer; one more fails with
-// overloaded.
+// openCallsMax bounds the asynchronous calls in flight. Further calls fail as overloaded.
 const openCallsMax = 1 << 16
 
 // timerMin is the shortest period of a repeating timer.
 const timerMin = time.Millisecond
 
-// openLibraries fills the globals.
+// openLibraries defines the session's globals.
 func (s *Session) openLibraries() {
 	l := s.lua
 	openBasics(l)
@@ -48,7 +47,7 @@ func (s *Session) openLibraries() {
 	l.G.Global.Metatable = functions(l, luastd.Library{"__index": s.globalIndex, "__newindex": s.globalNewIndex})
 }
 
-// functions is a table of functions.
+// functions returns a new table that contains the functions in list.
 func functions(l *lua.LState, list luastd.Library) *lua.LTable {
 	return setFunctions(l, l.NewTable(), list)
 }
@@ -60,9 +59,8 @@ func setFunctions(l *lua.LState, t *lua.LTable, list luastd.Library) *lua.LTable
 	return t
 }
 
-// openCoroutines makes a coroutine end with the task that resumes it, not with
-// the one that created it, so that one can be used by several inputs and Ctrl-C
-// reaches it.
+// openCoroutines makes a coroutine use the context of the task that resumes it, not the one
+// that created it, so that it can outlive an input and Ctrl-C still interrupts it.
 func openCoroutines(s *Session, l *lua.LState) {
 	lib := l.GetGlobal("coroutine").(*lua.LTable)
 	create, resume := lib.RawGetString("create"), lib.RawGetString("resume")
@@ -85,20 +83,20 @@ func openCoroutines(s *Session, l *lua.LState) {
 	}))
 }
 
-// setGlobal sets a global as an assignment in Lua does.
+// setGlobal sets a global and marks it as declared, like an assignment in Lua.
 func (s *Session) setGlobal(name string, v lua.LValue) {
 	s.declared[name] = true
 	s.lua.G.Global.RawSetString(name, v)
 }
 
-// globalIndex finds a global that has no value: an object of the cluster, or a
-// name that was used before.
+// globalIndex is the __index metamethod of the globals. It resolves cluster objects,
+// returns nil for previously assigned names, and raises an error for any other name.
 func (s *Session) globalIndex(l *lua.LState) int {
 	name, ok := l.Get(2).(lua.LString)
 	if !ok {
 		return Return(l, lua.LNil)
 	}
-	if _, ok := s.Object(string(name)); !ok { // an object is back once a variable of its name is nil
+	if _, ok := s.Object(string(name)); !ok { // a shadowed object reappears once its variable is nil
 		if name == "_" && s.last != nil {
 			return Return(l, s.lastResult(l))
 		}
@@ -116,7 +114,7 @@ func (s *Session) globalIndex(l *lua.LState) int {
 	return Return(l, s.proxyOf(string(name)))
 }
 
-// lastResult is the value of _. A large table that was only printed is read again.
+// lastResult returns the value of _. A large table that was only printed is read again.
 func (s *Session) lastResult(l *lua.LState) lua.LValue {
 	if f := fieldIn(s.last); f != nil {
 		v, err := s.read(l, f.object, f.keys...)
@@ -126,7 +124,7 @@ func (s *Session) lastResult(l *lua.LState) lua.LValue {
 	return s.last
 }
 
-// methodsOnly is the hint for a function that replicated code has, and client code has not.
+// methodsOnly returns a hint if name is only available in replicated code, or else "".
 func (s *Session) methodsOnly(l *lua.LState, name string) string {
 	if !luafsm.IsGlobal(name) {
 		return ""
@@ -145,7 +143,7 @@ func (s *Session) globalNewIndex(l *lua.LState) int {
 	return 0
 }
 
-// globalNames are the objects and the globals that have a value.
+// globalNames returns the names of the objects and of the non-nil globals.
 func (s *Session) globalNames() []string {
 	names := s.Description().ObjectNames()
 	s.lua.G.Global.ForEach(func(k, _ lua.LValue) {
@@ -156,7 +154,7 @@ func (s *Session) globalNames() []string {
 	return names
 }
 
-// Text is a value as print and error messages show it.
+// Text formats a value for print and for error messages.
 func (s *Session) Text(v lua.LValue) string {
 	if text, ok := luastd.Text(v); ok {
 		return text
@@ -186,7 +184,7 @@ func (s *Session) luaPrint(l *lua.LState) int {
 	return 0
 }
 
-// Seconds reads argument n as a duration.
+// Seconds converts argument n, a number of seconds, to a duration.
 func Seconds(l *lua.LState, n int) time.Duration {
 	f := float64(l.CheckNumber(n))
 	if !(f >= 0 && f <= math.MaxInt64/float64(time.Second)/2) {
@@ -195,7 +193,7 @@ func Seconds(l *lua.LState, n int) time.Duration {
 	return time.Duration(f * float64(time.Second))
 }
 
-// luaSleep is sleep(seconds); other tasks run meanwhile.
+// luaSleep implements sleep(seconds). Other tasks run in the meantime.
 func (s *Session) luaSleep(l *lua.LState) int {
 	d := Seconds(l, 1)
 	s.must(l, s.Sleep(d))
@@ -210,15 +208,15 @@ func (s *Session) luaNow(l *lua.LState) int {
 type timer struct {
 	s       *Session
 	proc    *Process
-	name    string // in errors
+	name    string // used in error messages
 	run     func(*task) error
-	period  time.Duration // 0: once
-	unset   func()        // keeps it from firing
+	period  time.Duration // 0 for a one-shot timer
+	unset   func()        // cancels the next firing
 	running bool          // run has not returned yet
 	ended   bool
 }
 
-// stop ends a timer; to be called by a task or an event.
+// stop cancels the timer. It must be called from a task or a scheduler event.
 func (t *timer) stop() {
 	if t.ended {
 		return
@@ -282,8 +280,8 @@ func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr str
 
 func (t *timer) set(d time.Duration) { t.unset = t.s.after(d, func() { t.s.sched.post(t.fire) }) }
 
-// fire runs the timer's function, unless its last run still goes on: periods
-// that it missed are left out.
+// fire runs the timer's function, or skips this period if the last run is still in
+// progress.
 func (t *timer) fire() {
 	if t.ended {
 		return
@@ -307,7 +305,8 @@ func (t *timer) fire() {
 	})
 }
 
-// background starts a task without waiting for it; to be called by an event.
+// background starts a task without waiting for it. It must be called from a scheduler
+// event.
 func (s *Session) background(p *Process, where string, f func(*task) error) {
 	ok := s.sched.start(p, p.ctx, func(k *task) { s.uncaught(k.ctx, where, f(k)) })
 	if !ok {
@@ -318,18 +317,18 @@ func (s *Session) background(p *Process, where string, f func(*task) error) {
 func (s *Session) luaEvery(l *lua.LState) int { return s.luaTimer(l, true) }
 func (s *Session) luaAfter(l *lua.LState) int { return s.luaTimer(l, false) }
 
-// handle is what every, after, watch and asynchronous calls return.
+// A handle is the result of every, after, watch or an asynchronous call.
 type handle struct {
-	timer   *timer        // of every and after
-	watch   *subscription // of watch
-	proc    *Process      // of a call, as the name
+	timer   *timer        // set by every and after
+	watch   *subscription // set by watch
+	proc    *Process      // this and the fields below are set for a call
 	name    string
 	done    bool
 	values  []lua.LValue
 	err     error
 	waiters []func()
 	awaited bool
-	ignored bool // the call has failed, and nobody has awaited it yet
+	ignored bool // the call has failed and has not been awaited
 }
 
 func (h *handle) String() string {
@@ -385,7 +384,7 @@ func (s *Session) handleIndex(l *lua.LState) int {
 	return 1
 }
 
-// luaStop is h:stop() of a timer or a watch.
+// luaStop implements h:stop() for a timer or a watch.
 func luaStop(l *lua.LState) int {
 	switch h := checkHandle(l); {
 	case h.timer != nil:
@@ -397,7 +396,7 @@ func luaStop(l *lua.LState) int {
 	return 0
 }
 
-// luaAwait is await(call): its results, or its error.
+// luaAwait implements await(call). It returns the call's results or raises its error.
 func (s *Session) luaAwait(l *lua.LState) int {
 	h := checkHandle(l)
 	if h.timer != nil || h.watch != nil {
@@ -412,8 +411,8 @@ func (s *Session) luaAwait(l *lua.LState) int {
 	return Return(l, h.values...)
 }
 
-// invokeAsync calls a method without waiting: obj.async:method(..., callback).
-// The callback gets the first result, an error or nil, and the other results.
+// invokeAsync implements obj.async:method(..., callback), which does not wait. The callback
+// receives the first result, an error or nil, and the remaining results.
 func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	args := arguments(l, object+"."+asyncField, name)
 	var callback *lua.LFunction
@@ -450,7 +449,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	return Return(l, s.newHandle(h))
 }
 
-// startLocal runs a local method as a task of its own.
+// startLocal runs a local method in a new task.
 func (s *Session) startLocal(h *handle, object, name string, args []lua.LValue, callback *lua.LFunction) {
 	s.background(h.proc, h.name, func(t *task) error {
 		var v []lua.LValue
@@ -463,7 +462,7 @@ func (s *Session) startLocal(h *handle, object, name string, args []lua.LValue, 
 	})
 }
 
-// answered completes an asynchronous call; it is an event.
+// answered completes an asynchronous call. It must be called from a scheduler event.
 func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.LFunction) {
 	s.open--
 	if _, write := h.proc.changing[h]; write {
@@ -487,7 +486,7 @@ func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.L
 	})
 }
 
-// callbackArgs are result, error and further results.
+// callbackArgs returns the first result, the error and the remaining results of a call.
 func (s *Session) callbackArgs(h *handle) []lua.LValue {
 	args := []lua.LValue{lua.LNil, lua.LNil}
 	if h.err != nil {
@@ -506,7 +505,7 @@ func (s *Session) callbackArgs(h *handle) []lua.LValue {
 	return args
 }
 
-// luaExit is exit(code).
+// luaExit implements exit(code).
 func (s *Session) luaExit(l *lua.LState) int {
 	code := l.OptInt(1, 0)
 	if err := s.unawaited.err(); code == 0 && err != nil {
@@ -515,7 +514,7 @@ func (s *Session) luaExit(l *lua.LState) int {
 		s.exit.CompareAndSwap(nil, &ExitError{code})
 	}
 	s.cancel()
-	<-s.sched.current.ctx.Done() // so that a pcall around it can't go on
+	<-s.sched.current.ctx.Done() // so that an enclosing pcall cannot continue
 	l.RaiseError("exit")
 	return 0
 }

@@ -16,10 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// ParseArg reads an argument of the command line: nil, true, false, a text in
-// quotes, a table such as {a = 1, 2}, a number that prints back as it was typed,
-// else the text itself. So 01234 and 1.10 are text: they may be a zip code and a
-// version.
+// ParseArg parses a command-line argument as nil, true, false, a quoted string, a table
+// such as {a = 1, 2}, or a number that formats back to the same text. Anything else is a
+// string, including 01234 and 1.10, which may be a postcode and a version.
 func ParseArg(arg string) (lua.LValue, error) {
 	if n, ok := lualib.ParseNumber(arg); ok && formatNumber(n) == arg {
 		return lua.LNumber(n), nil
@@ -29,7 +28,7 @@ func ParseArg(arg string) (lua.LValue, error) {
 	if isText && quoted(arg) == len(arg) || isTable || arg == "nil" || arg == "true" || arg == "false" {
 		if ret := parseExpression(arg); ret != nil {
 			if v, ok := literal(ret.Exprs[0], 0); ok {
-				// The compiler finds integers that would be rounded.
+				// The compiler rejects integers that would lose precision.
 				if _, err := luacode.Compile([]ast.Stmt{ret}, nil, "argument", &dialect); err != nil {
 					return lua.LNil, errors.New(err.(*luacode.Error).Text)
 				}
@@ -40,8 +39,8 @@ func ParseArg(arg string) (lua.LValue, error) {
 	return lua.LString(arg), nil
 }
 
-// parseExpression parses a text that is one expression, as what returns it; nil for
-// others.
+// parseExpression parses text as a return statement with a single expression, or returns
+// nil.
 func parseExpression(text string) *ast.ReturnStmt {
 	stmts, err := parse.Parse(strings.NewReader("return "+text+"\n"), "expression")
 	if err != nil || len(stmts) != 1 {
@@ -54,7 +53,7 @@ func parseExpression(text string) *ast.ReturnStmt {
 	return ret
 }
 
-// literal is the value of an expression that is a constant.
+// literal returns the value of e and reports whether e is a constant.
 func literal(e ast.Expr, depth int) (lua.LValue, bool) {
 	if depth > depthMax {
 		return nil, false
@@ -107,9 +106,9 @@ func (s *Session) Call(ctx context.Context, name, method string, args []lua.LVal
 	return s.CallParsed(ctx, nil, name, method, args, nil)
 }
 
-// CallParsed is Call for arguments that ParseArg has made of words. A parameter that is
-// declared a string gets the word itself, so 12345 needs no quotes there. known, if
-// not nil, is used instead of reading the description.
+// CallParsed is like Call, for args that ParseArg parsed from words. A parameter declared
+// as a string receives the original word, so 12345 needs no quotes there. If known is not
+// nil, it is used instead of fetching the description.
 func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
 	return s.do(ctx, func(t *task) error {
 		if known != nil {

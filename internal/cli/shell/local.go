@@ -14,28 +14,26 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// localScript is a deployed script as loaded here, for its local methods.
+// A localScript is a deployed script that was loaded in the client for its local methods.
 type localScript struct {
 	source  string
-	objects map[string]*lua.LTable // its definitions by name
-	modules []command.Script       // that it has required
+	objects map[string]*lua.LTable // object definitions, by name
+	modules []command.Script       // the deployed modules that it required
 }
 
-// current reports whether the script and its modules are still those that are deployed.
+// current reports whether the script and its modules still match the deployed versions.
 func (ls *localScript) current(source string, d *command.Description) bool {
 	return ls != nil && ls.source == source && !slices.ContainsFunc(ls.modules, func(m command.Script) bool { return !slices.Contains(d.Scripts, m) })
 }
 
-// invokeLocal runs a local method here. Its self is the object as client code
-// sees it.
+// invokeLocal runs a local method in the client, with the object's proxy as self.
 func (s *Session) invokeLocal(l *lua.LState, name, method string, args []lua.LValue) int {
 	f, err := s.localMethod(l, name, method)
 	s.must(l, err)
 	return returnCall(l, f, append([]lua.LValue{s.proxyOf(name)}, args...)...)
 }
 
-// localMethod finds the function of a local method, loading the script when it
-// is new or has changed.
+// localMethod returns a local method's function, loading its script if new or changed.
 func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunction, error) {
 	d, err := s.about(l, name)
 	if err != nil {
@@ -61,13 +59,13 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 	return nil, notFound("%s does not define the local method '%s' of %s when loaded in the client", o.Script, method, name)
 }
 
-// localDefinition is how the definition of a local method begins.
+// localDefinition matches the start of a local method's definition.
 var localDefinition = regexp.MustCompile(`function\s+(\w+)\s*:\s*(\w+)`)
 
-// asReplicated says how to define the local method that runs so that it may change
-// state; empty if none runs.
+// asReplicated returns a hint on how to declare the running local method as replicated, so
+// that it may change state. It returns "" if no local method is running.
 func (s *Session) asReplicated(l *lua.LState) string {
-	const levelsMax = 100 // each takes as long as it is deep
+	const levelsMax = 100 // GetStack takes time proportional to the level
 	for level := 1; level < levelsMax; level++ {
 		dbg, ok := l.GetStack(level)
 		if !ok {
@@ -86,9 +84,8 @@ func (s *Session) asReplicated(l *lua.LState) string {
 	return ""
 }
 
-// loadScript runs a deployed script as client code: what it defines as
-// replicated or query stays unused, its local methods are kept. Globals that it
-// sets are its own.
+// loadScript runs a deployed script as client code to collect its local methods. Replicated
+// and query methods are ignored. The script gets its own table of globals.
 func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, error) {
 	proto, err := CompileScript(sc.Name, sc.Source)
 	if err != nil {
@@ -103,7 +100,7 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 			return Return(l, lua.LString(p.name))
 		}
 		name := l.CheckString(1)
-		if _, ok := l.Get(2).(lua.LString); ok { // another object with the methods of one: nothing to load
+		if _, ok := l.Get(2).(lua.LString); ok { // an instance of a prototype has nothing to load
 			return Return(l, definition(l))
 		}
 		t := out.objects[name]
@@ -121,7 +118,7 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 		if loading && results[name] == nil {
 			results[name] = s.deployedModule(l, out, env, name)
 		}
-		if results[name] == nil { // a local method's own, from the client's files
+		if results[name] == nil { // not a deployed module: search the client's files
 			return returnCall(l, l.GetGlobal("require"), lua.LString(name))
 		}
 		return Return(l, results[name])
@@ -134,7 +131,7 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 	return out, nil
 }
 
-// deployedModule loads a module as the cluster does; nil if the cluster has none of that name.
+// deployedModule loads a built-in or deployed module, as a node would, or returns nil.
 func (s *Session) deployedModule(l *lua.LState, by *localScript, env *lua.LTable, name string) lua.LValue {
 	if t := builtinModule(l, name); t != nil {
 		return t
@@ -154,7 +151,7 @@ func (s *Session) deployedModule(l *lua.LState, by *localScript, env *lua.LTable
 	return luastd.Pop(l)
 }
 
-// definition is what object "name" gives to a script that is loaded here.
+// definition returns the table that object "name" yields in a script loaded by the client.
 func definition(l *lua.LState) *lua.LTable {
 	t := l.NewTable()
 	t.RawSetString("replicated", l.NewTable())

@@ -9,15 +9,15 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// LogCommand is a command of the log for people and for programs.
+// A LogCommand is a log command, decoded for text and JSON output.
 type LogCommand struct {
 	Kind    string `json:"kind"`           // call, deploy, create, drop, setting, user, tick, ...
-	User    string `json:"user,omitempty"` // the sender; none: a member, or a holder of the cluster's key
+	User    string `json:"user,omitempty"` // the sender; empty for a member or a holder of the cluster key
 	Session uint64 `json:"session,omitempty"`
 	Serial  uint64 `json:"serial,omitempty"`
 	Object  string `json:"object,omitempty"`
 	Method  string `json:"method,omitempty"`
-	Args    []any  `json:"args,omitempty"` // what JSON can't hold is in Lua notation
+	Args    []any  `json:"args,omitempty"` // values that JSON cannot represent are in Lua notation
 	Text    string `json:"text"`           // in Lua notation
 }
 
@@ -59,7 +59,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		fields(lua.LString(c.Name), lua.LNumber(c.Value))
 	case command.Timers:
 		fields(lua.LNumber(c.Action), lua.LNumber(c.Timer))
-	case command.SetUser: // without the keys: anyone with the node key can pose as a node
+	case command.SetUser: // omit the keys: anyone with the node key can impersonate a node
 		l.Args, l.Text = []any{c.Name, c.Rights}, fmt.Sprintf("user %s: %s", c.Name, strings.Join(c.Rights, " "))
 		if len(c.PublicKey)+len(c.NodeKey) == 0 {
 			l.Args, l.Text = []any{c.Name}, fmt.Sprintf("user %s: removed", c.Name)

@@ -12,7 +12,7 @@ import (
 
 var builtinModules = luastd.Modules(func(l *lua.LState) luastd.ModuleHost { return host{l} })
 
-// builtinModule returns a new table with a built-in module; nil if there is none.
+// builtinModule returns a new copy of the named built-in module, or nil.
 func builtinModule(l *lua.LState, name string) *lua.LTable {
 	if builtinModules[name] == nil {
 		return nil
@@ -46,11 +46,11 @@ func (h host) Record(fields []luastd.Field) lua.LValue {
 	return t
 }
 
-// Random implements luastd.ModuleHost. math.random would repeat between processes that
-// set the same seed.
+// Random implements luastd.ModuleHost. It avoids math.random, which would return the same
+// values in processes that set the same seed.
 func (h host) Random() uint64 {
 	var b [8]byte
-	rand.Read(b[:]) //nolint:errcheck // never fails
+	rand.Read(b[:]) // never fails
 	return binary.LittleEndian.Uint64(b[:])
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// KeysAt asks for the keys below an object's state that begin with a prefix: the
-// node looks at a bounded part of what is there. path begins with the object.
+// KeysAt returns keys that start with prefix in the table at path, whose first element is
+// the object. The node examines a bounded number of keys, so the result may be partial.
 func KeysAt(ctx context.Context, c Cluster, path []string, prefix string) ([]string, error) {
 	keys := codec.AppendArrayLen(nil, len(path)-1)
 	for _, k := range path[1:] {
@@ -32,18 +32,18 @@ func KeysAt(ctx context.Context, c Cluster, path []string, prefix string) ([]str
 	return names, nil
 }
 
-// IsName tells whether a key can stand behind a dot.
+// IsName reports whether key is a Lua identifier, and so can follow a dot.
 func IsName(key string) bool { return isName(key) }
 
-// Keywords are those of Lua.
+// Keywords returns Lua's reserved words.
 func Keywords() []string { return slices.Collect(maps.Keys(luaKeywords)) }
 
-// Names are those of the objects and of the globals that have a value, or at a path
-// those in a table of Lua such as string. It returns none if other
-// tasks run until ctx ends.
+// Names returns the names of all objects and variables or, given a path, the fields of a
+// Lua table such as string. It returns nil if other tasks keep the session busy until ctx
+// is done.
 func (s *Session) Names(ctx context.Context, path ...string) []string {
 	got := make(chan []string, 1)
-	go s.do(ctx, func(*task) error { //nolint:errcheck // it has no error of its own
+	go s.do(ctx, func(*task) error {
 		if len(path) == 0 {
 			names := s.globalNames()
 			s.locals.Range(func(name, _ any) bool { names = append(names, name.(string)); return true })
@@ -77,13 +77,13 @@ func namesIn(v lua.LValue, path []string) (names []string) {
 	return names
 }
 
-// Taken tells whether a word is a name that an object or client code has taken.
+// Taken reports whether word names an object or a variable other than a built-in function.
 func (s *Session) Taken(ctx context.Context, word string) bool {
 	if _, taken := s.Object(word); taken {
 		return true
 	}
 	taken := false
-	s.do(ctx, func(*task) error { //nolint:errcheck // it has no error of its own
+	s.do(ctx, func(*task) error {
 		v := s.variable(word)
 		f, ok := v.(*lua.LFunction)
 		taken = v != lua.LNil && (!ok || !f.IsG)

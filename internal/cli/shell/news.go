@@ -11,28 +11,28 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 )
 
-// After a watch has failed, wait returns after pauses between these, so that its
-// caller can look for changes.
+// After a watch fails, w:wait falls back to polling: it returns after a delay that doubles
+// from lookMin to lookMax, so that the caller can check for changes itself.
 const (
 	lookMin = 10 * time.Millisecond
 	lookMax = 500 * time.Millisecond
 )
 
-// waitMax is how long a wait may take that is to last for ever, as math.huge says.
+// waitMax is the timeout that represents an unlimited wait, such as w:wait(math.huge).
 const waitMax = 100 * 365 * 24 * time.Hour
 
-// news is the state of a watch without a function, for tasks that wait: whether
-// there was a change since the last wait. Several changes count as one.
+// news is the notification state of a watch without a callback. It records whether anything
+// has changed since the last wait; multiple changes are coalesced.
 type news struct {
 	changed bool
-	value   lua.LValue    // at the place; nil also if it is not known
-	waiting []waiter      // woken in the order in which they came
-	blind   bool          // the watch has failed: no change is seen any more
-	over    bool          // client code has stopped it
-	pause   time.Duration // between two looks, then
+	value   lua.LValue    // the value at the watched path; nil if absent or unknown
+	waiting []waiter      // woken in FIFO order
+	blind   bool          // the watch has failed and delivers no more changes
+	over    bool          // client code has stopped the watch
+	pause   time.Duration // the current polling delay, while blind
 }
 
-// waiter is a task that waits, and what wakes it.
+// A waiter is a waiting task and the function that wakes it.
 type waiter struct {
 	task *task
 	wake func()
@@ -41,7 +41,7 @@ type waiter struct {
 func (n *news) tell(e client.WatchEvent) {
 	for _, c := range api.EventChanges(e) {
 		if len(c.Path) == 0 {
-			n.value, _ = luaValue(c.Value) // nil after an error
+			n.value, _ = luaValue(c.Value) // nil on error
 		}
 	}
 	n.changed = true
@@ -54,9 +54,9 @@ func (n *news) wake() {
 	}
 }
 
-// luaWait is w:wait(seconds): it returns when there was an event since the last
-// wait, or when the time is over. It may return without a reason: the caller must
-// look whether anything has changed.
+// luaWait implements w:wait(seconds). It returns once there has been an event since the
+// last wait, or on timeout. It may also return spuriously, so callers must recheck the
+// state.
 func (s *Session) luaWait(l *lua.LState) int {
 	w := checkHandle(l).watch
 	if w == nil || w.fn != nil {

@@ -13,23 +13,23 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// proxy stands for an object of the cluster in client code.
+// A proxy represents a cluster object in client code.
 type proxy struct {
 	session *Session
 	name    string
-	async   bool // its methods don't wait: counter.async
+	async   bool // the asynchronous variant, such as counter.async
 	other   *lua.LUserData
-	methods map[string]*lua.LFunction // made when first used
+	methods map[string]*lua.LFunction // created on first use
 }
 
 // asyncField is the field of every object that holds its asynchronous methods.
 const asyncField = "async"
 
-// Object is what is known of an object.
+// Object returns the cached description of an object.
 func (s *Session) Object(name string) (command.Object, bool) { return s.catalog.Load().Object(name) }
 
-// findMethod is FindMethod in the session's description. Without a leader that may be
-// older than the newest deploy, and the error says so.
+// findMethod looks up a method in the cached description. Without a leader, that
+// description may predate the latest deploy, and the error says so.
 func (s *Session) findMethod(object, method string) (command.Method, error) {
 	d, err := s.about(s.sched.current.thread, object)
 	if err != nil {
@@ -47,7 +47,7 @@ func notKnown(text string) error {
 	return &command.Error{Code: command.CodeNoLeader, Message: text + "; there is no leader, and this node may be lagging"}
 }
 
-// proxyOf returns the one proxy of an object, so that equal objects are equal.
+// proxyOf returns the unique proxy for an object, so that references to it compare equal.
 func (s *Session) proxyOf(name string) *lua.LUserData {
 	if p := s.proxies[name]; p != nil {
 		return p
@@ -72,14 +72,13 @@ func userdataText(u *lua.LUserData) string {
 		return "object " + v.name
 	case *handle:
 		return v.String()
-	case *command.Error: // among results
+	case *command.Error: // an error object wrapped by printResults
 		return ErrorText(v, false)
 	}
 	return "userdata"
 }
 
-// methodName is object.method for the function that stands for a method; empty for
-// others.
+// methodName returns "object.method" if f is a proxy's method, or else "".
 func (s *Session) methodName(f *lua.LFunction) string {
 	for _, u := range s.proxies {
 		waits := proxyIn(u)
@@ -94,7 +93,7 @@ func (s *Session) methodName(f *lua.LFunction) string {
 	return ""
 }
 
-// proxyIn is the proxy that a value is, nil for others.
+// proxyIn returns the proxy that v wraps, or nil.
 func proxyIn(v lua.LValue) *proxy {
 	if u, ok := v.(*lua.LUserData); ok {
 		p, _ := u.Value.(*proxy)
@@ -111,7 +110,7 @@ func checkProxy(l *lua.LState) *proxy {
 	return p
 }
 
-// proxyIndex is object.name: a method, or a field read remotely.
+// proxyIndex evaluates object.name, which is either a method or a remote field.
 func (s *Session) proxyIndex(l *lua.LState) int {
 	p, key := checkProxy(l), l.Get(2)
 	if name, ok := key.(lua.LString); ok {
@@ -142,7 +141,7 @@ func (s *Session) proxyNewIndex(l *lua.LState) int {
 	return 0
 }
 
-// assignError says why state can't be assigned and what to call instead.
+// assignError returns the error for assigning to state, with methods to call instead.
 func (s *Session) assignError(l *lua.LState, name, path string) error {
 	o, _ := s.Object(name)
 	var calls []string
@@ -170,7 +169,7 @@ func (s *Session) proxyLen(l *lua.LState) int {
 	return s.fieldLen(l, &field{object: checkProxy(l).name})
 }
 
-// method returns the function that calls a method, nil when there is none.
+// method returns a function that calls the named method, or nil if there is no such method.
 func (s *Session) method(l *lua.LState, p *proxy, name string) *lua.LFunction {
 	d, err := s.about(l, p.name)
 	s.must(l, err)
@@ -191,9 +190,9 @@ func (s *Session) method(l *lua.LState, p *proxy, name string) *lua.LFunction {
 	return f
 }
 
-// checkMethod is called before v:name(...): it returns v, and raises an error
-// when v is an object without that method. Others may have deployed it
-// meanwhile, so it looks again before it says no.
+// checkMethod runs before v:name(...). It returns v, or raises an error if v is an object
+// without that method. It refreshes the description before it fails, since another client
+// may have deployed the method.
 func checkMethod(l *lua.LState) int {
 	if p := proxyIn(l.Get(1)); p != nil {
 		s, name := p.session, l.CheckString(2)
@@ -209,8 +208,8 @@ func checkMethod(l *lua.LState) int {
 	return 1
 }
 
-// checkAssign is called before a field of a field of v is assigned, and before a list in
-// v is changed: it would be a copy.
+// checkAssign runs before code assigns to a nested field of v or modifies a list in v. It
+// raises an error if v is an object, because the change would only affect a local copy.
 func checkAssign(l *lua.LState) int {
 	if p := proxyIn(l.Get(1)); p != nil {
 		p.session.Raise(l, p.session.assignError(l, p.name, l.CheckString(2)))
@@ -219,7 +218,7 @@ func checkAssign(l *lua.LState) int {
 	return 1
 }
 
-// arguments takes the arguments of obj:method(...), leaving out obj.
+// arguments returns the arguments of obj:method(...), excluding obj.
 func arguments(l *lua.LState, object, method string) []lua.LValue {
 	if proxyIn(l.Get(1)) == nil {
 		l.RaiseError("%s.%s(...): methods are called with a colon; use %s:%s(...)", object, method, object, method)
@@ -227,7 +226,7 @@ func arguments(l *lua.LState, object, method string) []lua.LValue {
 	return Args(l, 2)
 }
 
-// Args are the arguments of a function from the nth on.
+// Args returns the current function's arguments, starting with argument n.
 func Args(l *lua.LState, n int) (args []lua.LValue) {
 	for ; n <= l.GetTop(); n++ {
 		args = append(args, l.Get(n))
@@ -235,7 +234,7 @@ func Args(l *lua.LState, n int) (args []lua.LValue) {
 	return args
 }
 
-// Return returns values from a function.
+// Return pushes values and returns their count, for use as the result of a lua.LGFunction.
 func Return(l *lua.LState, values ...lua.LValue) int {
 	for _, v := range values {
 		l.Push(v)
@@ -243,7 +242,7 @@ func Return(l *lua.LState, values ...lua.LValue) int {
 	return len(values)
 }
 
-// returnCall calls a function and returns its values.
+// returnCall calls f, leaves its results on the stack and returns their count.
 func returnCall(l *lua.LState, f lua.LValue, args ...lua.LValue) int {
 	top := l.GetTop()
 	l.Push(f)
@@ -272,7 +271,7 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	return Return(l, out...)
 }
 
-// callPayload is the request that calls a replicated or query method.
+// callPayload builds the request that calls a replicated or query method.
 func (s *Session) callPayload(object string, m command.Method, args []lua.LValue) (wire.Op, wire.Mode, []byte, error) {
 	encoded, err := appendArgs(nil, args)
 	if err != nil {
@@ -285,7 +284,7 @@ func (s *Session) callPayload(object string, m command.Method, args []lua.LValue
 	return wire.OpPropose, wire.Linearizable, command.AppendCall(nil, 0, 0, object, m.Name, encoded), nil
 }
 
-// createObject is object("hits", "counter") in client code.
+// createObject implements object(name, prototype) in client code.
 func (s *Session) createObject(l *lua.LState) int {
 	name := l.CheckString(1)
 	prototype, ok := l.Get(2).(lua.LString)
@@ -304,6 +303,6 @@ func (s *Session) createObject(l *lua.LState) int {
 	return Return(l, s.proxyOf(name))
 }
 
-// refreshedMax is up to how many objects a creation reads the description again, so that
-// completion offers the new name.
+// refreshedMax is the largest number of objects for which createObject reloads the
+// description, so that completion offers the new name.
 const refreshedMax = 64

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// openOrdered gives client code the next, table.range, table.size and table.equal
-// of methods.
+// openOrdered defines next, table.range, table.size and table.equal to match replicated
+// code.
 func (s *Session) openOrdered(l *lua.LState) {
 	setFunctions(l, l.G.Global, luastd.Library{"next": s.luaNext})
 	setFunctions(l, l.GetGlobal("table").(*lua.LTable), luastd.Tables(hostOf, func(l *lua.LState, v lua.LValue) (luastd.Table, bool) {
@@ -23,7 +23,7 @@ func (s *Session) openOrdered(l *lua.LState) {
 	}))
 }
 
-// tableIn returns the table that v is, or the state of the object that it is.
+// tableIn returns v if it is a table, or a copy of the state if v is an object.
 func (s *Session) tableIn(l *lua.LState, v lua.LValue) (*lua.LTable, bool) {
 	if p := proxyIn(v); p != nil {
 		var err error
@@ -34,7 +34,7 @@ func (s *Session) tableIn(l *lua.LState, v lua.LValue) (*lua.LTable, bool) {
 	return t, ok
 }
 
-// luaNext is next(t [, k]).
+// luaNext implements next(t [, k]).
 func (s *Session) luaNext(l *lua.LState) int {
 	t, ok := s.tableIn(l, l.Get(1))
 	if !ok {
@@ -48,7 +48,7 @@ func (s *Session) luaNext(l *lua.LState) int {
 	return Return(l, k, t.RawGet(k))
 }
 
-// sorted is a table of gopher-lua in the order of replicated tables.
+// sorted presents a gopher-lua table in the key order of replicated tables.
 type sorted struct{ t *lua.LTable }
 
 func (s sorted) Get(k lua.LValue) lua.LValue { return s.t.RawGet(k) }
@@ -73,8 +73,8 @@ func (s sorted) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok 
 	}
 }
 
-// neighbor is the nearest ordered key above k, or with reverse below; LNil stands
-// for the end, as argument and as result.
+// neighbor returns the nearest ordered key after k, or before k if reverse is set. LNil, as
+// argument or result, represents the position beyond either end.
 func (s sorted) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	index := indexOf(s.t)
 	for {
@@ -88,8 +88,7 @@ func (s sorted) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	}
 }
 
-// inArray is the first key of the array part on the way from one key to another,
-// both excluded.
+// inArray returns the first key in the array part that lies strictly between from and to.
 func (s sorted) inArray(from, to lua.LValue, reverse bool) lua.LValue {
 	array := luacode.Array(s.t)
 	position := func(k lua.LValue, open float64) float64 {
@@ -119,8 +118,8 @@ func (s sorted) inArray(from, to lua.LValue, reverse bool) lua.LValue {
 	return lua.LNil
 }
 
-// next is the key after k: the sequence comes first, then the other ordered keys,
-// then tables and the like in the order of their insertion.
+// next returns the key after k. The sequence comes first, then the other ordered keys, and
+// then keys such as tables, in insertion order.
 func (s sorted) next(k lua.LValue) (lua.LValue, error) {
 	index := indexOf(s.t)
 	if k == lua.LNil || luastd.Ordered(k) {
@@ -134,7 +133,7 @@ func (s sorted) next(k lua.LValue) (lua.LValue, error) {
 		}
 		k = index.neighbor(lua.LNil, true)
 	} else if index == nil {
-		index = newKeyIndex() // for its error
+		index = newKeyIndex() // so that Next reports the invalid key
 	}
 	for {
 		next, _, ok, err := index.keys.Next(nil, k)
@@ -145,15 +144,15 @@ func (s sorted) next(k lua.LValue) (lua.LValue, error) {
 	}
 }
 
-// keyIndex sorts the keys that the hash part of a table has ever had. gopher-lua
-// only appends to its list of them, so the index catches up without sorting again.
+// A keyIndex is a sorted index of every key that a table's hash part has ever held.
+// gopher-lua's key list is append-only, so the index is updated incrementally.
 type keyIndex struct {
 	keys  *state.Table
-	count int  // of gopher-lua's list that are in keys
+	count int  // number of entries of gopher-lua's key list already indexed
 	early bool // a key may sort before the end of the sequence
 
-	// A loop over next counts the sequence once: length is what it was when last
-	// was returned.
+	// length caches the sequence length as of when last was returned, so that a loop over
+	// next counts the sequence only once.
 	last   lua.LValue
 	length int
 }
@@ -164,7 +163,7 @@ func newKeyIndex() *keyIndex { return &keyIndex{keys: state.NewStore().NewTable(
 // table lives.
 var indexes sync.Map
 
-// indexOf returns the index of t, up to date; nil if t has never had a hash part.
+// indexOf returns the up-to-date index of t, or nil if t has never had a hash part.
 func indexOf(t *lua.LTable) *keyIndex {
 	keys := luacode.HashKeys(t)
 	if len(keys) == 0 {
@@ -179,14 +178,14 @@ func indexOf(t *lua.LTable) *keyIndex {
 	}
 	x := found.(*keyIndex)
 	for _, k := range keys[x.count:] {
-		_ = x.keys.Set(k, lua.LTrue) // fails only for nil and NaN, which are no keys
+		_ = x.keys.Set(k, lua.LTrue) // fails only for nil and NaN, which cannot be keys
 		x.early = x.early || k.Type() == lua.LTBool || k.Type() == lua.LTNumber && listIndex(k) == 0
 	}
 	x.count = len(keys)
 	return x
 }
 
-// neighbor is that of sorted among the keys of the index, removed ones included.
+// neighbor is like sorted.neighbor, but searches the index, which includes removed keys.
 func (x *keyIndex) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	if x == nil {
 		return lua.LNil
@@ -199,7 +198,8 @@ func (x *keyIndex) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	return found
 }
 
-// sequenceFirst is the ordered key after k when the sequence precedes all others.
+// sequenceFirst returns the ordered key after k, placing the sequence before all other
+// keys.
 func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 	i := listIndex(k)
 	switch {
@@ -220,7 +220,7 @@ func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 		x.last = lua.LNumber(i + 1)
 		return x.last
 	}
-	if 0 < i && i <= x.length+1 { // the end of the sequence, or just removed from there
+	if 0 < i && i <= x.length+1 { // k is the last element of the sequence, or was until it was removed
 		k = lua.LNil
 	}
 	for {
@@ -232,7 +232,7 @@ func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 	}
 }
 
-// listIndex is k as a position in a list, 0 if it can't be one.
+// listIndex returns k as a list position, or 0 if k is not a positive integer.
 func listIndex(k lua.LValue) int {
 	if f, ok := k.(lua.LNumber); ok && f >= 1 && f <= 1<<53 && float64(f) == math.Trunc(float64(f)) {
 		return int(f)

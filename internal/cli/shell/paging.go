@@ -11,12 +11,12 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// rangeBytes is the size of the first page of table.range, which mostly reads a few
+// rangeBytes is the first page size for table.range, which usually reads only a few
 // entries.
 const rangeBytes = 8 << 10
 
-// pagedFunction is a library function for a first argument that is a field. If ok is
-// false, the usual function is called with a copy.
+// A pagedFunction implements a library function when its first argument is a field. If ok
+// is false, the regular function is called with a copy of the value.
 type pagedFunction func(l *lua.LState, f *field) (results int, ok bool)
 
 // openPaging makes the functions that iterate over a table accept fields and objects.
@@ -37,7 +37,7 @@ func (s *Session) openPaging(l *lua.LState) {
 			}
 			return usual.GFunction(l)
 		})
-		wrapper.Upvalues = usual.Upvalues // gopher-lua's pairs has its iterator there
+		wrapper.Upvalues = usual.Upvalues // gopher-lua's pairs keeps its iterator in an upvalue
 		library.RawSetString(name, wrapper)
 		s.paging[wrapper] = true
 	}
@@ -49,9 +49,9 @@ func (s *Session) openPaging(l *lua.LState) {
 	wrap(table, "range", s.pagedRange)
 }
 
-// firstPage starts to read the table at f. The cursor is nil if the caller has to use
-// fieldValue instead: f is no table, or was read completely, or reading
-// failed, or the node is old.
+// firstPage starts reading the table at f. It returns a nil cursor if the caller must use
+// fieldValue instead: f is not a table, it has been read completely, the read failed, or
+// the node does not support pages.
 func (s *Session) firstPage(l *lua.LState, f *field, q *command.PageQuery) (*scan.Cursor, command.TablePage) {
 	if s.take(f); f.isRead() || !s.canPage() {
 		return nil, command.TablePage{}
@@ -76,7 +76,7 @@ func (s *Session) firstPage(l *lua.LState, f *field, q *command.PageQuery) (*sca
 	return nil, page
 }
 
-// fieldLen is #f.
+// fieldLen implements #f.
 func (s *Session) fieldLen(l *lua.LState, f *field) int {
 	if c, page := s.firstPage(l, f, &command.PageQuery{}); c != nil {
 		return Return(l, lua.LNumber(page.Length))
@@ -123,14 +123,15 @@ func (s *Session) nextEntry(l *lua.LState, it *scan.Iterator) (k, v lua.LValue) 
 	return k, v
 }
 
-// iterate is Cursor.Iterate for a loop of client code, which may be left without notice.
+// iterate is like c.Iterate, but closes c when the iterator is garbage collected, because
+// Lua code can abandon a loop at any point.
 func iterate(c *scan.Cursor, q command.PageQuery, page command.TablePage) *scan.Iterator {
 	it := c.Iterate(q, page)
 	runtime.AddCleanup(it, (*scan.Cursor).Close, c)
 	return it
 }
 
-// pagedPairs is pairs(f), or with sequence ipairs(f).
+// pagedPairs implements pairs(f), or ipairs(f) if sequence is set.
 func (s *Session) pagedPairs(l *lua.LState, f *field, sequence bool) (int, bool) {
 	q := scan.All(nil)
 	c, page := s.firstPage(l, f, &q)
@@ -151,8 +152,8 @@ func (s *Session) pagedPairs(l *lua.LState, f *field, sequence bool) (int, bool)
 	})), true
 }
 
-// pagedRange is table.range(f, options): the shared implementation, on a table that
-// reads pages.
+// pagedRange implements table.range(f, options) by running the shared implementation on a
+// remoteTable.
 func (s *Session) pagedRange(l *lua.LState, f *field) (int, bool) {
 	remote := &remoteTable{session: s, l: l, field: f}
 	luastd.Tables(hostOf, func(l *lua.LState, v lua.LValue) (luastd.Table, bool) {
@@ -176,13 +177,13 @@ func (s *Session) pagedRange(l *lua.LState, f *field) (int, bool) {
 	})), true
 }
 
-// remoteTable is a field as table.range sees it, which only walks its argument.
+// remoteTable adapts a field for table.range, which only calls Walk.
 type remoteTable struct {
 	luastd.Table
 	session *Session
 	l       *lua.LState // where errors are raised
 	field   *field
-	cursor  *scan.Cursor // as firstPage returns it
+	cursor  *scan.Cursor // the cursor returned by firstPage
 }
 
 func (t *remoteTable) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {

@@ -13,14 +13,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// placeColumnsMax bounds the length of a line that is shown with an error.
+// placeColumnsMax is the length of the longest source line that is shown with an error.
 const placeColumnsMax = 200
 
-// placeName finds the script, the line and perhaps the column in a message.
+// placeName matches a source position in a message: script, line and optional column.
 var placeName = regexp.MustCompile(`([A-Za-z0-9_.-]+):(\d+)(?::(\d+))?:`)
 
-// DeployPlace is the line that the error of a deploy names, on lines of its own
-// behind the error's text; empty for other errors.
+// DeployPlace returns a newline and the source excerpt for a deploy error, to be appended
+// to its message. It returns "" for other errors.
 func DeployPlace(err error) string {
 	var d *deploy.Error
 	if errors.As(err, &d) {
@@ -31,9 +31,8 @@ func DeployPlace(err error) string {
 	return ""
 }
 
-// PlaceOf is the line that an error names, of the input, of the scripts that were
-// to be deployed or of those that are, with a caret under the place; empty when
-// there is no such line.
+// PlaceOf returns the source line that err refers to, with a caret under the column, or ""
+// if it is not found. It searches input, the scripts of a failed deploy and those in d.
 func PlaceOf(err error, input string, d *command.Description) string {
 	text := err.Error()
 	var failed *command.Error
@@ -41,7 +40,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 		text = raisedText(failed)
 	}
 	m := placeName.FindStringSubmatch(text)
-	if m == nil && failed != nil { // error(text, 0) leaves out where it was raised
+	if m == nil && failed != nil { // error(text, 0) omits the position
 		m = placeName.FindStringSubmatch(failed.Traceback)
 	}
 	if m == nil {
@@ -74,18 +73,17 @@ func PlaceOf(err error, input string, d *command.Description) string {
 		column = columnOf(line, text)
 	}
 	if column >= 1 && column <= len(line)+1 {
-		// Tabs stay, so that the caret stands where the place does.
+		// Tabs are preserved so that the caret lines up.
 		out += "\n" + strings.Repeat(" ", len(lead)-2) + "| " + spaces(line[:column-1]) + "^"
 	}
 	return out
 }
 
-// quotedName finds a name, or a number, that a message quotes.
+// quotedName matches a quoted name or number in a message.
 var quotedName = regexp.MustCompile(`'([A-Za-z0-9_]+)'`)
 
-// columnOf guesses the column of an error at run time, of which only the line is
-// known: that of the name that the message quotes, if the line has it once, else
-// that of the statement.
+// columnOf guesses the column of a run-time error, which only has a line number. It uses
+// the name quoted in the message if that occurs once in line, or else the first non-blank.
 func columnOf(line, message string) int {
 	if m := quotedName.FindStringSubmatch(message); m != nil {
 		word := regexp.MustCompile(`\b` + m[1] + `\b`)
@@ -96,7 +94,7 @@ func columnOf(line, message string) int {
 	return len(line) - len(strings.TrimLeft(line, " \t")) + 1
 }
 
-// spaces are as wide as a text.
+// spaces returns whitespace with the same display width as text.
 func spaces(text string) string {
 	parts := strings.Split(text, "\t")
 	for i, part := range parts {

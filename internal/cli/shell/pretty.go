@@ -12,43 +12,41 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// Pretty says how results are shown to a person: nested tables over several
-// lines, tables of records as columns. Without it each value takes one line.
+// Pretty configures the display of results on a terminal: nested tables span several lines,
+// and tables of records are shown in columns. Without it, each value takes one line.
 type Pretty struct {
-	Width   func() int // of the terminal in columns
+	Width   func() int // returns the terminal's width in columns
 	Colours bool
 }
 
 const (
-	// prettyLinesMax bounds the lines that a value takes; more would only push
-	// what was typed off the screen.
+	// prettyLinesMax bounds the lines per value, so that the input stays on screen.
 	prettyLinesMax = 60
-	// objectLinesMax bounds those of an object's state, which stand above its methods.
+	// objectLinesMax bounds the lines for an object's state, shown above its methods.
 	objectLinesMax = 15
 	// prettyTextMax bounds the bytes shown of one string.
 	prettyTextMax = 2000
-	// A table with as many values, all of them short, is shown in columns.
+	// columnsValuesMin is the number of short values from which a table uses columns.
 	columnsValuesMin = 10
-	// recordColumnsMax bounds the columns of a table of records; one with more is
-	// shown nested.
+	// recordColumnsMax bounds the columns in a table of records. Wider tables are nested.
 	recordColumnsMax = 12
 )
 
-// cutText is the last line of a value that was cut.
+// cutText is the last line of truncated output.
 const cutText = "... (truncated; .all shows everything, .page opens a pager)"
 
-// printer writes values for a person. Invariant: it writes at most max lines, 0
-// standing for no bound, and does no work for those beyond.
+// A printer formats values for a terminal. It produces at most max lines (0 means no limit)
+// and does no work for lines beyond that.
 type printer struct {
 	width   int
 	max     int
-	textMax int // bytes of a string, 0: all
+	textMax int // maximum bytes per string; 0 means no limit
 	colours bool
 	lines   []string
-	cut     bool                // something was left out
-	sizes   map[*lua.LTable]int // of tables of which only the first entries were read
-	// columned has the tables that the truncated output showed in columns. The full output
-	// keeps that layout even if later entries are too wide for it.
+	cut     bool                // the output was truncated
+	sizes   map[*lua.LTable]int // full sizes of partially read tables
+	// columned records the tables that the truncated output showed in columns. The full
+	// output keeps that layout even if later entries are too wide for it.
 	columned map[*lua.LTable]bool
 }
 
@@ -56,7 +54,7 @@ func (p *Pretty) printer(linesMax int) printer {
 	return printer{width: p.Width(), max: linesMax, textMax: prettyTextMax, colours: p.Colours, columned: map[*lua.LTable]bool{}}
 }
 
-// Lines shows the results of an input; all shows them uncut.
+// Lines formats the results of an input. It truncates them unless all is set.
 func (p *Pretty) Lines(values []lua.LValue, all bool) []string {
 	w := p.printer(prettyLinesMax)
 	show := func() {
@@ -71,7 +69,7 @@ func (p *Pretty) Lines(values []lua.LValue, all bool) []string {
 	return w.end()
 }
 
-// showObject shows what an object is: its state, cut, and its methods.
+// showObject prints an object's state, truncated if necessary, and its methods.
 func (s *Session) showObject(l *lua.LState, name string) error {
 	w, f, q := s.conf.Pretty.printer(objectLinesMax), &field{object: name}, scan.All(nil)
 	c, page := s.firstPage(l, f, &q)
@@ -132,7 +130,7 @@ func (w *printer) paint(colour, text string) string {
 	return text
 }
 
-// clipText cuts a text between two characters.
+// clipText truncates s, which must be longer than bytesMax, at a character boundary.
 func clipText(s string, bytesMax int) string {
 	for bytesMax > 0 && !utf8.RuneStart(s[bytesMax]) {
 		bytesMax--
@@ -140,10 +138,10 @@ func clipText(s string, bytesMax int) string {
 	return s[:bytesMax]
 }
 
-// harmless is tty.Harmless for a text that has to stay on its line.
+// harmless is like tty.Harmless, but also escapes newlines.
 func harmless(s string) string { return strings.ReplaceAll(tty.Harmless(s), "\n", `\010`) }
 
-// value shows a value behind lead and before trail, on one line where it fits.
+// value prints v between lead and trail, on one line if it fits.
 func (w *printer) value(lead string, v lua.LValue, trail string, depth int, outer []*lua.LTable) {
 	if w.full() {
 		return
@@ -170,9 +168,10 @@ func (w *printer) value(lead string, v lua.LValue, trail string, depth int, oute
 	w.line(indent + "}" + trail)
 }
 
-// inColumns shows a table of many short values, several on a line, with their number.
+// inColumns prints a table of many short values, several per line, with their count. It
+// returns false, printing nothing, if the table does not qualify.
 func (w *printer) inColumns(lead string, t *lua.LTable, trail string, depth int) bool {
-	const least = 3 // columns of a value, with its comma and the blank behind it
+	const least = 3 // minimum cell width: a character, a comma and a space
 	n, keys := tableKeys(t)
 	total, room := n+len(keys), w.width-2*(depth+1)
 	shown := total
@@ -215,7 +214,7 @@ func (w *printer) inColumns(lead string, t *lua.LTable, trail string, depth int)
 	return true
 }
 
-// fields shows what is in a table, one field after the other.
+// fields prints the entries of t, each starting on a new line.
 func (w *printer) fields(t *lua.LTable, depth int, outer []*lua.LTable) {
 	n, keys := tableKeys(t)
 	for i := 1; i <= n && !w.full(); i++ {
@@ -241,7 +240,7 @@ func (w *printer) scalar(v lua.LValue) string {
 	return harmless(quote(string(s)))
 }
 
-// flat is a table on one line of at most room columns.
+// flat formats t on one line and reports whether it fits in room columns.
 func (w *printer) flat(t *lua.LTable, room int, outer []*lua.LTable) (string, bool) {
 	if recursive(t, outer) {
 		return "{...}", true
@@ -254,8 +253,8 @@ func (w *printer) flat(t *lua.LTable, room int, outer []*lua.LTable) (string, bo
 	return text, tty.Width(text) <= room
 }
 
-// records shows a table whose values are all records, tables of named scalars,
-// as columns: the key first where the keys are not 1..n.
+// records prints a table of records (tables of named scalars) in columns, with a key column
+// unless the table is a list. It returns false if the table does not qualify.
 func (w *printer) records(t *lua.LTable) bool {
 	n, keys := tableKeys(t)
 	if n+len(keys) < 2 || n > 0 && len(keys) > 0 {
@@ -283,7 +282,7 @@ func (w *printer) records(t *lua.LTable) bool {
 		}
 		rows = append(rows, cells)
 	}
-	// One row too many says that some were left out.
+	// Collect one extra row, so that w.line marks the output as truncated.
 	enough := func() bool { return w.max > 0 && len(rows) > w.max-len(w.lines) }
 	for i := 1; i <= n && !enough(); i++ {
 		row(lua.LNumber(i), item(t, i))
@@ -298,7 +297,7 @@ func (w *printer) records(t *lua.LTable) bool {
 	return w.columned[t]
 }
 
-// recordNames are the names of the columns of a table of records.
+// recordNames returns the column names for t and reports whether t is a table of records.
 func recordNames(t *lua.LTable) (names []string, ok bool) {
 	ok = true
 	seen := map[string]bool{}
@@ -326,7 +325,7 @@ func (w *printer) cell(v lua.LValue) tty.Cell {
 	case *lua.LNilType:
 		return tty.Cell{}
 	case lua.LString:
-		// Text that reads as another value, or as nothing, keeps its quotes.
+		// Keep the quotes on a string that is empty or could be mistaken for another type.
 		if s := string(v); s != "" && s == harmless(s) && !strings.ContainsAny(s, "\t\n") && (w.textMax == 0 || len(s) <= w.textMax) &&
 			s != "true" && s != "false" && !strings.ContainsAny(s[:1], "0123456789.-\" ") {
 			return tty.Cell{Text: s, Colour: ColourString}
@@ -340,7 +339,7 @@ func (w *printer) cell(v lua.LValue) tty.Cell {
 func (w *printer) columns(rows [][]tty.Cell, force bool) bool {
 	for i := range rows[0] {
 		rows[0][i].Colour = tty.Bold
-		for _, r := range rows[1:] { // headings stand as their columns do
+		for _, r := range rows[1:] { // align each heading like its column
 			rows[0][i].Right = rows[0][i].Right || r[i].Right
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// primer is Lua for those who know Python.
+// primer pairs Lua snippets with their Python equivalents.
 var primer = [][2]string{
 	{`local x = 5`, `x = 5`},
 	{`local s = "a" .. "b" .. 3`, `s = "a" + "b" + str(3)`},
@@ -36,7 +36,7 @@ var primer = [][2]string{
 	{`x = nil -- a comment`, `x = None  # a comment`},
 }
 
-// primerFor is the primer if the name is lua, or a word of the language.
+// primerFor returns the primer if name is lua, python, self or a keyword, or else "".
 func primerFor(name string, width int) string {
 	if !luaKeywords[name] && !slices.Contains([]string{"lua", "python", "self"}, name) {
 		return ""

@@ -21,8 +21,8 @@ import (
 // nameKeep is the variable keep. Lua code cannot spell it.
 const nameKeep = "(keep)"
 
-// compileInScope compiles statements that see the locals of earlier inputs. Unless they
-// are a single expression, the locals that they declare remain visible to later ones.
+// compileInScope compiles statements with the locals of earlier inputs in scope. Unless
+// expression is set, the locals that they declare remain visible to later inputs.
 func (s *Session) compileInScope(stmts []ast.Stmt, tokens []ast.Token, name string, expression bool) (*lua.FunctionProto, error) {
 	outer := []string{nameKeep}
 	prefix := []ast.Token{{Type: parse.TIdent, Str: nameKeep}}
@@ -69,7 +69,7 @@ func withKeep(stmts []ast.Stmt) []ast.Stmt {
 	return slices.Insert(stmts, end, ast.Stmt(&ast.FuncCallStmt{Expr: call}))
 }
 
-// bind returns the function of a compiled chunk, with the locals of earlier inputs.
+// bind creates the function for a compiled chunk and binds it to earlier inputs' locals.
 func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
 	fn := t.thread.NewFunctionFromProto(proto)
 	t.returned = false
@@ -84,7 +84,7 @@ func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
 	return fn
 }
 
-// luaKeep is keep(closure, returned).
+// luaKeep implements keep(closure, returned).
 func (s *Session) luaKeep(l *lua.LState) int {
 	closure := l.CheckFunction(1)
 	for i, name := range closure.Proto.DbgUpvalues {
@@ -97,7 +97,7 @@ func (s *Session) luaKeep(l *lua.LState) int {
 	return 0
 }
 
-// variable returns the value that a name has in the next input, without looking for objects.
+// variable returns the value of a top-level local or a global. It ignores objects.
 func (s *Session) variable(name string) lua.LValue {
 	if v, ok := s.locals.Load(name); ok {
 		return v.(*lua.Upvalue).Value()

@@ -22,28 +22,27 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Config of a session.
+// Config configures a Session.
 type Config struct {
 	Cluster Cluster
-	Timeout time.Duration // of each call; 0: the node's default
-	Mode    wire.Mode     // of reads
+	Timeout time.Duration // per call; 0 means the default
+	Mode    wire.Mode     // read consistency mode
 	JSON    bool          // results are printed as JSON
-	Out     io.Writer     // results and print
-	Err     io.Writer     // errors of timers and callbacks at the REPL
-	// KeepGoing says that an error which a timer or callback raises is printed
-	// and no more, as at the REPL; else it ends the session.
+	Out     io.Writer     // receives results and print output
+	Err     io.Writer     // receives warnings, and errors from timers and callbacks at the REPL
+	// KeepGoing makes errors in timers and callbacks print instead of ending the session.
 	KeepGoing bool
-	// Pretty is how results are shown on a terminal; nil: one line per value.
+	// Pretty formats results for a terminal. If nil, each value is printed on one line.
 	Pretty *Pretty
-	// World is the simulation that the session runs in; nil: none.
+	// World is the simulation that the session runs in, if any.
 	World World
-	// Instructions bounds what all Lua code of the session may execute; 0: no bound.
+	// Instructions bounds the total Lua instructions of the session. 0 means no limit.
 	Instructions int
 	// Open, if set, adds to the globals before any code runs.
 	Open func(s *Session, l *lua.LState)
 }
 
-// Session is client-side Lua with a cluster's objects as globals.
+// A Session runs client-side Lua with a cluster's objects as globals.
 type Session struct {
 	conf  Config
 	sched *scheduler
@@ -54,47 +53,47 @@ type Session struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	main   *Process
-	done   chan struct{} // the scheduler ended
+	done   chan struct{} // closed when the scheduler exits
 	exit   atomic.Pointer[ExitError]
-	failed atomic.Pointer[error] // what a timer or callback raised, unless KeepGoing
+	failed atomic.Pointer[error] // the error that ended the session, such as a timer's unless KeepGoing
 
-	// They may be changed at any time.
-	Stale  atomic.Bool // reads are stale; else they have the Config's mode, or are linearizable if that is stale
-	JSON   atomic.Bool // results are printed as JSON
-	Timing atomic.Bool // the time that an input took is printed
+	// These options may be changed at any time.
+	Stale  atomic.Bool // use stale reads; otherwise Config.Mode, or linearizable if that was stale
+	JSON   atomic.Bool // print results as JSON
+	Timing atomic.Bool // print how long each input took
 
-	out    sync.Mutex   // one line is written at a time
-	stdout io.Writer    // the output as tasks write to it: it yields if it blocks
-	writes atomic.Int64 // replicated calls that await their response
+	out    sync.Mutex   // serialises writes to the output
+	stdout io.Writer    // the output for tasks; a blocking write yields to other tasks
+	writes atomic.Int64 // replicated calls in flight
 
 	locals sync.Map // top-level locals of earlier inputs: *lua.Upvalue by name
 
-	builtins []builtin // that are documented here
+	builtins []builtin // the built-ins that Help documents in this session
 
-	catalog    atomic.Pointer[api.Catalog] // the last one read
-	leaderless atomic.Bool                 // there was no leader: catalog is what the asked node had
+	catalog    atomic.Pointer[api.Catalog] // the most recently fetched catalog
+	leaderless atomic.Bool                 // catalog came from a stale read because there was no leader
 
-	// The rest belongs to the task whose turn it is.
+	// Only the running task or scheduler event may access the fields below.
 	proxies   map[string]*lua.LUserData
 	scripts   map[string]*localScript // by name
-	declared  map[string]bool         // globals that were assigned once: reading them gives nil, not an error
+	declared  map[string]bool         // globals ever assigned; reading one that is nil is not an error
 	timers    map[*timer]bool
 	watches   map[*subscription]bool
-	results   []lua.LValue // of the last input that had any, for .all; kept with Pretty only
-	last      lua.LValue   // the last result other than nil, for _
-	open      int          // asynchronous calls without an answer and one-shot timers
+	results   []lua.LValue // the most recent results, for .all; kept only with Pretty
+	last      lua.LValue   // the most recent non-nil result, for _
+	open      int          // asynchronous calls in flight plus pending one-shot timers
 	unawaited unawaited
 	idle      []idleWaiter
-	paging    map[lua.LValue]bool // the functions that take a field
+	paging    map[lua.LValue]bool // the functions that accept a field as their argument
 	noPages   bool                // the node predates Page queries, as of the last refresh
 }
 
 type idleWaiter struct {
-	timers bool // repeating timers and watches are waited for too
+	timers bool // also wait for repeating timers and watches
 	done   chan error
 }
 
-// New starts a session. Close ends it.
+// New starts a session. The caller must Close it.
 func New(conf Config) *Session {
 	l := lua.NewState(lua.Options{CallStackSize: 8192, RegistrySize: 1024, RegistryMaxSize: 1 << 20, RegistryGrowStep: 4096, MinimizeStackMemory: true})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -105,7 +104,7 @@ func New(conf Config) *Session {
 	}
 	s.stdout = s.yieldingWriter(s)
 	s.JSON.Store(conf.JSON)
-	if conf.Mode == wire.Stale { // which .stale off ends
+	if conf.Mode == wire.Stale { // so that .stale off switches to linearizable reads
 		s.Stale.Store(true)
 		s.conf.Mode = wire.Linearizable
 	}
@@ -133,20 +132,20 @@ func New(conf Config) *Session {
 	return s
 }
 
-// Close ends what runs and waits until it has ended.
+// Close cancels all tasks and waits for them to finish.
 func (s *Session) Close() {
 	s.cancel()
 	<-s.done
 }
 
-// Config is what the session was made with.
+// Config returns the session's configuration.
 func (s *Session) Config() Config { return s.conf }
 
-// Done is closed when the session has ended: closed, or by exit in client code.
+// Done returns a channel that is closed when the session ends, by Close or as Err reports.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
-// Err says what ended the session from within: *ExitError, or the error of a
-// timer or callback.
+// Err returns an *ExitError if client code called exit, the error from a timer or callback
+// that ended the session, or nil.
 func (s *Session) Err() error {
 	if e := s.exit.Load(); e != nil {
 		return e
@@ -157,7 +156,7 @@ func (s *Session) Err() error {
 	return nil
 }
 
-// do runs f as a task and waits for its end.
+// do runs f as a task and waits for it to finish.
 func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -191,20 +190,21 @@ func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 	}
 }
 
-// Allow sets anew how many instructions Lua code may execute from the next input on,
-// where Config.Instructions bounds them.
+// Allow resets the instruction budget to n, starting with the next input. It has no effect
+// unless Config.Instructions was set.
 func (s *Session) Allow(n int) {
 	s.sched.post(func() { s.conf.Instructions = n })
 }
 
-// Input evaluates one complete input as the REPL does: an expression's values
-// are printed. Names that it declares local at its top stay for later inputs.
+// Input evaluates one complete input as the REPL does, printing an expression's values. Its
+// top-level locals remain visible to later inputs.
 func (s *Session) Input(ctx context.Context, name string, line int, src string) error {
 	_, err := s.Statement(ctx, name, line, src)
 	return err
 }
 
-// Statement is Input for a part of a script. It reports whether the script has returned.
+// Statement is like Input, for part of a script. It also reports whether the script
+// returned.
 func (s *Session) Statement(ctx context.Context, name string, line int, src string) (returned bool, err error) {
 	proto, err := s.compileInput(src, name, line)
 	if err != nil {
@@ -238,8 +238,7 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 	return returned, err
 }
 
-// Prepare compiles an expression or statements and returns the function that
-// evaluates them.
+// Prepare compiles an expression or statements and returns a function that evaluates them.
 func (s *Session) Prepare(name, src string) (func(ctx context.Context) ([]lua.LValue, error), error) {
 	proto, err := s.compileInput(src, name, 1)
 	return func(ctx context.Context) (out []lua.LValue, err error) {
@@ -252,8 +251,8 @@ func (s *Session) Prepare(name, src string) (func(ctx context.Context) ([]lua.LV
 	}, err
 }
 
-// Run runs a script: its top-level locals are its own, args are its ... and the
-// global arg.
+// Run runs a script, passing args as ... and in the global arg. The script's top-level
+// locals are not shared with other inputs.
 func (s *Session) Run(ctx context.Context, name, src string, args []string) error {
 	proto, err := CompileScript(name, src)
 	if err != nil {
@@ -281,13 +280,12 @@ func (s *Session) Run(ctx context.Context, name, src string, args []string) erro
 func (s *Session) callProto(t *task, proto *lua.FunctionProto, args ...lua.LValue) ([]lua.LValue, error) {
 	values, err := Call(t.thread, s.bind(t, proto), args...)
 	if err == nil && t.ctx.Err() != nil {
-		err = ErrInterrupted // it ended before its next instruction could see that
+		err = ErrInterrupted // the chunk finished before it noticed the cancellation
 	}
 	return values, err
 }
 
-// Call calls a Lua function and returns its values. An error that Lua code raised
-// is a *lua.ApiError.
+// Call calls a Lua function and returns its results. Lua errors have type *lua.ApiError.
 func Call(l *lua.LState, fn lua.LValue, args ...lua.LValue) ([]lua.LValue, error) {
 	top := l.GetTop()
 	l.Push(traced)
@@ -303,7 +301,7 @@ func Call(l *lua.LState, fn lua.LValue, args ...lua.LValue) ([]lua.LValue, error
 }
 
 func (s *Session) printResults(values []lua.LValue) error {
-	if len(values) == 1 { // a timer or an open call: nothing to read yet
+	if len(values) == 1 { // do not print the handle of a timer, watch or asynchronous call
 		if u, ok := values[0].(*lua.LUserData); ok && u.Metatable == s.handleMeta {
 			return nil
 		}
@@ -318,7 +316,7 @@ func (s *Session) printResults(values []lua.LValue) error {
 		}
 		return s.printLine(text)
 	}
-	for i, v := range values { // an error object is for code; people read its text
+	for i, v := range values { // show an error object as its message, not as a table
 		if e, ok := s.CallError(v); ok {
 			values[i] = &lua.LUserData{Value: e}
 		}
@@ -334,7 +332,7 @@ func (s *Session) printResults(values []lua.LValue) error {
 		_, person := s.conf.Out.(tty.Guard)
 		lines = formatResults(values, person)
 	}
-	return s.printLine(strings.Join(lines, "\n")) // in one piece: readline redraws its line after each
+	return s.printLine(strings.Join(lines, "\n")) // a single write, since readline redraws after each one
 }
 
 // printLine writes a line for the current task.
@@ -343,12 +341,12 @@ func (s *Session) printLine(line string) error {
 	return err
 }
 
-// Results are those of the last input that had any, uncut.
+// Results returns the most recent results, formatted without truncation.
 func (s *Session) Results(ctx context.Context) (text string, err error) {
 	err = s.do(ctx, func(t *task) error {
 		p := s.conf.Pretty
 		switch {
-		case p == nil: // nothing was cut
+		case p == nil:
 			return &UsageError{"this command requires a terminal; elsewhere results are never truncated"}
 		case len(s.results) == 0:
 			return &UsageError{"no results yet"}
@@ -360,7 +358,7 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 	return text, err
 }
 
-// width of the terminal, 0 without one.
+// width returns the width of the terminal, or 0 if there is none.
 func (s *Session) width() int {
 	if s.conf.Pretty == nil {
 		return 0
@@ -370,18 +368,18 @@ func (s *Session) width() int {
 
 func (s *Session) writeLine(line string) { s.writeText(line + "\n") }
 
-func (s *Session) writeText(text string) { io.WriteString(s, text) } //nolint:errcheck // nobody could be told
+func (s *Session) writeText(text string) { io.WriteString(s, text) } // there is nowhere to report an error
 
-// Write writes to the session's output, never in the middle of another line.
+// Write writes to the session's output. Concurrent writes are not interleaved.
 func (s *Session) Write(p []byte) (int, error) {
 	s.out.Lock()
 	defer s.out.Unlock()
 	return s.conf.Out.Write(p)
 }
 
-// Drain waits until no asynchronous call is open, no one-shot timer is due and,
-// if timers is set, no repeating timer or watch runs. It returns what ended the session
-// meanwhile, or else the error of an asynchronous call that nobody awaited.
+// Drain waits until no asynchronous call or one-shot timer is pending and, if timers is
+// set, no repeating timer or watch is active. It returns the error that ended the session,
+// if any, or else that of a failed asynchronous call that was never awaited.
 func (s *Session) Drain(ctx context.Context, timers bool) error {
 	w := idleWaiter{timers, make(chan error, 1)}
 	s.sched.post(func() { s.idle = append(s.idle, w) })
@@ -398,7 +396,7 @@ func (s *Session) Drain(ctx context.Context, timers bool) error {
 	return s.Err()
 }
 
-// checkIdle ends the waits of Drain when nothing runs any more.
+// checkIdle wakes the callers of Drain once the session is idle.
 func (s *Session) checkIdle() {
 	if len(s.idle) == 0 || s.open > 0 || s.sched.tasks > 0 {
 		return
@@ -414,7 +412,8 @@ func (s *Session) checkIdle() {
 	s.idle = keep
 }
 
-// uncaught deals with an error that a timer or callback raised.
+// uncaught reports an error from a timer or callback, and ends the session unless
+// KeepGoing.
 func (s *Session) uncaught(ctx context.Context, where string, err error) {
 	err = s.failure(ctx, err)
 	if err == nil || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrClosed) || s.exit.Load() != nil {
@@ -430,12 +429,12 @@ func (s *Session) uncaught(ctx context.Context, where string, err error) {
 	s.cancel()
 }
 
-// afterChanges waits for the answers of asynchronous calls that change state, so
-// that a read shows the effects of all calls that the script made before it.
+// afterChanges waits for the asynchronous writes in flight, so that a read observes all the
+// script's earlier calls.
 func (s *Session) afterChanges() error {
 	changing := s.sched.current.proc.changing
 	inOrder := func(a, b *handle) int { return cmp.Compare(changing[a], changing[b]) }
-	for _, h := range slices.SortedFunc(maps.Keys(changing), inOrder) { // later ones are not waited for
+	for _, h := range slices.SortedFunc(maps.Keys(changing), inOrder) { // a snapshot, which excludes later calls
 		if h.done {
 			continue
 		}
@@ -446,7 +445,7 @@ func (s *Session) afterChanges() error {
 	return nil
 }
 
-// request sends one request and waits for its answer while other tasks run.
+// request sends a request and waits for the response while other tasks run.
 func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []byte) (command.Result, error) {
 	var r command.Result
 	var err error
@@ -482,7 +481,7 @@ func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []b
 	})
 	if werr != nil {
 		s.sched.current.unconfirmed = s.sched.current.unconfirmed || write
-		// Its variables may still be written: nothing of them is read.
+		// The callback may still write r and err, so they must not be read.
 		return command.Result{}, werr
 	}
 	s.sched.current.times.add(r.Times)
@@ -496,17 +495,17 @@ func (s *Session) mode() wire.Mode {
 	return s.conf.Mode
 }
 
-// refresh reads the description of the objects again, with the named ones among them.
+// refresh reloads the description of the objects, making sure to include the named ones.
 func (s *Session) refresh(l *lua.LState, names ...string) error {
 	return s.readCatalog(l, func(query api.QueryFunc) (*api.Catalog, error) {
-		if s.conf.World != nil { // small, and the page of play shows all of it
+		if s.conf.World != nil { // simulations are small, and the playground shows every object
 			return new(api.Catalog).ReadAll(query)
 		}
 		return api.ReadCatalog(query, names...)
 	})
 }
 
-// lookUp is refresh for a caller that needs one object, and cheap where there are many.
+// lookUp is like refresh for a single object, but cheap even if there are many objects.
 func (s *Session) lookUp(l *lua.LState, name string) error {
 	known := s.catalog.Load()
 	if !known.Partial {
@@ -515,7 +514,8 @@ func (s *Session) lookUp(l *lua.LState, name string) error {
 	return s.readCatalog(l, func(query api.QueryFunc) (*api.Catalog, error) { return known.Update(query, name) })
 }
 
-// about returns a description that has an object, if it is known or among the unlisted ones.
+// about returns a description that includes the named object, if it exists. It queries the
+// cluster only if the cached catalog is partial and lacks the object.
 func (s *Session) about(l *lua.LState, name string) (*command.Description, error) {
 	var err error
 	if _, known := s.Object(name); !known && s.catalog.Load().Partial {
@@ -524,8 +524,7 @@ func (s *Session) about(l *lua.LState, name string) (*command.Description, error
 	return s.catalog.Load().About(name), err
 }
 
-// readCatalog replaces the catalog. When there is no leader to ask, it takes the one that
-// the node itself has.
+// readCatalog replaces the cached catalog. Without a leader, it falls back to a stale read.
 func (s *Session) readCatalog(l *lua.LState, read func(api.QueryFunc) (*api.Catalog, error)) error {
 	in := func(mode wire.Mode) api.QueryFunc {
 		return func(query []byte) (command.Result, error) { return s.request(l, wire.OpQuery, mode, query) }
@@ -548,20 +547,20 @@ func (s *Session) readCatalog(l *lua.LState, read func(api.QueryFunc) (*api.Cata
 	return nil
 }
 
-// Refresh reads the description of the objects again, as after a deploy. Of many instances
-// it has only some, the named ones among them.
+// Refresh reloads the description of the objects, for example after a deploy. If there are
+// many instances, it includes only some, but always the named ones.
 func (s *Session) Refresh(ctx context.Context, names ...string) error {
 	return s.do(ctx, func(t *task) error { return s.refresh(t.thread, names...) })
 }
 
-// Description is what is known of the objects.
+// Description returns the cached description of the objects.
 func (s *Session) Description() *command.Description { return &s.catalog.Load().Description }
 
 // Partial reports whether the Description omits instances.
 func (s *Session) Partial() bool { return s.catalog.Load().Partial }
 
-// StopTimers stops all timers and watches, interrupts their running callbacks, and returns
-// how many of these there were.
+// StopTimers stops all timers and watches and interrupts their running callbacks. It
+// returns the total number stopped.
 func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
 	err = s.do(ctx, func(*task) error {
 		for t := range s.timers {
@@ -580,7 +579,7 @@ func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// values reads the results of an answer, or its error.
+// values decodes the results in a response, passing err through.
 func values(r command.Result, err error) ([]lua.LValue, error) {
 	if err != nil {
 		return nil, err

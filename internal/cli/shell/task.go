@@ -9,48 +9,48 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// tasksMax bounds the tasks that exist at once, each with a Lua stack of its own.
+// tasksMax bounds the number of concurrent tasks, each of which has its own Lua stack.
 const tasksMax = 4096
 
 // writePatience is how long a task may spend in writes before the others get a turn.
 // Writes that don't block thus keep a task's output together.
 const writePatience = 100 * time.Millisecond
 
-// scheduler lets tasks take turns on one Lua state. Events run one after the
-// other on its goroutine; an event that starts or continues a task lasts until
-// that task waits or ends, so exactly one of them touches the Lua state.
+// A scheduler runs tasks cooperatively on one Lua state. Events run sequentially on its
+// goroutine. An event that starts or resumes a task blocks until the task waits or ends, so
+// only one goroutine uses the Lua state at a time.
 type scheduler struct {
 	lua *lua.LState
 
 	mu     sync.Mutex
 	events []func()
-	wake   chan struct{} // capacity 1: events is not empty
+	wake   chan struct{} // capacity 1; signals that events is not empty
 
-	parked  chan struct{} // the task that had its turn waits or ended
-	current *task         // whose turn it is
-	free    []*task       // ended, to be used again: a Lua stack takes 100 KB
-	tasks   int           // running or waiting
+	parked  chan struct{} // signalled when the running task waits or ends
+	current *task         // the running task
+	free    []*task       // finished tasks, kept for reuse since a Lua stack takes 100 KB
+	tasks   int           // number of running or waiting tasks
 
-	step func() bool // has the next event of a simulation happen; nil: real time
-	left *int        // instructions that may still be executed; nil: any number
+	step func() bool // advances the simulation by one event; nil in real time
+	left *int        // remaining instruction budget; nil if unlimited
 }
 
-// task is a piece of client code with a goroutine and a Lua thread of its own.
+// A task runs client code on its own goroutine and Lua thread.
 type task struct {
 	sched   *scheduler
 	thread  *lua.LState
 	proc    *Process
-	ctx     context.Context // ends the task; its Lua code stops at the next instruction
+	ctx     context.Context // cancelling it stops the Lua code at the next instruction
 	job     func(*task)
 	turn    chan struct{}
-	waiting uint64 // number of the wait it is in; 0: none
-	waits   uint64 // waits so far
-	resume  func() // ends the wait
+	waiting uint64 // sequence number of the current wait, or 0
+	waits   uint64 // number of waits so far
+	resume  func() // ends the current wait
 	ended   bool
 	renewal bool      // its calls renew a lease; see wire.Renewal
-	times   callTimes // of the calls it has made, while they are measured
-	// looked is how long it took to learn of the objects: the call that needed it has so
-	// much less time.
+	times   callTimes // timings of its calls, when Session.Timing is set
+	// looked is the time spent fetching the catalog, which counts against the timeout of
+	// the call that needed it.
 	looked time.Duration
 
 	patience time.Duration // what is left of writePatience in this turn
@@ -58,16 +58,16 @@ type task struct {
 	// unconfirmed is set when the task was interrupted while waiting for the response to a write.
 	unconfirmed bool
 
-	unread   []*field           // of the expressions that it is evaluating
-	printed  *lua.FunctionProto // the input that it runs, which may return a field
-	returned bool               // that input left through a return that ends its script
+	unread   []*field           // unread fields in the expressions being evaluated
+	printed  *lua.FunctionProto // the input being run, which may return a field
+	returned bool               // that input executed a return that ends its script
 }
 
 func newScheduler(l *lua.LState) *scheduler {
 	return &scheduler{lua: l, wake: make(chan struct{}, 1), parked: make(chan struct{})}
 }
 
-// post appends an event. It may be called from any goroutine.
+// post queues an event. It may be called from any goroutine.
 func (s *scheduler) post(f func()) {
 	s.mu.Lock()
 	s.events = append(s.events, f)
@@ -78,7 +78,8 @@ func (s *scheduler) post(f func()) {
 	}
 }
 
-// run carries out events until ctx ends; then it ends the free tasks.
+// run executes events until ctx is done and all tasks have ended, and then stops the
+// goroutines of the free tasks.
 func (s *scheduler) run(ctx context.Context, after func()) {
 	for {
 		s.mu.Lock()
@@ -101,14 +102,14 @@ func (s *scheduler) run(ctx context.Context, after func()) {
 				}
 				return
 			}
-			// The contexts of waiting tasks have ended too: each will post an event.
+			// Waiting tasks have been cancelled too, so each will post an event.
 			<-s.wake
 		}
 	}
 }
 
-// start begins a task; to be called by an event. job runs on the task's
-// goroutine, with the Lua state to itself until it waits.
+// start runs job in a new task, or returns false if there are too many tasks. It must be
+// called from an event. The job has exclusive use of the Lua state until it waits.
 func (s *scheduler) start(p *Process, ctx context.Context, job func(*task)) bool {
 	if s.tasks >= tasksMax {
 		return false
@@ -155,8 +156,8 @@ func (s *scheduler) resumeTask(t *task) {
 	}
 }
 
-// wait lets other tasks run until wake is called (from any goroutine, also during
-// begin) or the task is ended.
+// wait lets other tasks run until wake is called or the task is cancelled. wake may be
+// called from any goroutine, even before begin returns.
 func (t *task) wait(begin func(wake func())) error {
 	if t.ctx.Err() != nil {
 		return ErrInterrupted
@@ -176,7 +177,7 @@ func (t *task) wait(begin func(wake func())) error {
 	begin(resume)
 	stop := context.AfterFunc(t.ctx, resume)
 	defer stop()
-	// A coroutine may be what waits: the other tasks have their own.
+	// Save the current thread, which may be a coroutine, since other tasks overwrite it.
 	thread := t.sched.lua.G.CurrentThread
 	t.sched.parked <- struct{}{}
 	<-t.turn

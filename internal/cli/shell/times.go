@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// callTimes are the times of the calls of one input, added up.
+// callTimes accumulates the timings of the calls made by one input.
 type callTimes struct {
 	calls int
 	sum   command.Times
@@ -20,7 +20,7 @@ func (c *callTimes) add(t *command.Times) {
 	}
 }
 
-// text is what .time prints of an input that took so long.
+// text formats the output of .time for an input whose total duration was took.
 func (c *callTimes) text(took time.Duration) string {
 	text := took.Round(time.Microsecond).String()
 	if c.calls == 0 {

@@ -12,7 +12,7 @@ import (
 // traceLinesMax bounds the lines of a traceback that are shown.
 const traceLinesMax = 20
 
-// TracedError is an error that client code raised, and where it did.
+// A TracedError is an error raised by client code, with its traceback.
 type TracedError struct {
 	Err       error
 	Traceback string
@@ -21,11 +21,11 @@ type TracedError struct {
 func (e *TracedError) Error() string { return e.Err.Error() }
 func (e *TracedError) Unwrap() error { return e.Err }
 
-// traceLine is a line of gopher-lua's traceback that is one of Lua code.
+// traceLine matches a Lua frame in a gopher-lua traceback.
 var traceLine = regexp.MustCompile(`^\t([^\[\s][^:]*):(\d+): in (.*)$`)
 
-// luaTrace is what a traceback says of people's code, innermost first, a line
-// each: the functions of Go are left out, and the line that was typed.
+// luaTrace reduces a traceback to the user's code, one frame per line, innermost first. It
+// omits Go functions and the top level of interactive input.
 func luaTrace(stack string) string {
 	var out []string
 	for _, line := range strings.Split(stack, "\n") {
@@ -43,11 +43,10 @@ func luaTrace(stack string) string {
 	return strings.Join(out, "\n")
 }
 
-// typed are the names of chunks that are not files.
+// typed is the set of chunk names that do not refer to files.
 var typed = map[string]bool{"input": true, "stdin": true, "eval": true, "watch": true}
 
-// traceback has the functions in which an error was raised, a line each; empty when
-// the error's own text says as much.
+// traceback returns the traceback of err, or "" if it would add nothing to the message.
 func traceback(err error) string {
 	var t *TracedError
 	if !errors.As(err, &t) || t.Traceback == "" {
@@ -59,15 +58,15 @@ func traceback(err error) string {
 		if at, _, _ := strings.Cut(line, " in "); !more && strings.Contains(t.Error(), at) {
 			return ""
 		}
-	} else if call.Traceback != "" { // by which methods in the cluster
+	} else if call.Traceback != "" { // prepend the frames of the remote method
 		return call.Traceback + "\n" + t.Traceback
 	}
 	return t.Traceback
 }
 
-// CallLines is TracebackLines for a process that ends with an error. If a method failed in the
-// cluster, it adds the log index. A refusal without a position, as by error(text, 0), is meant
-// to be read as it is, and gets neither unless all is wanted.
+// CallLines is like TracebackLines, for a process that exits with an error. If a method
+// failed in the cluster, it adds the log index. An error raised without a position, as by
+// error(text, 0), is meant to be shown as is, and gets neither unless all is set.
 func CallLines(err error, all bool) string {
 	var call *command.Error
 	lines := TracebackLines(err)
@@ -83,8 +82,7 @@ func CallLines(err error, all bool) string {
 	return fmt.Sprintf("%s\n  log index %d", lines, call.Index)
 }
 
-// TracebackLines is traceback as it follows an error's text, each line on its own
-// and indented.
+// TracebackLines formats the traceback of err as indented lines to append to its message.
 func TracebackLines(err error) string {
 	text := traceback(err)
 	if text == "" {

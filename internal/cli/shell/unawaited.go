@@ -12,8 +12,7 @@ import (
 const (
 	// unawaitedMax bounds the failed calls whose errors are kept for the report.
 	unawaitedMax = 16
-	// unawaitedDelay is how long a script that keeps running has to await a failed call
-	// before it gets a warning.
+	// unawaitedDelay is how long a failed call may remain unawaited before a warning.
 	unawaitedDelay = 10 * time.Second
 )
 
@@ -22,7 +21,7 @@ const (
 type unawaited struct {
 	count  int
 	first  []*handle
-	warned bool // a warning is scheduled, or the last one still holds
+	warned bool // a warning is scheduled, or the last one still applies
 }
 
 func (s *Session) noteUnawaited(h *handle, err error) {
@@ -57,7 +56,7 @@ func (u *unawaited) remove(h *handle) {
 	}
 }
 
-// err wraps the error of the first such call. It is nil if there is none.
+// err wraps the error of the first unawaited failed call, or returns nil if there is none.
 func (u *unawaited) err() error {
 	if u.count == 0 {
 		return nil

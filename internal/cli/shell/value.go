@@ -17,15 +17,15 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// depthMax bounds the nesting of tables sent, received and printed; the
-// machine's own limit is the same.
+// depthMax bounds the nesting of tables that are sent, received or printed. It equals the
+// state machine's limit.
 const depthMax = 100
 
-// ErrNotData is returned when a value holds something that can't be sent to the
-// cluster: a function, a thread, userdata, a table inside itself.
+// ErrNotData is returned when a value contains something that cannot be sent to the
+// cluster, such as a function, a thread, userdata or a cyclic table.
 var ErrNotData = errors.New("not data")
 
-// notData says which part of a value is no data.
+// notData is an ErrNotData that identifies the offending part of a value.
 type notData struct {
 	path, what string
 	value      lua.LValue
@@ -39,11 +39,11 @@ func (e *notData) Unwrap() error { return ErrNotData }
 
 // encoder writes Lua values in msgpack.
 type encoder struct {
-	anyTable bool // also tables with a metatable, which the cluster does not take
+	anyTable bool // also accept tables with a metatable, which the cluster does not
 }
 
-// value appends a value: a table whose keys are 1..n is an array, any other a map with
-// its keys in canonical order. path names the value in errors.
+// value appends the encoding of v. A table with keys 1..n becomes an array, and any other a
+// map in canonical key order. path names the value in errors.
 func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, error) {
 	switch v := v.(type) {
 	case *lua.LNilType:
@@ -110,7 +110,7 @@ func appendArgs(b []byte, args []lua.LValue) ([]byte, error) {
 	return b, nil
 }
 
-// GoValues are Lua values as the Go client takes them.
+// GoValues converts Lua values to arguments for the Go client.
 func GoValues(values []lua.LValue) ([]any, error) {
 	b, err := appendArgs(nil, values)
 	if err != nil {
@@ -119,7 +119,7 @@ func GoValues(values []lua.LValue) ([]any, error) {
 	return client.DecodeValues(b)
 }
 
-// decodeValue reads one value as Lua's.
+// decodeValue decodes one msgpack value into a Lua value.
 func decodeValue(d *codec.Decoder, depth int) (lua.LValue, error) {
 	if depth > depthMax {
 		return lua.LNil, codec.ErrDepth
@@ -179,21 +179,21 @@ func decodeMap(d *codec.Decoder, depth int) (lua.LValue, error) {
 	return t, nil
 }
 
-// sizedTable returns a table with room for so many items and named fields. By default
-// gopher-lua reserves 32 of each, ten times what a record needs.
+// sizedTable returns a table with the given array and hash capacities. By default
+// gopher-lua reserves 32 of each, ten times what a typical record needs.
 func sizedTable(items, fields int) *lua.LTable {
 	return (*lua.LState)(nil).CreateTable(min(items, lua.MaxArrayIndex), fields)
 }
 
-// The tables of gopher-lua grow an array up to any integer key below this one: with its
-// own bound a single number of a customer as a key takes a gigabyte. What is beyond it is
-// in the table's hash part, where only item finds it.
+// gopher-lua grows a table's array part to fit any integer key below MaxArrayIndex. With
+// the default, a single large key, such as a customer number, can allocate a gigabyte.
+// Larger keys go to the hash part, where RawGetInt misses them; use item instead.
 func init() { lua.MaxArrayIndex = 1 << 18 }
 
-// item is t[i].
+// item returns t[i], whether it is in the array part or the hash part.
 func item(t *lua.LTable, i int) lua.LValue { return t.RawGet(lua.LNumber(i)) }
 
-// setField sets a field, refusing what can't be a key.
+// setField sets t[k] = v, or returns an error if k is nil or NaN.
 func setField(t *lua.LTable, k, v lua.LValue) error {
 	if f, ok := k.(lua.LNumber); ok && f != f {
 		return fmt.Errorf("invalid table key %s: %w", formatNumber(float64(f)), codec.ErrRange)
@@ -205,7 +205,7 @@ func setField(t *lua.LTable, k, v lua.LValue) error {
 	return nil
 }
 
-// decodeValues reads an array of values.
+// decodeValues decodes a msgpack array into Lua values.
 func decodeValues(b []byte) ([]lua.LValue, error) {
 	d := codec.NewDecoder(b)
 	n, err := d.ArrayLen()
@@ -223,9 +223,8 @@ func decodeValues(b []byte) ([]lua.LValue, error) {
 	return out, d.End()
 }
 
-// tableKeys is the canonical order of a table's keys: 1..n are counted, the
-// others follow as booleans, numbers ascending, strings bytewise, and last what
-// can't be replicated.
+// tableKeys returns the length n of t's sequence and its other keys in canonical order:
+// booleans, numbers ascending, strings bytewise, then keys that cannot be replicated.
 func tableKeys(t *lua.LTable) (n int, keys []lua.LValue) {
 	for item(t, n+1) != lua.LNil {
 		n++
@@ -240,7 +239,7 @@ func tableKeys(t *lua.LTable) (n int, keys []lua.LValue) {
 	return n, keys
 }
 
-// rankNoKey is the rank of what can't be a key of replicated tables.
+// rankNoKey is the sort rank of keys that replicated tables do not allow.
 const rankNoKey = 3
 
 func keyRank(k lua.LValue) int {
@@ -265,7 +264,7 @@ func compareKeys(a, b lua.LValue) int {
 	return strings.Compare(a.String(), b.String()) // false before true
 }
 
-// keySuffix is how a key continues a path: .name or [5].
+// keySuffix formats k as a path element, such as .name or [5].
 func keySuffix(k lua.LValue) string {
 	text := keyText(k)
 	if text[0] != '[' {
@@ -274,7 +273,7 @@ func keySuffix(k lua.LValue) string {
 	return text
 }
 
-// isName tells whether s can be written as a Lua name.
+// isName reports whether s is a Lua identifier.
 func isName(s string) bool {
 	odd := func(r rune) bool { return r >= utf8.RuneSelf || !isWord(byte(r)) }
 	return s != "" && s[0] > '9' && !luaKeywords[s] && !strings.ContainsFunc(s, odd)
@@ -286,14 +285,14 @@ var luaKeywords = map[string]bool{
 	"not": true, "or": true, "repeat": true, "return": true, "then": true, "true": true, "until": true, "while": true,
 }
 
-// Format writes a value in Lua notation on one line, tables in canonical order.
+// Format returns v in Lua notation on one line, with table keys in canonical order.
 func Format(v lua.LValue) string {
 	text, _ := formatWithin(v, math.MaxInt, nil)
 	return text
 }
 
-// formatWithin is Format that stops after so many bytes. outer are the tables
-// around the value: one inside itself is written as {...}.
+// formatWithin is like Format, but stops once the text exceeds bytesMax. outer lists the
+// enclosing tables; a cycle is written as {...}.
 func formatWithin(v lua.LValue, bytesMax int, outer []*lua.LTable) (text string, whole bool) {
 	f := formatter{bytesMax: bytesMax}
 	f.value(v, outer)
@@ -346,12 +345,12 @@ func (f *formatter) table(t *lua.LTable, outer []*lua.LTable) {
 	f.WriteString(strings.TrimSuffix(sep, ", ") + "}")
 }
 
-// recursive tells whether a table is inside itself, or as deep as if it were.
+// recursive reports whether t is its own ancestor or is nested too deeply to print.
 func recursive(t *lua.LTable, outer []*lua.LTable) bool {
 	return slices.Contains(outer, t) || len(outer) >= depthMax
 }
 
-// keyText is a key as a table constructor has it.
+// keyText formats k as in a table constructor.
 func keyText(k lua.LValue) string {
 	if s, ok := k.(lua.LString); ok && isName(string(s)) {
 		return string(s)
@@ -359,8 +358,8 @@ func keyText(k lua.LValue) string {
 	return "[" + Format(k) + "]"
 }
 
-// formatNumber writes integral numbers without exponent or point, others in the
-// shortest form that reads back as the same number.
+// formatNumber formats integers without an exponent or decimal point, and other numbers in
+// the shortest form that parses back to the same value.
 func formatNumber(f float64) string {
 	switch {
 	case f != f:
@@ -371,13 +370,13 @@ func formatNumber(f float64) string {
 		return "-math.huge"
 	case f == math.Trunc(f) && math.Abs(f) < 1<<53:
 		return strconv.FormatInt(int64(f), 10)
-	case math.Abs(f) > 1e-5 && math.Abs(f) < 1<<53: // a time, for one
+	case math.Abs(f) > 1e-5 && math.Abs(f) < 1<<53: // no exponent for values such as timestamps
 		return strconv.FormatFloat(f, 'f', -1, 64)
 	}
 	return strconv.FormatFloat(f, 'g', -1, 64)
 }
 
-// quote writes a string as a Lua literal.
+// quote returns s as a Lua string literal.
 func quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
@@ -402,9 +401,8 @@ func quote(s string) string {
 	return b.String()
 }
 
-// formatResults is how the results of a call or an expression are shown: one line
-// per value. A person must see whether "5" is text; a program that asks for one text
-// wants it as it is.
+// formatResults formats results one per line. A single string is printed unquoted for
+// programs, but quoted if person is set, so that a user can tell "5" from 5.
 func formatResults(values []lua.LValue, person bool) []string {
 	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
 		return []string{string(text)}
@@ -416,7 +414,7 @@ func formatResults(values []lua.LValue, person bool) []string {
 	return out
 }
 
-// formatList is values as a call has its arguments.
+// formatList formats values as a comma-separated argument list.
 func formatList(values []lua.LValue) string {
 	texts := make([]string, len(values))
 	for i, v := range values {
@@ -425,7 +423,7 @@ func formatList(values []lua.LValue) string {
 	return strings.Join(texts, ", ")
 }
 
-// typeName is the type of a value as messages name it.
+// typeName returns the name of v's type for error messages.
 func typeName(v lua.LValue) string {
 	if proxyIn(v) != nil {
 		return "object"
@@ -433,8 +431,8 @@ func typeName(v lua.LValue) string {
 	return v.Type().String()
 }
 
-// StateText is the state of an object, as a read of the object answers, on one line
-// that is cut behind so many bytes: value = 0.
+// StateText formats the result of reading an object's state on one line, such as "value =
+// 0", truncated to bytesMax bytes.
 func StateText(r command.Result, bytesMax int) string {
 	list, err := decodeValues(r.Values)
 	if err != nil || len(list) != 1 {
@@ -447,7 +445,7 @@ func StateText(r command.Result, bytesMax int) string {
 	return strings.TrimSuffix(strings.TrimPrefix(text, "{"), "}")
 }
 
-// StateLines is the same over several lines, as the REPL shows it.
+// StateLines is like StateText, but uses the REPL's multi-line format.
 func StateLines(r command.Result) string {
 	list, err := decodeValues(r.Values)
 	if err != nil {

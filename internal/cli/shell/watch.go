@@ -17,19 +17,19 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Watcher is a Cluster that can be watched: a client.Client, or a fake.
+// Watcher is implemented by a Cluster that supports watches, such as client.Client.
 type Watcher interface {
 	Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error]
 }
 
-// WorldWatcher is a Cluster of a World that can be watched: onEvent is called for each
-// event, during a Step of the World, until the watch is stopped.
+// WorldWatcher is implemented by a simulated Cluster that supports watches. Tell starts a
+// watch, which calls onEvent for each event, during World.Step, until it is stopped.
 type WorldWatcher interface {
 	Tell(o client.WatchOptions, onEvent func(client.WatchEvent, error)) (stop func(), err error)
 }
 
-// parsePath reads OBJECT or a path below it as Lua has it: kv.data.colour,
-// list.items[3], kv.data["a b"].
+// parsePath parses an object name or a path in Lua syntax, such as kv.data.colour,
+// list.items[3] or kv.data["a b"].
 func parsePath(text string) (object string, path []lua.LValue, err error) {
 	bad := &UsageError{fmt.Sprintf(`'%s' is not an object or a path; use Lua syntax, such as kv.data.colour, list.items[3] or kv.data["a b"]`, text)}
 	ret := parseExpression(text)
@@ -60,7 +60,7 @@ func StatePath(text string) (object string, path command.Path, err error) {
 	return object, encodePath(keys), err
 }
 
-// WatchPlace are the options to watch a path.
+// WatchPlace returns the options for watching a path written in Lua syntax.
 func WatchPlace(text string) (o client.WatchOptions, err error) {
 	object, keys, err := parsePath(text)
 	if err == nil {
@@ -70,7 +70,7 @@ func WatchPlace(text string) (o client.WatchOptions, err error) {
 	return o, err
 }
 
-// watchKeys are the options to watch a path that is given as keys below an object.
+// watchKeys returns the options for watching a path given as an object and a list of keys.
 func watchKeys(object lua.LValue, keys *lua.LTable) (o client.WatchOptions, err error) {
 	p := proxyIn(object)
 	if p == nil {
@@ -85,19 +85,19 @@ func watchKeys(object lua.LValue, keys *lua.LTable) (o client.WatchOptions, err 
 	return o, err
 }
 
-// WatchName is what is watched, as people write it.
+// WatchName returns the display name of a watch's path or topic.
 func WatchName(o client.WatchOptions) string {
 	if o.Topic != "" {
 		return "topic " + o.Topic
 	}
 	path, err := luaValues(o.Path)
-	if err != nil { // the node refuses it, and says why
+	if err != nil { // the node will reject the path with a better error
 		return o.Object
 	}
 	return o.Object + pathText(path)
 }
 
-// pathText is how keys continue a path.
+// pathText formats keys as a path suffix, such as .items[3].
 func pathText(keys []lua.LValue) (text string) {
 	for _, k := range keys {
 		text += keySuffix(k)
@@ -105,7 +105,7 @@ func pathText(keys []lua.LValue) (text string) {
 	return text
 }
 
-// WatchTexts are the lines of an event for people.
+// WatchTexts formats a watch event as lines of text.
 func WatchTexts(o client.WatchOptions, e client.WatchEvent) (lines []string, err error) {
 	switch e.Kind {
 	case client.WatchLagged:
@@ -128,8 +128,8 @@ func WatchTexts(o client.WatchOptions, e client.WatchEvent) (lines []string, err
 	return lines, nil
 }
 
-// subscription is a watch of client code. All but name and cancel belongs to the
-// task whose turn it is.
+// A subscription is a watch started by client code. Except for name and cancel, only the
+// running task or scheduler event may access its fields.
 type subscription struct {
 	s      *Session
 	proc   *Process
@@ -137,12 +137,12 @@ type subscription struct {
 	fn     *lua.LFunction
 	cancel context.CancelFunc
 	ended  bool
-	index  uint64 // of the last event
-	lagged int    // how often it was too slow
-	news   news   // of a watch without a function
+	index  uint64 // log index of the last event
+	lagged int    // number of times the watch fell behind
+	news   news   // used if there is no callback
 }
 
-// stop ends a watch; to be called by a task or an event.
+// stop ends the watch. It must be called from a task or a scheduler event.
 func (w *subscription) stop() {
 	w.ended = true
 	w.cancel()
@@ -150,8 +150,8 @@ func (w *subscription) stop() {
 	w.news.wake()
 }
 
-// watchTarget reads the first argument of watch: an object, a text that names one
-// or a path below it, any other text, a topic, or a table that says which.
+// watchTarget parses the first argument of watch: an object, a string or a table of
+// options. A string is a path if it starts with an object's name, and otherwise a topic.
 func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 	var o client.WatchOptions
 	var err error
@@ -195,8 +195,8 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 	return o
 }
 
-// luaWatch is watch(target, f). It returns once the watch has begun; f is called for
-// each event in a task of its own, one after the other. Without f see news.
+// luaWatch implements watch(target, f) and returns once the watch has started. It calls f
+// for each event in order, each time in a new task. For a watch without f, see news.
 func (s *Session) luaWatch(l *lua.LState) int {
 	o := s.watchTarget(l)
 	var fn *lua.LFunction
@@ -213,13 +213,13 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	var failed error
 	waits := true
 	err := s.sched.current.wait(func(wake func()) {
-		fail := func(err error) { // an event
+		fail := func(err error) { // runs as a scheduler event
 			w.stop()
 			switch {
 			case waits:
 				failed = err
 				wake()
-			case w.fn == nil: // wait then returns after a pause, and its caller looks
+			case w.fn == nil: // w:wait falls back to polling
 				w.news.blind = true
 			default:
 				s.uncaught(s.ctx, "watch of "+w.name, err)
@@ -249,8 +249,8 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	return Return(l, s.newHandle(&handle{watch: w}))
 }
 
-// run hands over one event after the other and waits until the function has
-// returned: if it is slow, events wait at the node, which bounds them.
+// run delivers events one at a time, waiting for each callback to return. If the callback
+// is slow, events queue at the node, which bounds them.
 func (w *subscription) run(ctx context.Context, events iter.Seq2[client.WatchEvent, error], fail func(error)) {
 	for e, err := range events {
 		if err != nil {
@@ -267,7 +267,8 @@ func (w *subscription) run(ctx context.Context, events iter.Seq2[client.WatchEve
 	}
 }
 
-// deliver calls the function; it is an event.
+// deliver passes e to the callback or the waiters. It must be called from a scheduler
+// event.
 func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	if w.ended {
 		done()
@@ -290,8 +291,8 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	}
 }
 
-// call calls the function: with the values of an event, or for each change with
-// the value, where it is below what is watched, and the index.
+// call invokes the callback: once with an emitted event's values, or once per change with
+// the new value, the path relative to the watched path, and the log index.
 func (w *subscription) call(t *task, e client.WatchEvent) error {
 	w.index = e.Index
 	switch e.Kind {
@@ -324,8 +325,8 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 	return nil
 }
 
-// deliverInWorld returns the function that takes the events of a World: the next one is
-// delivered when the one before is done.
+// deliverInWorld returns the event handler for a simulated watch. It queues events and
+// delivers each one after the previous callback has returned.
 func (w *subscription) deliverInWorld(fail func(error)) func(client.WatchEvent, error) {
 	var queue []client.WatchEvent
 	busy := false

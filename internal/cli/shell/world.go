@@ -10,17 +10,17 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// World is the simulation in which a session runs: its time and its randomness. Its
-// methods are called by the task whose turn it is, or by an event. A Cluster of
-// such a session tries calls again itself, and calls back during a Step only.
+// A World is a simulation that supplies a session's time and randomness. Its methods are
+// called from the running task or a scheduler event. A simulated Cluster must retry calls
+// itself, and may invoke callbacks only during Step.
 type World interface {
 	Now() time.Time
-	// After calls f when d has passed, unless stop is called before.
+	// After calls f once d has elapsed, unless stop is called first.
 	After(d time.Duration, f func()) (stop func())
-	// Step lets the next thing happen; all tasks wait for one. It is false when
-	// there is nothing more to come.
+	// Step runs the next simulated event, or returns false if there is none. It is called
+	// when all tasks are waiting.
 	Step() bool
-	// Rand draws a number from 0 up to n-1, Float one from 0 up to 1.
+	// Rand returns a random integer in [0, n), and Float a random number in [0, 1).
 	Rand(n int) int
 	Float() float64
 }
@@ -32,7 +32,7 @@ func (s *Session) now() time.Time {
 	return time.Now()
 }
 
-// after has an event come later; f must only post.
+// after calls f once d has elapsed in real or simulated time. f may only post an event.
 func (s *Session) after(d time.Duration, f func()) (stop func()) {
 	if w := s.conf.World; w != nil {
 		return w.After(d, f)
@@ -41,8 +41,8 @@ func (s *Session) after(d time.Duration, f func()) (stop func()) {
 	return func() { t.Stop() }
 }
 
-// openWorld replaces what would make two runs with the same seed differ: this
-// machine's clock, its random numbers and its network.
+// openWorld replaces the host's clock, random numbers and network, so that runs with the
+// same seed are identical.
 func (s *Session) openWorld() {
 	l, w := s.lua, s.conf.World
 	s.sched.step = w.Step
@@ -58,7 +58,7 @@ func (s *Session) openWorld() {
 		},
 		"date": func(l *lua.LState) int {
 			format, at := strings.TrimPrefix(l.OptString(1, "%c"), "!"), l.OptNumber(2, lua.LNumber(w.Now().Unix()))
-			return returnCall(l, date, lua.LString("!"+format), at) // UTC: the machine's zone is not the world's
+			return returnCall(l, date, lua.LString("!"+format), at) // use UTC, independent of the host's time zone
 		},
 	})
 	setFunctions(l, l.GetGlobal("math").(*lua.LTable), luastd.Library{"random": s.luaRandom, "randomseed": func(*lua.LState) int { return 0 }})
@@ -69,7 +69,7 @@ func (s *Session) openWorld() {
 	l.SetGlobal("http", functions(l, luastd.Library{"get": none, "post": none}))
 }
 
-// luaRandom is math.random.
+// luaRandom implements math.random in a simulation.
 func (s *Session) luaRandom(l *lua.LState) int {
 	low, high := 1, 0
 	switch l.GetTop() {
@@ -86,27 +86,26 @@ func (s *Session) luaRandom(l *lua.LState) int {
 	return Return(l, lua.LNumber(low+s.conf.World.Rand(high-low+1)))
 }
 
-// Process is client code with a connection to the cluster of its own. A task
-// belongs to the process of the one that started it: a timer, a callback, a
-// watch. Killing a process ends them all at their next instruction.
+// A Process is a group of tasks with its own connection to the cluster. Timers, callbacks
+// and watches belong to the process of the task that started them. Killing a process stops
+// all its tasks at their next instruction.
 type Process struct {
 	cluster Cluster
 	ctx     context.Context
 	cancel  context.CancelFunc
-	tasks   []*task // in the order in which they began
+	tasks   []*task // in start order
 
-	changes  uint64             // asynchronous calls of replicated methods so far
-	changing map[*handle]uint64 // those without an answer, numbered
+	changes  uint64             // number of asynchronous writes started
+	changing map[*handle]uint64 // asynchronous writes in flight, with their sequence numbers
 }
 
-// NewProcess returns a process with a connection.
+// NewProcess returns a process that sends its requests to c.
 func (s *Session) NewProcess(c Cluster) *Process {
 	ctx, cancel := context.WithCancel(s.ctx)
 	return &Process{cluster: c, ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}
 }
 
-// Kill ends the process. Its tasks get their turn in the order in which they
-// began.
+// Kill cancels the process and resumes its waiting tasks in start order.
 func (p *Process) Kill() {
 	p.cancel()
 	for _, t := range p.tasks {
@@ -116,26 +115,26 @@ func (p *Process) Kill() {
 	}
 }
 
-// Dead tells whether it was killed.
+// Dead reports whether the process was killed.
 func (p *Process) Dead() bool { return p.ctx.Err() != nil }
 
-// metered is the context of code whose instructions are counted: the interpreter
-// calls Done before each.
+// metered is a context that counts instructions. It relies on the interpreter calling Done
+// before each one.
 type metered struct {
 	context.Context
 	left *int
 }
 
-// bytesPerStep is how much of a text costs as much as an instruction.
+// bytesPerStep is the number of string bytes that are charged as one instruction.
 const bytesPerStep = 16
 
-// spend takes off n instructions, and tells whether there were fewer.
+// spend deducts n instructions and reports whether the budget is exceeded.
 func (c metered) spend(n int) bool {
-	*c.left = max(*c.left-n, -1) // what is far below 0 would last for too long
+	*c.left = max(*c.left-n, -1) // clamp, so that a huge charge leaves no lasting debt
 	return *c.left < 0
 }
 
-// spent is what Done returns once all is used up.
+// spent is the closed channel that Done returns once the budget is exceeded.
 var spent = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -156,14 +155,13 @@ func (c metered) Err() error {
 	return c.Context.Err()
 }
 
-// Task runs f as a task and waits for its end. It is not for functions that Lua
-// calls.
+// Task runs f as a task and waits for it. Functions that Lua calls must not use it.
 func (s *Session) Task(ctx context.Context, f func(l *lua.LState) error) error {
 	return s.do(ctx, func(t *task) error { return f(t.thread) })
 }
 
-// As runs f as a task of a process and waits for its end; it is for functions
-// that Lua calls. The error is ErrInterrupted if the process was killed.
+// As runs f as a task of p and waits for it. It returns ErrInterrupted if p was killed.
+// Only functions that Lua calls may use it.
 func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 	var err error
 	werr := s.Wait(func(wake func()) {
@@ -186,16 +184,16 @@ func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 	return err
 }
 
-// Spawn runs f as a task of a process that nobody waits for: its error is that of
-// the session. It is for functions that Lua calls.
+// Spawn runs f as a background task of p. An error from f is handled like one from a
+// callback. Only functions that Lua calls may use it.
 func (s *Session) Spawn(p *Process, where string, f func(l *lua.LState) error) {
 	s.sched.post(func() { s.background(p, where, func(t *task) error { return f(t.thread) }) })
 }
 
-// Wait lets other tasks run until wake is called; it is for functions that Lua calls.
+// Wait lets other tasks run until wake is called. Only functions that Lua calls may use it.
 func (s *Session) Wait(begin func(wake func())) error { return s.sched.current.wait(begin) }
 
-// Sleep lets other tasks run for a time; it is for functions that Lua calls.
+// Sleep lets other tasks run for d. Only functions that Lua calls may use it.
 func (s *Session) Sleep(d time.Duration) error {
 	return s.Wait(func(wake func()) { s.after(d, wake) })
 }

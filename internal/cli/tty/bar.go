@@ -12,33 +12,32 @@ import (
 )
 
 const (
-	// barPause is how long a bar stays as it is at least: drawing it must cost
-	// nothing beside the work.
+	// barPause is the minimum interval between redraws, which keeps their cost negligible.
 	barPause = 100 * time.Millisecond
-	// barCells is how long a bar is; a terminal with less than barColumns columns
-	// gets the figures alone.
+	// barCells is the bar's width. Terminals narrower than barColumns show only the
+	// numbers.
 	barCells   = 24
 	barColumns = 72
 	clearLine  = "\r\x1b[K"
 )
 
-// Bar shows how far long work is, on the line of the cursor. A nil Bar shows
-// nothing. It may be used by several goroutines.
+// A Bar is a progress bar on the cursor's line. It is safe for concurrent use. A nil Bar
+// shows nothing.
 type Bar struct {
 	mu    sync.Mutex
 	out   io.Writer
 	width func() int
 	now   func() time.Time
 	shown bool
-	drawn time.Time // when it was, last
-	full  bool      // it is at its end
-	// The rate of Bytes is that since what came first.
+	drawn time.Time // time of the last redraw
+	full  bool      // the last redraw showed 100%
+	// Bytes computes its rate from the first update with the current label.
 	what  string
 	from  uint64
 	began time.Time
 }
 
-// NewBar returns a bar on a file, nil if that is not a terminal.
+// NewBar returns a Bar that draws on f, or nil if f is not a capable terminal.
 func NewBar(f *os.File) *Bar {
 	if !Is(f) || os.Getenv("TERM") == "dumb" {
 		return nil
@@ -52,8 +51,7 @@ func NewBar(f *os.File) *Bar {
 	}}
 }
 
-// Bytes shows that done of total bytes of some work are done; 0: the total
-// is not known.
+// Bytes shows that done out of total bytes are complete. A total of 0 means unknown.
 func (b *Bar) Bytes(what string, done, total uint64) {
 	if b == nil {
 		return
@@ -77,8 +75,7 @@ func (b *Bar) Bytes(what string, done, total uint64) {
 	b.show(now, what, share, text)
 }
 
-// Show shows a share from 0 to 1 of some work, below 0 if it is not known, and a
-// text.
+// Show shows a label, a fraction from 0 to 1 (negative if unknown) and a status text.
 func (b *Bar) Show(what string, share float64, text string) {
 	if b == nil {
 		return
@@ -91,8 +88,8 @@ func (b *Bar) Show(what string, share float64, text string) {
 	b.show(b.now(), what, share, text)
 }
 
-// show draws the line, the first time, at the end, and every barPause. The
-// caller holds mu.
+// show redraws the bar at most once per barPause, but always for the first update and on
+// completion. The caller must hold mu.
 func (b *Bar) show(now time.Time, what string, share float64, text string) {
 	if now.Sub(b.drawn) < barPause && (share < 1 || b.full) {
 		return
@@ -109,10 +106,10 @@ func (b *Bar) show(now time.Time, what string, share float64, text string) {
 	}
 	b.shown = true
 	line = Cut(Clean(line+text), width-1) // a full line would wrap
-	io.WriteString(b.out, clearLine+line) //nolint:errcheck // a bar is no result
+	io.WriteString(b.out, clearLine+line) // best effort
 }
 
-// Clear takes the bar away.
+// Clear erases the bar.
 func (b *Bar) Clear() {
 	if b == nil {
 		return
@@ -120,12 +117,12 @@ func (b *Bar) Clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.shown {
-		io.WriteString(b.out, clearLine) //nolint:errcheck // as in show
+		io.WriteString(b.out, clearLine)
 	}
 	b.shown, b.what, b.full = false, "", false
 }
 
-// Size is a number of bytes for people.
+// Size formats a byte count in binary units, such as "1.5 MiB".
 func Size(n uint64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)

@@ -2,15 +2,15 @@ package tty
 
 import "strings"
 
-// Cell is a part of a line.
+// A Cell is a span of text within a line.
 type Cell struct {
 	Text   string
 	Colour string
-	Right  bool // in its column
+	Right  bool // right-align the text in its column
 }
 
-// Align puts rows into columns, two blanks apart, by adding cells between theirs.
-// A row of fewer cells than the first is a sentence: no column has to be as wide.
+// Align arranges rows in columns, two spaces apart, by inserting padding cells. A row with
+// fewer cells than the first is treated as free text and does not affect column widths.
 func Align(rows [][]Cell) [][]Cell {
 	var widths []int
 	for _, row := range rows {
@@ -40,7 +40,7 @@ func Align(rows [][]Cell) [][]Cell {
 	return aligned
 }
 
-// Line joins cells. What is beyond width columns is cut; 0 is no bound.
+// Line joins cells into a line, truncated to width columns unless width is 0.
 func Line(cells []Cell, width int, colours bool) string {
 	var b strings.Builder
 	left := width

@@ -4,14 +4,14 @@ import "strings"
 
 const (
 	columnGap = 2
-	// wrapRoomMin is the least width at which the last column stays beside the
-	// others; with less it goes on lines of its own.
+	// wrapRoomMin is the minimum width for the last column. With less room, it moves to
+	// separate lines.
 	wrapRoomMin = 28
 	wrapIndent  = "      "
 )
 
-// Columns writes rows in columns, each behind lead. The last column goes on below
-// itself when it is too long for a terminal of width columns; 0 is none.
+// Columns formats rows as aligned columns, prefixing each row with lead. It wraps the last
+// column to fit in width, unless width is 0.
 func Columns(rows [][]string, lead string, width int) string {
 	var widths []int
 	for _, r := range rows {
@@ -47,8 +47,8 @@ func Columns(rows [][]string, lead string, width int) string {
 	return b.String()
 }
 
-// wrapWords cuts a text between words into lines of at most width columns; a word
-// that is longer stays whole.
+// wrapWords wraps text at spaces into lines of at most width columns. It never splits a
+// word.
 func wrapWords(text string, width int) []string {
 	var lines []string
 	line := ""
@@ -65,8 +65,8 @@ func wrapWords(text string, width int) []string {
 	return append(lines, line)
 }
 
-// WrapParagraphs is wrapWords for each paragraph of a text that has a line which is
-// too long. A paragraph is indented as its first line.
+// WrapParagraphs rewraps each paragraph that has a line wider than width, using the
+// indentation of its first line. A width of 0 disables wrapping.
 func WrapParagraphs(text string, width int) string {
 	if width == 0 {
 		return text

@@ -11,8 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// Stdout and Stderr are where commands write: names, values and messages come from other
-// people, and must not move the cursor of a terminal or change it. See Guard.
+// Stdout and Stderr are the output streams for commands. On a terminal they are wrapped in
+// a Guard, because names, values and messages are untrusted and must not control the
+// terminal.
 var Stdout, Stderr = standard(os.Stdout, &stdout), standard(os.Stderr, os.Stderr)
 
 var stdout checkedStdout
@@ -43,8 +44,8 @@ func standard(f *os.File, w io.Writer) io.Writer {
 	return w
 }
 
-// Harmless writes the control characters of a text as numbers, as Lua has them: \027.
-// Line ends and tabs stay.
+// Harmless escapes control characters and invalid UTF-8 as Lua decimal escapes, such as
+// \027. Newlines and tabs are kept.
 func Harmless(text string) string {
 	control := func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) && r != '\t' && r != '\n' }
 	if !strings.ContainsFunc(text, control) {
@@ -70,9 +71,9 @@ const sgr = `\x1b\[[0-9;:]*m`
 
 var (
 	colours = regexp.MustCompile(sgr)
-	// drawing adds cursor movement, erasing, scrolling, cursor visibility, line wrapping and
-	// the alternate screen. It has nothing that sets a title, reaches the clipboard, remaps
-	// characters or makes the terminal send input.
+	// drawing matches sgr plus cursor movement, erasing, scrolling, cursor visibility, line
+	// wrapping and the alternate screen. It excludes sequences that set a title, access the
+	// clipboard, remap characters or make the terminal send input.
 	drawing = regexp.MustCompile(sgr + `|[\a\x08\r]|\x1b(?:[78DEMc]|\(B|\[(?:[0-9;]*[@A-HJ-MPSTXdfrsu]|\?(?:7|12|25|47|1047|1049)[hl]))`)
 	// unfinished matches the start of such a sequence at the end of a write.
 	unfinished = regexp.MustCompile(`\x1b(?:\(|\[\??[0-9;:]{0,64})?$`)

@@ -4,5 +4,6 @@ package tty
 
 import "os"
 
-// notifyResize has nothing to listen to: the next drawing has the new size.
+// notifyResize does nothing: there is no resize signal, so the next redraw picks up the
+// size.
 func notifyResize(chan<- os.Signal) {}

@@ -9,22 +9,21 @@ import (
 	"golang.org/x/term"
 )
 
-// The alternate screen, which leaves what stood on the other one as it was,
-// without a cursor, and without lines that go on in the next one: what is too
-// long is cut by the terminal.
+// enterScreen switches to the alternate screen, hides the cursor and disables line
+// wrapping, so that the terminal truncates long lines. leaveScreen undoes this.
 const (
 	enterScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J"
 	leaveScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 )
 
-// Keys of a Screen that have no letter.
+// Control keys, as delivered by Screen.Keys.
 const (
 	CtrlC = 0x03
 	CtrlD = 0x04
 )
 
-// Screen is the whole of a terminal. Close gives the terminal back as it was; it
-// must be called however the program ends, in a panic too.
+// A Screen is a terminal in full-screen mode. Close restores the terminal, and must be
+// called on every exit path, including panics.
 type Screen struct {
 	in, out *os.File
 	state   *term.State
@@ -33,7 +32,7 @@ type Screen struct {
 	once    sync.Once
 }
 
-// OpenScreen takes the screen.
+// OpenScreen puts the terminal in raw mode and switches to the alternate screen.
 func OpenScreen(in, out *os.File) (*Screen, error) {
 	state, err := term.MakeRaw(int(in.Fd()))
 	if err != nil {
@@ -49,8 +48,8 @@ func OpenScreen(in, out *os.File) (*Screen, error) {
 	return s, nil
 }
 
-// read passes keys on until the input ends. It outlives Close by the read it is
-// at: there is no way to end that.
+// read forwards keys until the input ends. A blocked read cannot be cancelled, so this
+// goroutine outlives Close.
 func (s *Screen) read() {
 	defer close(s.keys)
 	b := make([]byte, 64)
@@ -59,7 +58,7 @@ func (s *Screen) read() {
 		for _, key := range b[:n] {
 			select {
 			case s.keys <- key:
-			default: // nobody takes them
+			default: // drop keys if the receiver is not keeping up
 			}
 		}
 		if err != nil {
@@ -68,13 +67,13 @@ func (s *Screen) read() {
 	}
 }
 
-// Keys are the bytes that are typed; closed at the end of the input.
+// Keys returns a channel of typed bytes, which is closed at the end of the input.
 func (s *Screen) Keys() <-chan byte { return s.keys }
 
-// Resized tells that the terminal has another size, where the system does.
+// Resized returns a channel that signals terminal resizes, on systems that report them.
 func (s *Screen) Resized() <-chan os.Signal { return s.resized }
 
-// Size is that of the terminal, in characters.
+// Size returns the terminal's size in characters, or 80 by 24 if it is unknown.
 func (s *Screen) Size() (width, height int) {
 	width, height, err := term.GetSize(int(s.out.Fd()))
 	if err != nil || width <= 0 || height <= 0 {
@@ -83,7 +82,7 @@ func (s *Screen) Size() (width, height int) {
 	return width, height
 }
 
-// Draw shows lines, from the top, in one write, so that nothing flickers.
+// Draw replaces the screen's contents with lines, in a single write to avoid flicker.
 func (s *Screen) Draw(lines []string) error {
 	var b strings.Builder
 	b.WriteString("\x1b[H")
@@ -99,17 +98,17 @@ func (s *Screen) Draw(lines []string) error {
 	return err
 }
 
-// Close gives the terminal back.
+// Close restores the terminal.
 func (s *Screen) Close() {
 	s.once.Do(func() {
 		signal.Stop(s.resized)
-		s.out.WriteString(leaveScreen)        //nolint:errcheck // nothing is left to do about it
-		term.Restore(int(s.in.Fd()), s.state) //nolint:errcheck // as above
+		s.out.WriteString(leaveScreen) // best effort
+		term.Restore(int(s.in.Fd()), s.state)
 	})
 }
 
-// CloseOnPanic is deferred by goroutines beside the one that closes: their panic
-// would end the program with the terminal as it is.
+// CloseOnPanic restores the terminal and re-panics if the goroutine is panicking. Every
+// goroutine other than the one that calls Close should defer it.
 func (s *Screen) CloseOnPanic() {
 	if p := recover(); p != nil {
 		s.Close()

@@ -1,5 +1,5 @@
-// Package tty is what commands need of a terminal beside the line editor:
-// colours, a bar that shows how far long work is, and the whole screen.
+// Package tty provides terminal output for commands: colours, columns, progress bars,
+// full-screen mode and the escaping of untrusted text.
 package tty
 
 import (
@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Parameters of the escape sequence that selects a colour.
+// Colours and attributes, as ANSI SGR parameters.
 const (
 	Bold   = "1"
 	Red    = "31"
@@ -25,11 +25,11 @@ const (
 // Reset selects the default colours and attributes.
 const Reset = "\x1b[0m"
 
-// Colours follows no-color.org: NO_COLOR, whatever it is set to unless empty,
-// turns colours off, and so does a terminal that can't show them.
+// Colours reports whether to use colours. They are disabled if NO_COLOR is non-empty (see
+// no-color.org) or TERM is "dumb".
 func Colours() bool { return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" }
 
-// Paint gives a text a colour, if there is one.
+// Paint wraps text in the escape sequences for colour, unless either is empty.
 func Paint(colour, text string) string {
 	if colour == "" || text == "" {
 		return text
@@ -37,11 +37,11 @@ func Paint(colour, text string) string {
 	return "\x1b[" + colour + "m" + text + Reset
 }
 
-// Is tells whether a file is a terminal.
+// Is reports whether f is a terminal.
 func Is(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// Clean replaces what a terminal would obey or could not show, so that a text of
-// somebody else stays on its line.
+// Clean makes untrusted text safe to show on one line. It replaces newlines and tabs with
+// spaces, and other unprintable characters with '?'.
 func Clean(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -54,15 +54,15 @@ func Clean(text string) string {
 	}, text)
 }
 
-// tabWidth is that of the line editor, whose cursor the widths must agree with.
+// tabWidth matches the line editor's, so that widths agree with its cursor position.
 const tabWidth = 4
 
-// Width is the number of columns that a text without escape sequences takes.
+// Width returns the display width of text, which must not contain escape sequences.
 func Width(text string) (columns int) {
 	return displaywidth.String(text) + tabWidth*strings.Count(text, "\t")
 }
 
-// Cut shortens a text without escape sequences to so many columns.
+// Cut truncates text, which must not contain escape sequences, to a display width.
 func Cut(text string, columns int) string {
 	end := 0
 	for g := displaywidth.StringGraphemes(text); g.Next(); end += len(g.Value()) {

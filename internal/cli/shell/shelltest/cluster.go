@@ -1,4 +1,4 @@
-// Package shelltest has a cluster without a node, for tests of what talks to one.
+// Package shelltest provides a fake cluster for testing client code without a node.
 package shelltest
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// LockSource is the script of the object lock.
+// LockSource is the script that defines the lock object.
 const LockSource = `
 local Lock = object "lock"
 function Lock.replicated:acquire(name) return true end
@@ -57,22 +57,22 @@ function KV:init() self.data, self.odd = {x = "red", y = {1, 2}}, {["a b"] = 1, 
 function KV.replicated:set(key, value) self.data[key] = value end
 `
 
-// Cluster is a machine with a counter, a store and a lock. The test holds back its
-// answers when it wants to.
+// Cluster is a fake cluster: a real state machine with the objects counter, kv and lock.
+// Tests can delay its responses.
 type Cluster struct {
-	Held  chan func() // nil: answers at once
-	Alone bool        // there is no leader: only stale reads are answered
-	// Refuse has the next call end with a code.
+	Held  chan func() // if not nil, receives each response for the test to deliver
+	Alone bool        // simulates having no leader: only stale reads succeed
+	// Refuse, if set to a command.Code, makes the next proposal fail with that code.
 	Refuse atomic.Uint32
 
 	mu      sync.Mutex
 	machine *luafsm.Machine
 	index   raft.Index
 	asked   []command.QueryKind
-	replies chan func() // delivered one after the other
+	replies chan func() // delivered in order
 }
 
-// New returns a cluster.
+// New returns a Cluster with its scripts deployed.
 func New() *Cluster {
 	f := &Cluster{replies: make(chan func(), 256), machine: luafsm.NewCurrent(luafsm.Options{})}
 	f.must(command.AppendDeploy(nil, 0, 0, []command.Script{
@@ -86,7 +86,7 @@ func New() *Cluster {
 	return f
 }
 
-// must carries out a command that can't fail.
+// must applies a command and panics if it fails.
 func (f *Cluster) must(cmd []byte) {
 	r := f.answer(wire.OpPropose, cmd)
 	if err := r.Err(); err != nil {
@@ -94,7 +94,7 @@ func (f *Cluster) must(cmd []byte) {
 	}
 }
 
-// Exec is of shell.Cluster.
+// Exec implements shell.Cluster.
 func (f *Cluster) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (r command.Result, err error) {
 	got := make(chan struct{})
 	f.Do(op, mode, 0, payload, func(answer command.Result, failed error) {
@@ -105,7 +105,7 @@ func (f *Cluster) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload 
 	return r, err
 }
 
-// Do is of shell.Cluster.
+// Do implements shell.Cluster.
 func (f *Cluster) Do(op wire.Op, mode wire.Mode, _ time.Duration, payload []byte, done func(command.Result, error)) {
 	answer := func(r command.Result) { done(r, r.Err()) }
 	refused := command.CodeOK
@@ -132,7 +132,7 @@ func (f *Cluster) answer(op wire.Op, payload []byte) command.Result {
 	var b []byte
 	if op == wire.OpQuery {
 		d := codec.NewDecoder(payload)
-		d.ArrayLen() //nolint:errcheck // the machine says what is wrong
+		d.ArrayLen() // the state machine reports malformed queries
 		kind, _ := d.Uint()
 		f.asked = append(f.asked, command.QueryKind(kind))
 		v := f.machine.Publish()
@@ -153,7 +153,7 @@ func (f *Cluster) answer(op wire.Op, payload []byte) command.Result {
 	return r
 }
 
-// Asked are the kinds of queries that it was asked.
+// Asked returns the kinds of the queries received so far.
 func (f *Cluster) Asked() []command.QueryKind {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,21 +165,21 @@ func (f *Cluster) Create(name, prototype string) {
 	f.must(command.AppendCreate(nil, 0, 0, name, prototype))
 }
 
-// Describe is of deploy.Deployer.
+// Describe implements deploy.Deployer.
 func (f *Cluster) Describe(context.Context) (command.Description, error) {
 	r := f.answer(wire.OpQuery, command.AppendDescribe(nil))
 	d := codec.NewDecoder(r.Values)
-	d.ArrayLen() //nolint:errcheck // it wrote it itself
+	d.ArrayLen() // the state machine's own output is well-formed
 	return command.DecodeDescription(&d)
 }
 
-// Deploy is of deploy.Deployer.
+// Deploy implements deploy.Deployer.
 func (f *Cluster) Deploy(_ context.Context, scripts []command.Script) ([]string, uint64, error) {
 	r := f.answer(wire.OpDeploy, command.AppendDeploy(nil, 0, 0, scripts))
 	return nil, r.Index, r.Err()
 }
 
-// Description is what it says of its objects.
+// Description is like Describe, but panics on error.
 func (f *Cluster) Description() command.Description {
 	d, err := f.Describe(context.Background())
 	if err != nil {
@@ -188,17 +188,17 @@ func (f *Cluster) Description() command.Description {
 	return d
 }
 
-// NodeStatus is that of a follower.
+// NodeStatus returns the fixed status of a follower.
 func (f *Cluster) NodeStatus(context.Context) (*client.NodeStatus, error) {
 	return &client.NodeStatus{Name: "n2", Role: "follower", Term: 7}, nil
 }
 
-// Status is that of three healthy nodes.
+// Status returns the fixed status of a healthy three-node cluster.
 func (f *Cluster) Status(context.Context) (*client.Status, error) {
 	return &client.Status{Healthy: true, Health: client.Healthy, Leader: "n1", Voters: 3, Tolerates: 1}, nil
 }
 
-// Snapshot has no disk to write to.
+// Snapshot returns a fixed index and writes nothing.
 func (f *Cluster) Snapshot(context.Context) (uint64, error) { return 9, nil }
 
 // Drop removes an object.
@@ -207,21 +207,21 @@ func (f *Cluster) Drop(_ context.Context, object string) error {
 	return r.Err()
 }
 
-// Use has no other node.
+// Use does nothing, since there is no other node.
 func (f *Cluster) Use(context.Context, string) error { return nil }
 
-// Buffer is written by a session and read by the test.
+// Buffer is a concurrency-safe buffer for a session's output.
 type Buffer struct {
-	Written chan struct{} // something was
+	Written chan struct{} // signalled after a write
 
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-// NewBuffer returns an empty one.
+// NewBuffer returns an empty Buffer.
 func NewBuffer() *Buffer { return &Buffer{Written: make(chan struct{}, 1)} }
 
-// Write is of io.Writer.
+// Write implements io.Writer.
 func (b *Buffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
