@@ -318,7 +318,7 @@ func (h *history) answered(o *op, res command.Result) outcome {
 		return unknown
 	case command.CodeSession:
 		if !h.refused[raft.Index(res.Index)] {
-			h.w.fail(exactlyOnce, "%v is told at index %d that session %d has expired, and it has not", o, res.Index, o.session)
+			h.w.fail(exactlyOnce, "%v is told at index %d that session %016x has expired, and it has not", o, res.Index, o.session)
 		}
 		return never // applies only to this attempt
 	case command.CodeDenied:

@@ -110,7 +110,7 @@ func (h *history) inSession(c command.Head) *op {
 	s := &h.sessions
 	floor, ok := s.floors[c.Session]
 	if !ok {
-		h.w.fail(exactlyOnce, "a call of session %d, which was never opened", c.Session)
+		h.w.fail(exactlyOnce, "a call of session %016x, which was never opened", c.Session)
 	}
 	if _, open := s.used[c.Session]; !open {
 		h.refused[h.top()+1] = true
