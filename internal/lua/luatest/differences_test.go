@@ -26,7 +26,7 @@ const (
 )
 
 func (w where) String() string {
-	return [...]string{"methods, client code", "methods", "client code"}[w]
+	return [...]string{"both", "methods", "client code"}[w]
 }
 
 func (d difference) in(place where) bool { return d.where == everywhere || d.where == place }

@@ -16,6 +16,10 @@ var (
 	scenarioRow = regexp.MustCompile(`(?m)^\| ([0-9]+) \| (.+) \| (.+) \|$`)
 	evidence    = regexp.MustCompile("`([^`]+)`((?:,? Test[A-Za-z0-9]+)*)")
 	testName    = regexp.MustCompile(`Test[A-Za-z0-9]+`)
+
+	// A list item names a transcript and then its scenarios: "- `a.txt`: (1) one; (2) two".
+	transcriptItem = regexp.MustCompile("(?m)^- (`\\w+\\.txt`): (.*(?:\n  .*)*)")
+	listedScenario = regexp.MustCompile(`\(([0-9]+)\)`)
 )
 
 // TestScenarios: every scenario stands in docs/EVIDENCE.md once, and what is
@@ -32,6 +36,11 @@ func TestScenarios(t *testing.T) {
 }
 
 func scenarioProblems(page string, read func(string) ([]byte, error)) (problems []string) {
+	for _, item := range transcriptItem.FindAllStringSubmatch(page, -1) {
+		for _, m := range listedScenario.FindAllStringSubmatch(item[2], -1) {
+			page += fmt.Sprintf("\n| %s | listed | %s |", m[1], item[1])
+		}
+	}
 	seen := map[string]bool{}
 	for _, row := range scenarioRow.FindAllStringSubmatch(page, -1) {
 		number, shown := row[1], evidence.FindAllStringSubmatch(row[3], -1)
@@ -108,6 +117,7 @@ func TestScenariosSee(t *testing.T) {
 		{"| 7 | x | `b/b_test.go` TestB |", "| 7 | x | `c.txt` |", "scenario 7: file does not exist"},
 		{"| 7 | x | `b/b_test.go` TestB |", "| 7 | x | `b/b_test.go` TestB, TestC |", "scenario 7: b/b_test.go has no TestC"},
 		{"| 7 | x | `b/b_test.go` TestB |", "| 7 | x | `b/b_test.go` |", "scenario 7: b/b_test.go is named without a test"},
+		{"| 7 | x | `b/b_test.go` TestB |", "- `a.txt`: (2) x;\n  (7) x", "scenario 7: a.txt has no heading"},
 		{"| 84 | x", "| 85 | x", "scenario 84 is missing"},
 	} {
 		problems := scenarioProblems(strings.Replace(good, c.old, c.new, 1), read)
