@@ -1,6 +1,9 @@
 package luafsm
 
-import "github.com/syncsh/syncsh/luafsm/state"
+import (
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
 
 // The parts of the state that the quota does not count, and the default memory of one call,
 // are bounded by fractions of the quota. So they scale with the voters' memory and are still
@@ -24,18 +27,35 @@ func (l *limits) eventsBytes() int {
 }
 func (l *limits) failedBytes() int { return l.share(32, 1<<30) }
 
+// usersBytes has room for access.UsersMax ordinary users on any node.
+func (l *limits) usersBytes() int { return max(l.share(32, 1<<30), 6<<20) }
+
 // largeResultsBytes leaves half of the sessions' memory to the sessions themselves.
 func (l *limits) largeResultsBytes() int { return min(l.sessionsBytes()/2, sessionsBytesMax) }
 
-// defaultOf is the value of a setting that has not been set.
+// quotaDivisors lists the settings whose default is a fraction of the quota.
+var quotaDivisors = map[string]int64{"call_bytes": 4, "message_bytes": 8}
+
+// defaultOf returns the value of a setting that has not been set.
 func (l *limits) defaultOf(s setting) int {
-	switch s.name {
-	case "call_bytes":
-		return l.share(4, s.def)
-	case "message_bytes":
-		return l.share(8, s.def)
+	if divisor, ok := quotaDivisors[s.name]; ok {
+		return l.share(divisor, s.def)
 	}
 	return s.def
+}
+
+// keepCallLimits runs during an upgrade to the limits next. It stores the current values of
+// those settings, so that no call that used to succeed fails on a lower default. A new cluster, which is
+// upgraded from the first version before its first deploy, gets the defaults.
+func (m *Machine) keepCallLimits(next *limits) {
+	if !m.limits.has(quirkFixedBounds) || next.has(quirkFixedBounds) || m.limits.version == firstVersion && len(m.code.scripts) == 0 {
+		return
+	}
+	for _, s := range settings {
+		if quotaDivisors[s.name] > 0 {
+			sure(m.store.Section(sectionSettings).SetString(s.name, lua.LNumber(*s.field(m.limits))))
+		}
+	}
 }
 
 // sizeOf is the counted size of the entries of sections.
@@ -70,6 +90,7 @@ func (m *Machine) Memory() Memory {
 		{"events", m.sizeOf(sectionEvents), int64(l.eventsBytes()), count("event_first")},
 		{"failed_timers", m.sizeOf(sectionFailed), int64(l.failedBytes()), count("timers_evicted")},
 		{"scripts", m.sizeOf(sectionScripts, sectionDeploys), scriptsBytesMax + previousBytesMax, 0},
+		{"users", m.sizeOf(sectionUsers), int64(l.usersBytes()), 0},
 	}}
 }
 

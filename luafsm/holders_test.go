@@ -102,6 +102,38 @@ func TestCallLimitsFollowTheQuota(t *testing.T) {
 	}
 }
 
+func TestUpgradeKeepsCallLimits(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		r        *rig
+		deployed bool // before the upgrade
+		want     command.Code
+	}{
+		{"from version 1", newRigV1(t), true, command.CodeOK},
+		{"from version 2", rigAt(t, 2), true, command.CodeOK},
+		{"from version 2 without scripts", rigAt(t, 2), false, command.CodeOK},
+		{"a new cluster", newRigV1(t), false, command.CodeBudget},
+	} {
+		r := c.r
+		if c.deployed {
+			r.mustDeploy("flood.lua", flood)
+		}
+		r.apply(command.AppendUpgrade(nil, MachineVersion))
+		r.mustDeploy("flood.lua", flood)
+		r.set(command.DerivedQuota, shareBaseMin)
+		r.m = restored(t, r.m)
+		if res := r.call("flood", "text", 9<<20); res.Code != c.want { // exceeds both defaults
+			t.Errorf("%s: %.100s, want %v", c.name, show(res), c.want)
+		}
+	}
+	r := rigAt(t, 2)
+	r.set("call_bytes", 1<<20)
+	r.apply(command.AppendUpgrade(nil, MachineVersion))
+	if got := r.m.Memory().CallBytes; got != 1<<20 {
+		t.Errorf("the upgrade changed call_bytes to %d", got)
+	}
+}
+
 func TestQueriesBorrowTheirMemory(t *testing.T) {
 	r := smallRig(t)
 	v := r.m.Publish()

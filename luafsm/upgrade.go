@@ -65,6 +65,7 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	if err := m.store.Section(sectionMachine).SetString("version", lua.LNumber(to)); err != nil {
 		return m.refuse(b, command.CodeScript, "%v", err)
 	}
+	m.keepCallLimits(&raised)
 	unlisted, noWaits := m.limits.has(quirkTimersLost), m.limits.has(quirkNoWaits)
 	*m.limits, m.code, p.x.limits = readLimits(m.store), next, m.limits
 	if unlisted {

@@ -60,6 +60,8 @@ type holders struct {
 	peering   Holder                        // Peers
 	machine   atomic.Pointer[luafsm.Memory] // as last reported by the applier
 	entering  Holder                        // partially received peer messages
+
+	overcommitted bool // account has logged its warning
 }
 
 // Requests returns the holder for partially received requests and HTTP request bodies.
@@ -97,7 +99,8 @@ func (h *holders) setBudget(b replica.Budget) {
 
 // account publishes the state machine's memory use and adjusts the limits that depend on
 // it. It runs on the applier goroutine.
-func (h *holders) account(a *replica.Applier) {
+func (n *Node) account(a *replica.Applier) {
+	h := &n.holders
 	m, b := a.Memory(), &h.budget
 	h.machine.Store(&m)
 	// The largest request that the settings allow must fit.
@@ -108,6 +111,18 @@ func (h *holders) account(a *replica.Applier) {
 	// Old versions may use the unused part of the state's quota.
 	state := m.Holders[0]
 	h.retained.limit.Store(b.Versions + max(min(state.Limit, b.State)-state.Bytes, 0))
+
+	sum := m.CallBytes + h.arriving.Limit() + h.unfetched.Limit() + h.querying.Limit() +
+		b.Watches + b.Connections + b.Log + b.Versions + b.Queues + b.Peers + b.Snapshots
+	for _, held := range m.Holders {
+		sum += held.Limit
+	}
+	// The limits are not final until the cluster has been upgraded and has a quota.
+	over := b.State > 0 && sum > n.cfg.Memory && state.Limit > 0 && a.State().Version == luafsm.MachineVersion
+	if over && !h.overcommitted {
+		n.log.Warn("the limits add up to more than this node's memory; add memory, or lower call_bytes, message_bytes or state_bytes", "limits", sum, "memory", n.cfg.Memory)
+	}
+	h.overcommitted = over
 }
 
 // memory returns the usage of each holder, for the status.

@@ -3,6 +3,7 @@ package release
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,6 +65,36 @@ func TestNodeStarts(t *testing.T) {
 		}
 		if _, err := anna.Call(t.Context(), "kv", "pop", 7); client.CodeOf(err) != client.CodeDenied {
 			t.Errorf("without the permission: %v", err)
+		}
+	})
+}
+
+// A call within the release's limits still succeeds on a small node, which warns about them.
+func TestLargeCallAfterUpgrade(t *testing.T) {
+	eachRelease(t, func(t *testing.T, fixtures string) {
+		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
+		log := must(os.Create(filepath.Join(t.TempDir(), "log")))
+		defer log.Close()
+		n := must(node.Start(node.Config{Name: "n1", Addr: addr, Data: unpack(t, fixtures), KeyFile: key, Memory: 512 << 20, Logger: slog.New(slog.NewTextHandler(log, nil))}))
+		defer n.Stop(context.Background())
+		for deadline := time.Now().Add(wiretest.Patience); !strings.Contains(string(must(os.ReadFile(log.Name()))), "lower call_bytes"); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) { // the warning follows the upgrade and the quota
+				t.Fatal("no warning about the limits")
+			}
+		}
+		c := must(client.Dial(t.Context(), client.Config{Addrs: []string{addr}, Timeout: wiretest.Patience, KeyFile: key}))
+		defer c.Close()
+		if _, _, err := c.Deploy(t.Context(), []client.Script{{Name: "big.lua", Source: `local B = object "big"
+function B.replicated:call(a, b, c) return #a + #b + #c end
+function B.query:query(a, b, c) return #a + #b + #c end`}}); err != nil {
+			t.Fatal(err)
+		}
+		s := strings.Repeat("x", 12e6)
+		if got, err := c.Call(t.Context(), "big", "call", s, s, s); fmt.Sprint(got) != "[36000000]" {
+			t.Errorf("call: %v, %v", got, err)
+		}
+		if got, err := c.Query(t.Context(), "big", "query", s, s, s); fmt.Sprint(got) != "[36000000]" {
+			t.Errorf("query: %v, %v", got, err)
 		}
 	})
 }
