@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
@@ -53,6 +54,10 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 		}
 		if !known && len(users) >= access.UsersMax {
 			return m.refuse(b, command.CodeBudget, "there are %d users, as many as there may be", len(users))
+		}
+		grows := !known || len(strings.Join(rights, "")) > len(strings.Join(users[name].Rights.Strings(), ""))
+		if size := m.sizeOf(sectionUsers); grows && size >= int64(m.limits.usersBytes()) && !m.limits.has(quirkFixedBounds) {
+			return m.refuse(b, command.CodeBudget, "users take %d bytes, the limit is %d; remove users or shorten their permissions", size, m.limits.usersBytes())
 		}
 		users[name] = u
 		t := m.store.NewTable(2+len(rights), 0)

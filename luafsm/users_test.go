@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,6 +115,25 @@ func TestUsersAreBounded(t *testing.T) {
 	}
 	if got := show(r.apply(setUser("7", 1, "read"))[0]); got != "" {
 		t.Error(got)
+	}
+}
+
+func TestUsersAreBoundedInBytes(t *testing.T) {
+	rights := slices.Repeat([]string{"read:" + strings.Repeat(strings.Repeat("o", 127)+",", 63) + "o"}, 16)
+	r := rigAt(t, 2)
+	r.set(command.DerivedQuota, shareBaseMin)
+	add := func(name string, rights ...string) string { return show(r.apply(setUser(name, 1, rights...))[0]) }
+	for i := range 50 { // more than the limit, which version 2 does not have
+		if got := add(fmt.Sprint("u", i), rights...); got != "" {
+			t.Fatal(got)
+		}
+	}
+	r.apply(command.AppendUpgrade(nil, MachineVersion))
+	if got := add("anna", "read"); !strings.HasPrefix(got, "budget: users take") {
+		t.Errorf("a new user: %s", got)
+	}
+	if got := add("u0", rights...) + add("u1", "read") + add("u2", "read") + add("u3", "read") + add("anna", "read"); got != "" {
+		t.Errorf("replacing users, and adding one when there is room: %s", got)
 	}
 }
 

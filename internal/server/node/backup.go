@@ -186,6 +186,21 @@ func (b *backups) closeAll() {
 	}
 }
 
+// makeRoom runs before a node without a data directory stores another snapshot. It closes the
+// backups whose snapshots do not fit in memory beside one of their size; their clients start over.
+func (b *backups) makeRoom(budget *replica.Budget) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	room := uint64(budget.Snapshots)
+	for id, o := range b.open {
+		if size := o.raw.Meta.Bytes; 2*size <= room {
+			room -= size
+		} else if budget.Snapshots > 0 {
+			b.close(id)
+		}
+	}
+}
+
 // readBackup sends a chunk of a snapshot. A read at the end closes the snapshot.
 func (n *Node) readBackup(to replica.Replier, id uint64, read wire.BackupRead) {
 	b := &n.backups

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -135,6 +136,29 @@ func TestBackupsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Close()
+	}
+}
+
+// Without a data directory, an abandoned backup gives way to the next snapshot unless both fit.
+func TestBackupsInMemoryAreBounded(t *testing.T) {
+	n, cl := solo(t, Config{Memory: 16 << 20})
+	random := make([]byte, n.budget.Snapshots*2/3)
+	rand.Read(random)
+	deployNamed(t, cl, "box.lua", `local B = object "box" function B.replicated:put(v) self.v = v end`)
+	for _, value := range [][]byte{random[:10], random} { // only the small one stays open
+		_, err := cl.Call(t.Context(), "box", "put", value)
+		if _, failed := cl.Backup(t.Context(), failingFile{os.ErrClosed}, nil); err != nil || !errors.Is(failed, os.ErrClosed) {
+			t.Fatal(err, failed)
+		}
+		_, err = cl.Call(t.Context(), "box", "put", "")
+		if _, failed := cl.Snapshot(t.Context()); err != nil || failed != nil {
+			t.Fatal(err, failed)
+		}
+		n.backups.mu.Lock()
+		if len(n.backups.open) != 1 {
+			t.Errorf("%d backups are open after one of %d bytes", len(n.backups.open), len(value))
+		}
+		n.backups.mu.Unlock()
 	}
 }
 

@@ -114,6 +114,26 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}
 }
 
+// A stale read within the process runs on its caller's goroutine only if it needs little memory.
+func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
+	n, cl := solo(t, Config{})
+	deployNamed(t, cl, "rows.lua", rows)
+	fillRows(t, cl, 10)
+	served := func(method string) bool {
+		_, ok := localConn{node: n, member: true}.ReadStale(command.AppendQuery(nil, "rows", method, codec.AppendArrayLen(nil, 0)))
+		return ok
+	}
+	awaitThat(t, "an idle state", func() bool {
+		if v, err := cl.Reading(client.Stale).Query(t.Context(), "rows", "copy"); err != nil || v[0] != int64(10) {
+			t.Fatal(v, err)
+		}
+		if served("copy") {
+			t.Fatal("a large read bypassed the budget for queries")
+		}
+		return served("count")
+	})
+}
+
 // A follower with a large state and no disk has no room for a second state. Its cursors
 // end with the first, and it serves the new one.
 func TestInstallDiscardsALargeState(t *testing.T) {

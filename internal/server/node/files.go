@@ -77,6 +77,7 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 		meta, err := replica.NewStore(rescue, replica.Memory, luafsm.Options{}).Dump(v, meta)
 		return meta, errors.Join(errRescued, err)
 	}
+	n.backups.makeRoom(&n.budget)
 	meta, err := n.store.Dump(v, meta)
 	if err != nil {
 		n.setAlarm(wire.AlarmSnapshotFailed, err.Error())

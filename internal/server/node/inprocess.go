@@ -58,6 +58,8 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 				n.callFailed(f)
 			}
 		}}
+		// Any number of these reads may run at once, so large ones are left to the readers.
+		q.Lend = func(int) error { return &command.Error{Code: command.CodeBudget} }
 	}
 	defer n.queriers.Put(q)
 	var room [1]openCall

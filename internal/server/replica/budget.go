@@ -32,7 +32,7 @@ func NewBudget(memory int64, d Durability) Budget {
 	percent := cmp.Or(memory, assumedMemory) / 100
 	b, flexible := Budget{State: memory / quotaShare}, percent
 	if d == Memory { // shrink the shares that only affect throughput, to fit a snapshot
-		b.Snapshots, flexible = 28*percent, percent/2
+		b.Snapshots, flexible = 27*percent, percent/2
 	}
 	b.Requests, b.Responses, b.Watches, b.Queries = 4*percent, 4*percent, 3*percent, 6*percent
 	b.Connections, b.Log, b.Versions, b.Queues, b.Peers = 10*flexible, 10*flexible, 5*flexible, 4*flexible, 3*flexible
