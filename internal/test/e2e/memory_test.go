@@ -31,12 +31,13 @@ import (
 
 var (
 	memoryPhases = flag.String("memory", "", "run the phases of TestMemory that match this expression; . runs all")
-	memoryTables = flag.Int64("memory.tables", 25, "percent of TestMemory's state that are small tables; the rest is incompressible")
+	memoryTables = flag.Int64("memory.tables", 5, "percent of TestMemory's state that are small tables; the rest is incompressible")
 )
 
 const (
 	memoryCap = 512 << 20
 	overload  = 10 // times its limit that each holder is offered
+	missed    = 2  // times the log's limit that a lagging node misses
 	rowBytes  = 100_000
 )
 
@@ -66,7 +67,8 @@ end`
 // A strain offers each node ten times what a holder may keep. Refusals are expected.
 type strain struct {
 	*cluster
-	ctx    context.Context
+	ctx    context.Context // ends when a node dies
+	cancel context.CancelCauseFunc
 	cl     *client.Client
 	limits map[string]int64
 
@@ -77,7 +79,7 @@ type strain struct {
 	open  []net.Conn                    // until its end
 }
 
-// loads drive the holders that they are named after. The log's also fills queues and peers.
+// loads drive the holders that they are named after. The log's also passes through peers.
 var loads = map[string]func(s *strain, bytes int64){
 	"sessions": func(s *strain, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
@@ -90,6 +92,19 @@ var loads = map[string]func(s *strain, bytes int64){
 					c.ask(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
 				}
 			}
+		})
+	},
+	"scripts": func(s *strain, bytes int64) {
+		source := "--" + strings.Repeat("s", 250_000)
+		s.spread(1, bytes/int64(len(source)), func(i int64) {
+			s.cl.Deploy(s.ctx, []client.Script{{Name: fmt.Sprintf("s%d.lua", i), Source: source}})
+		})
+	},
+	"users": func(s *strain, bytes int64) {
+		rights := slices.Repeat([]string{"read:" + strings.Repeat(strings.Repeat("o", 127)+",", 63) + "o"}, 16)
+		c, key := s.native(s.leader().addr), make([]byte, 32)
+		s.spread(1, bytes/int64(len(rights)*len(rights[0])), func(i int64) {
+			c.ask(wire.OpPropose, command.AppendSetUser(nil, 0, 0, fmt.Sprint("u", i), key, key, rights))
 		})
 	},
 	"events":        func(s *strain, bytes int64) { s.calls(2, bytes/600_000, "tell") },
@@ -146,7 +161,19 @@ var loads = map[string]func(s *strain, bytes int64){
 			io.WriteString(s.socket(addr), "GET /v1/watch/hog/idle HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		})
 	},
-	"log": func(s *strain, bytes int64) { s.calls(64, bytes>>20, "ignore", strings.Repeat("l", 1<<20)) },
+	"log": func(s *strain, bytes int64) { s.calls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
+	"queues": func(s *strain, bytes int64) {
+		const connections = 16 // their requests fit the holder requests, so only a queue can refuse them
+		call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendBytes(codec.AppendArrayLen(nil, 1), make([]byte, 1<<20)))
+		s.onEach(connections, func(addr string) {
+			c := s.native(addr)
+			for range bytes>>20/connections/int64(len(s.nodes)) + 1 { // all end up in the leader's queues
+				if res, _ := c.ask(wire.OpPropose, call); res.Code == command.CodeOverloaded {
+					s.refused("queues")
+				}
+			}
+		})
+	},
 }
 
 // TestMemory fills the quota of three nodes with 512 MiB each, and overloads every holder alone
@@ -169,13 +196,20 @@ func TestMemory(t *testing.T) {
 	}
 	phase("together", func() {
 		lagging := s.follower()
+		installed := s.nextInstall(lagging)
 		var all sync.WaitGroup
 		for name, load := range loads {
-			all.Go(func() { load(s, overload*s.limits[name]) })
+			all.Go(func() {
+				times := int64(overload)
+				if name == "log" {
+					s.fallBehind(lagging, lagging.Kill, func() { lagging.Start() })
+					times -= missed
+				}
+				load(s, times*s.limits[name])
+			})
 		}
-		all.Go(func() { s.fallBehind(lagging, lagging.Kill, func() { lagging.Start() }) })
 		all.Wait()
-		lagging.AwaitLine(t, "snapshot of the leader installed")
+		installed()
 	})
 	phase("restart", func() {
 		for _, p := range s.nodes {
@@ -186,26 +220,33 @@ func TestMemory(t *testing.T) {
 	phase("diskless", func() {
 		p := s.add(wiretest.Addrs(t, 1)[0], "--observer", "--durability", "memory", "--join", s.nodes[0].addr)
 		p.Binary = s.nodes[0].Binary
+		installed := s.nextInstall(p)
+		s.supervise(p)
 		p.start(t)
-		p.AwaitLine(t, "snapshot of the leader installed")
+		installed()
+		installed = s.nextInstall(p)
 		s.fallBehind(p, func() bool { return p.Signal(syscall.SIGSTOP) }, func() { p.Signal(syscall.SIGCONT) })
-		p.AwaitLine(t, "snapshot of the leader installed")
+		installed()
 		loads["versions"](s, s.limits["versions"]*4)
 		for range 2 {
-			s.syncsh("snapshot", "--timeout", patience.String(), "-c", p.addr)
+			if err := s.snapshot(p); err != nil {
+				t.Fatal(err)
+			}
 		}
 	})
 }
 
 // newStrain starts the nodes and fills their quota, but for room for a few timers.
 func newStrain(t *testing.T) *strain {
-	s := &strain{cluster: newCluster(t, 3), ctx: t.Context(), limits: map[string]int64{}}
+	s := &strain{cluster: newCluster(t, 3), limits: map[string]int64{}}
+	s.ctx, s.cancel = context.WithCancelCause(t.Context())
 	limited := filepath.Join(s.dir, "limited")
 	if err := os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", memoryCap>>10, binary), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range s.nodes {
 		p.Binary = limited
+		s.supervise(p)
 	}
 	s.startAll()
 	s.await("the quota", func() bool { st := s.status(); return st != nil && st.State != nil && st.State.Quota == memoryCap/4 })
@@ -218,7 +259,7 @@ func newStrain(t *testing.T) *strain {
 		s.calls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
 		s.spread(8, 8, func(i int64) {
 			row, random := make([]byte, rowBytes), rand.NewChaCha8([32]byte{byte(i)})
-			for err := error(nil); client.CodeOf(err) != client.CodeBudget && !s.crashed(); {
+			for err := error(nil); client.CodeOf(err) != client.CodeBudget && s.ctx.Err() == nil; {
 				random.Read(row)
 				_, err = s.cl.Call(s.ctx, "hog", "add", row)
 			}
@@ -316,14 +357,23 @@ func (s *strain) sample() {
 	defer s.mu.Unlock()
 	for _, n := range st.Nodes {
 		for _, h := range n.Memory {
-			peak, seen := s.peaks[h.Name]
+			peak := s.peaks[h.Name]
 			h.Shed = max(h.Shed, peak.Shed)
-			if peak.Shed = h.Shed; !seen || h.Bytes*peak.Limit > peak.Bytes*h.Limit {
+			if peak.Shed = h.Shed; peak.Name == "" || h.Bytes*peak.Limit > peak.Bytes*h.Limit {
 				peak = h
 			}
 			s.peaks[h.Name] = peak
 		}
 	}
+}
+
+// refused records a refusal by a holder that does not count them itself.
+func (s *strain) refused(holder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := s.peaks[holder]
+	h.Shed++
+	s.peaks[holder] = h
 }
 
 // awaitPressure waits for evidence that a load has reached its holder.
@@ -355,10 +405,10 @@ func (s *strain) resources() (peakMiB []int, cpu []time.Duration) {
 // fallBehind keeps a node away until the others have dropped the log that it needs.
 func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
 	leave()
-	loads["log"](s, 2*s.limits["log"])
+	loads["log"](s, missed*s.limits["log"])
 	for _, other := range s.nodes {
 		if other != p {
-			s.command("snapshot", "--timeout", "30s", "-c", other.addr).Run() // or the log's size has caused one
+			s.snapshot(other) // or the log's size has caused one
 		}
 	}
 	back()
@@ -368,7 +418,7 @@ func (s *strain) leader() *process {
 	for {
 		if st, err := s.cl.NodeStatus(s.ctx); err == nil && st.Leader != "" {
 			return s.node(st.Leader)
-		} else if s.ctx.Err() != nil || s.crashed() {
+		} else if s.ctx.Err() != nil {
 			return s.nodes[0]
 		}
 		time.Sleep(100 * time.Millisecond)
@@ -379,8 +429,33 @@ func (s *strain) follower() *process {
 	return s.nodes[(slices.Index(s.nodes, s.leader())+1)%3]
 }
 
-func (s *strain) crashed() bool {
-	return slices.ContainsFunc(s.nodes, func(p *process) bool { return p.Crash() != nil })
+// supervise fails the test as soon as a node dies, and ends all loads.
+func (s *strain) supervise(p *process) {
+	var watcher sync.WaitGroup
+	s.t.Cleanup(watcher.Wait)
+	watcher.Go(func() {
+		for ; s.ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			if err := p.Crash(); err != nil {
+				s.t.Error(err)
+				s.cancel(err)
+			}
+		}
+	})
+}
+
+// nextInstall returns a function that waits until a node has installed one more snapshot.
+func (s *strain) nextInstall(p *process) (await func()) {
+	installs := func() int { return strings.Count(p.Log(), "snapshot of the leader installed") }
+	before := installs()
+	return func() { s.await(p.Name+" to install a snapshot", func() bool { return installs() > before }) }
+}
+
+// snapshot makes a node write a snapshot.
+func (s *strain) snapshot(p *process) error {
+	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: []string{p.addr}, Timeout: patience})
+	defer cl.Close()
+	_, err := cl.Snapshot(s.ctx)
+	return err
 }
 
 // spread calls do n times, on so many goroutines, unless a node dies.
@@ -389,7 +464,7 @@ func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
 	var all sync.WaitGroup
 	for range goroutines {
 		all.Go(func() {
-			for i := next.Add(1) - 1; i < n && !s.crashed(); i = next.Add(1) - 1 {
+			for i := next.Add(1) - 1; i < n && s.ctx.Err() == nil; i = next.Add(1) - 1 {
 				do(i)
 			}
 		})
@@ -419,6 +494,7 @@ func (s *strain) socket(addr string) net.Conn {
 		c.Close()
 	}
 	c.SetDeadline(time.Now().Add(time.Minute))
+	context.AfterFunc(s.ctx, func() { c.Close() })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open = append(s.open, c)
