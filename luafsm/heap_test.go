@@ -11,7 +11,6 @@ func TestCountedSizeIsHonest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}
-	const worstShape = "chains of ids" // a table, its one value and its unshared key take 256 bytes and count 192
 	const chain = `local t = {} for d = 1, 60 do t = `
 	for _, c := range []struct {
 		name         string
@@ -35,7 +34,8 @@ func TestCountedSizeIsHonest(t *testing.T) {
 		{"small maps", 800, `all[i] = {} for j = 1, i % 40 do all[i][id(40 * i + j)] = id(j) end`, ``},
 		{"shrunk maps", 600, `all[i] = {} for j = 1, 40 do all[i][id(40 * i + j)] = j end`, `for j = i % 24 + 1, 40 do all[i][id(40 * i + j)] = nil end`},
 		{"chains", 100, chain + `{next = t} end all[i] = t`, ``},
-		{worstShape, 100, chain + `{[100 * i + d] = t} end all[i] = t`, ``},
+		{"chains of ids", 100, chain + `{[100 * i + d] = t} end all[i] = t`, ``},
+		{"chains of names", 100, chain + `{[tostring(100 * i + d)] = t} end all[i] = t`, ``},
 		{"chains with leaves", 50, chain + `{{}, t} end all[i] = t`, ``},
 		{"strings just over 32 KiB", 50, `all[i] = ("x"):rep(32762) .. id(i)`, ``},
 		{"timers", 2000, `after(1000, "fill", i)`, ``},
@@ -60,7 +60,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
 			ratio := float64(weigh(m)-overhead) / float64(counted)
 			t.Logf("%s, %s: %.2f", c.name, form, ratio)
-			if ratio > 1.3 && c.name != worstShape || ratio > 1.35 || ratio < 0.2 {
+			if ratio > 1.3 || ratio < 0.2 {
 				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
 			}
 		}

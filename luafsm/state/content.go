@@ -96,7 +96,7 @@ func (c *content) len() int {
 	if c.wide {
 		return c.length
 	}
-	return len(c.vals) - len(c.keys)
+	return len(c.vals) - c.width()
 }
 
 // count returns the number of entries.
@@ -126,8 +126,8 @@ func (c *content) index(i int) lua.LValue {
 	if c.wide {
 		return c.ints.get(i)
 	}
-	if i <= len(c.vals)-len(c.keys) {
-		return c.vals[len(c.keys)+i-1]
+	if i <= len(c.vals)-c.width() {
+		return c.vals[c.width()+i-1]
 	}
 	if c.sparse {
 		return c.get(indexKey(i), 0)
@@ -142,7 +142,7 @@ func (c *content) ceiling(i int) int {
 			return leaf.key(j)
 		}
 	}
-	for _, k := range c.keys {
+	for _, k := range c.keys() {
 		if k.index() >= i {
 			return k.index()
 		}
@@ -157,7 +157,7 @@ func (c *content) floor(i int) int {
 			return leaf.key(j)
 		}
 	}
-	for _, k := range slices.Backward(c.keys) {
+	for _, k := range slices.Backward(c.keys()) {
 		if at := k.index(); 0 < at && at <= i {
 			return at
 		}
@@ -207,7 +207,7 @@ func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	case i > n || i < n && v == nil:
 		return nil, false
 	}
-	j := len(c.keys) + i - 1
+	j := c.width() + i - 1
 	if old = c.vals[j]; v == nil {
 		c.vals = withoutValue(c.vals, j)
 	} else {
@@ -246,16 +246,16 @@ func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok 
 func (s *Store) widen(c *content) {
 	l := wideLayout(trees{length: c.len()})
 	if l.length > 0 {
-		l.ints = &intNode{epoch: s.epoch, first: 1, count: l.length, vals: withRoom(c.vals[len(c.keys):], 0)}
+		l.ints = &intNode{epoch: s.epoch, first: 1, count: l.length, vals: withRoom(c.vals[c.width():], 0)}
 	}
 	var items []item
-	for j, k := range c.keys {
+	for j, k := range c.keys() {
 		if i := k.index(); i > 0 {
 			s.intsSet(l, i, c.vals[j])
 			continue
 		}
 		if items == nil {
-			items = make([]item, 0, len(c.keys)-j+1)
+			items = make([]item, 0, c.width()-j+1)
 		}
 		items = append(items, item{k, c.vals[j]})
 	}
@@ -278,7 +278,7 @@ func (c *content) narrow() {
 		l = newLayout(shape{private: true, sparse: true}, n-c.length)
 	}
 	c.mapEach(func(k key, v lua.LValue) bool {
-		l.keys[len(vals)], vals = k, append(vals, v)
+		l.keys()[len(vals)], vals = k, append(vals, v)
 		return true
 	})
 	for i := range c.length {
@@ -329,7 +329,7 @@ func (c *content) moves(i int, clear bool, most int) int {
 // most index to. All of from..to must be present.
 func (s *Store) run(c *content, from, to int) []lua.LValue {
 	if !c.wide {
-		return c.vals[len(c.keys)+from-1 : len(c.keys)+to]
+		return c.vals[c.width()+from-1 : c.width()+to]
 	}
 	c.edits++
 	leaf := s.ownLeaf(c.layout, from)

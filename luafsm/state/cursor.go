@@ -54,9 +54,9 @@ func (u *cursor) next(c *content) item {
 
 func (u *cursor) peekCompact(c *content) (named, indexed item) {
 	u.of = nil
-	lo, hi := 0, len(c.keys) // the keys before lo are less than at
+	lo, hi := 0, c.width() // the keys before lo are less than at
 	for lo < hi {
-		if m := int(uint(lo+hi) >> 1); c.keys[m].less(u.at) {
+		if m := int(uint(lo+hi) >> 1); c.keys()[m].less(u.at) {
 			lo = m + 1
 		} else {
 			hi = m
@@ -64,14 +64,14 @@ func (u *cursor) peekCompact(c *content) (named, indexed item) {
 	}
 	if u.reverse {
 		lo--
-	} else if lo < len(c.keys) && c.keys[lo] == u.at {
+	} else if lo < c.width() && c.keys()[lo] == u.at {
 		lo++
 	}
-	for c.sparse && u.skip > 0 && lo < len(c.keys) && c.keys[lo].index() > 0 && c.keys[lo].index() <= u.skip {
+	for c.sparse && u.skip > 0 && lo < c.width() && c.keys()[lo].index() > 0 && c.keys()[lo].index() <= u.skip {
 		lo++
 	}
-	if 0 <= lo && lo < len(c.keys) {
-		named = item{c.keys[lo], c.vals[lo]}
+	if 0 <= lo && lo < c.width() {
+		named = item{c.keys()[lo], c.vals[lo]}
 	}
 	n, i := c.len(), u.nearestIndex()
 	if u.reverse {
@@ -138,7 +138,7 @@ func (c *content) eachValue(yield func(key, lua.LValue) bool) {
 // mapEach visits the entries outside the sequence in order.
 func (c *content) mapEach(yield func(key, lua.LValue) bool) {
 	if !c.wide {
-		for j, k := range c.keys {
+		for j, k := range c.keys() {
 			if !yield(k, c.vals[j]) {
 				return
 			}

@@ -75,7 +75,7 @@ type Template struct {
 // Template returns t's template if t is a record with exactly these distinct keys, or nil.
 func (t *Table) Template(keys []lua.LValue) *Template {
 	c := t.at(nil)
-	if c.wide || c.private || len(c.keys) != len(keys) || len(c.vals) != len(keys) {
+	if c.wide || c.private || c.width() != len(keys) || len(c.vals) != len(keys) {
 		return nil
 	}
 	p := &Template{layout: c.layout}

@@ -3,18 +3,26 @@ package state
 import (
 	"slices"
 	"sync/atomic"
+	"unsafe"
 )
 
 // A shape holds a compact content's sorted keys, excluding the sequence. Records with the
 // same fields share a shape, so each stores only its values.
 type shape struct {
-	keys    []key
-	id      uint32 // sum of the keys' hashes; unused if private
+	first   *key   // see keys
+	id      uint16 // sum of the keys' hashes; unused if private
+	n       uint8  // number of keys
 	misses  uint8  // cache misses on the way to this shape
 	private bool   // not cached, because other tables are unlikely to have these keys
 	sparse  bool   // some keys may be indexes
 	wide    bool   // the enclosing layout has trees instead of keys
 }
+
+// keys returns the keys. A slice field would put a layout into the next size class, and a table
+// with a key of its own would then take more than 1.3 times its counted size.
+func (s *shape) keys() []key { return unsafe.Slice(s.first, s.n) }
+
+func (s *shape) width() int { return int(s.n) }
 
 const (
 	shapeKeysMax  = nodeMax // keys are searched linearly, and widen puts them in one node
@@ -40,8 +48,9 @@ var shapes [1024][shapeWays]atomic.Pointer[layout]
 
 // find returns the position of k, or -1 if it is absent.
 func (s *shape) find(k key) int {
-	for j := range s.keys {
-		if s.keys[j].same(k) {
+	keys := s.keys()
+	for j := range keys {
+		if keys[j].same(k) {
 			return j
 		}
 	}
@@ -53,26 +62,26 @@ func (s *shape) find(k key) int {
 func (s *shape) toggled(k key, j int) (*layout, int) {
 	next, added, rest := *s, 0, j+1
 	switch {
-	case j >= 0 && len(s.keys) == 1:
+	case j >= 0 && s.width() == 1:
 		return &noKeys, j
-	case j < 0 && (len(s.keys) == shapeKeysMax || k.isRef()):
+	case j < 0 && (s.width() == shapeKeysMax || k.isRef()):
 		return nil, 0
 	case j < 0:
-		for j = len(s.keys); j > 0 && k.less(s.keys[j-1]); j-- {
+		for j = s.width(); j > 0 && k.less(s.keys()[j-1]); j-- {
 		}
 		i := k.index()
 		added, rest, next.sparse = 1, j, s.sparse || i > 0
 		next.private = s.private || len(k.s) > shapeKeyBytes || i > shapeIndexMax
 	}
-	before, after := s.keys[:j], s.keys[rest:]
+	before, after := s.keys()[:j], s.keys()[rest:]
 	n := j + added + len(after)
 	if !next.private {
-		next.id += uint32(k.hash()) * uint32(2*added-1)
+		next.id += uint16(k.hash()) * uint16(2*added-1)
 		for w := range shapeWays {
-			l := shapes[next.id%uint32(len(shapes))][w].Load()
-			if l != nil && l.id == next.id && len(l.keys) == n &&
-				slices.EqualFunc(l.keys[:j], before, key.same) && slices.EqualFunc(l.keys[j+added:], after, key.same) &&
-				(added == 0 || l.keys[j].same(k)) {
+			l := shapes[next.id%uint16(len(shapes))][w].Load()
+			if l != nil && l.id == next.id && l.width() == n &&
+				slices.EqualFunc(l.keys()[:j], before, key.same) && slices.EqualFunc(l.keys()[j+added:], after, key.same) &&
+				(added == 0 || l.keys()[j].same(k)) {
 				return l, j
 			}
 		}
@@ -83,13 +92,13 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 		return nil, 0
 	}
 	l := newLayout(next, n)
-	copy(l.keys, before)
-	copy(l.keys[j+added:], after)
+	copy(l.keys(), before)
+	copy(l.keys()[j+added:], after)
 	if added > 0 {
-		l.keys[j] = k
+		l.keys()[j] = k
 	}
 	if !l.private {
-		ways := &shapes[l.id%uint32(len(shapes))]
+		ways := &shapes[l.id%uint16(len(shapes))]
 		for w := shapeWays - 1; w > 0; w-- {
 			ways[w].Store(ways[w-1].Load())
 		}
@@ -100,15 +109,15 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 
 // newLayout returns a compact layout like s with n keys for the caller to fill in.
 func newLayout(s shape, n int) *layout {
-	if n != 1 {
-		s.keys = make([]key, n)
+	if s.n = uint8(n); n != 1 {
+		s.first = unsafe.SliceData(make([]key, n))
 		return &layout{shape: s}
 	}
 	both := &struct { // fills one size class exactly, unlike two allocations
 		layout
 		key [1]key
 	}{}
-	s.keys = both.key[:]
+	s.first = &both.key[0]
 	both.shape = s
 	return &both.layout
 }

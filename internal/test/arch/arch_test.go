@@ -103,6 +103,8 @@ var inCoreExcept = map[string][]string{
 		// Versions of the state are read by queries and the dump on other
 		// goroutines while the one owner goes on.
 		"sync", "sync/atomic",
+		// A shape stores its keys as a pointer and a one-byte length.
+		"unsafe",
 		// The interpreter, none of whose libraries that act is opened.
 		"github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse",
 		"github.com/zeebo/xxh3",
