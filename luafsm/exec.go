@@ -111,6 +111,9 @@ func (x *exec) start(m mode, steps int) {
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
 	x.events, x.reserve, x.credit, x.remedy, x.blocker = x.events[:0], 0, 0, remedyCall, ""
+	if x.lend != nil && x.bytes > sliceBytes {
+		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
+	}
 	x.forgetCalls()
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes, x.store.Overwritten = 0, 0, 0, 0, 0
 	luacode.Forget(x.L)

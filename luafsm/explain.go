@@ -54,7 +54,7 @@ func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, 
 	defer func() { q.Print, q.Failed, q.User = print, failed, sender }()
 	if q.isQuery(v, object, method) {
 		q.explainQuery(v, &e, command.AppendQuery(nil, object, method, args))
-	} else if err := explainCall(v, q.Clock, user, &e, command.AppendCall(nil, 0, 0, object, method, args)); err != nil {
+	} else if err := q.explainCall(v, user, &e, command.AppendCall(nil, 0, 0, object, method, args)); err != nil {
 		return dst, err
 	}
 	dst = command.AppendOKHead(dst, uint64(v.index))
@@ -119,7 +119,7 @@ func (v *Version) copy() (*Machine, *state.Version, error) {
 	return m, view, nil
 }
 
-func explainCall(v *Version, clock int64, user access.User, e *command.Explanation, cmd []byte) error {
+func (q *Querier) explainCall(v *Version, user access.User, e *command.Explanation, cmd []byte) error {
 	m, view, err := v.copy()
 	if err != nil {
 		return err
@@ -127,12 +127,13 @@ func explainCall(v *Version, clock int64, user access.User, e *command.Explanati
 	if user.Name != "" {
 		m.users, cmd = &access.Users{user.Name: user}, command.AppendBy(nil, user.Login(), cmd)
 	}
-	m.clock = max(m.clock, clock)
+	m.clock = max(m.clock, q.Clock)
 	m.current.seed = uint64(m.index) + 1
 	seen := explained{before: v, view: view, e: e}
 	m.store.Observe(&seen)
 	lastTimer, waiting := m.timers()
 	x := m.prog.x
+	x.lend = q.Lend
 	x.print = func(_, text string) { addPrint(e, text) }
 	failed := x.protect(func() { e.Result = m.command(nil, uint64(m.index)+1, cmd) })
 	if failed != nil {

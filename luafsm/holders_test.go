@@ -134,6 +134,16 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 	}
 }
 
+func TestExplainBorrowsItsMemory(t *testing.T) {
+	v := smallRig(t).m.Publish()
+	defer v.Release()
+	borrowed := 0
+	q := Querier{Lend: func(n int) error { borrowed += n; return nil }}
+	if res := decodeResult(t, q.Query(v, command.AppendExplain(nil, "flood", "text", args(2<<20)), nil)); res.Code != command.CodeOK || borrowed < 1<<20 {
+		t.Errorf("borrowed %d bytes: %.100s", borrowed, show(res))
+	}
+}
+
 func TestQueriesBorrowTheirMemory(t *testing.T) {
 	r := smallRig(t)
 	v := r.m.Publish()

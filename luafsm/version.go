@@ -145,8 +145,12 @@ type Querier struct {
 
 	code   *code
 	prog   *program
+	loaded int // see ScriptBytes
 	limits limits
 }
+
+// ScriptBytes returns how much memory the scripts allocated when q loaded its copy of them.
+func (q *Querier) ScriptBytes() int { return q.loaded }
 
 // NewQuerier returns a Querier.
 func NewQuerier() *Querier { return &Querier{} }
@@ -232,7 +236,7 @@ func (q *Querier) ready(v *Version) *failure {
 		if err != nil {
 			return &failure{command.CodeScript, err.Error()}
 		}
-		q.prog, q.code = p, v.code
+		q.prog, q.code, q.loaded = p, v.code, p.x.given.bytes-p.x.bytes
 	}
 	x := q.prog.x
 	x.view, x.roots, x.print = v.state, v.roots, q.Print
@@ -276,12 +280,10 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		return refuse(f.code, "%s", f.text)
 	}
 	x := q.prog.x
+	x.lend = q.Lend
 	x.start(modeQuery, q.limits.instructions)
 	if x.yield = q.Yield; q.Yield != nil {
 		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
-	}
-	if x.lend = q.Lend; q.Lend != nil && x.bytes > sliceBytes {
-		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
 	}
 	// The seed depends only on the version, so random() is the same on every node.
 	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), o.name, 0, q.User.Name

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/scan"
@@ -112,6 +113,20 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 		}
 		awaitThat(t, "the memory", func() bool { return n.querying.Load() == c.others })
 	}
+}
+
+// Each long query has a copy of the scripts' constants, so fewer may run if those are large.
+func TestLongQueriesCountTheirScripts(t *testing.T) {
+	n, cl := solo(t, Config{Memory: 64 << 20})
+	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
+	ended := make(chan error, 3)
+	for range cap(ended) {
+		cl.DoContext(t.Context(), client.OpQuery, client.Stale, time.Minute, command.AppendQuery(nil, "spin", "loop", nil), func(_ client.Result, err error) { ended <- err })
+	}
+	if err := <-ended; client.CodeOf(err) != client.CodeOverloaded {
+		t.Fatalf("the third query: %v", err)
+	}
+	n.readers.long.await(t, 2)
 }
 
 // A stale read within the process runs on its caller's goroutine only if it needs little memory.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,11 +28,12 @@ type longRead struct {
 	hasTurn   bool
 }
 
-// add registers a query; it returns nil if there are too many.
-func (ls *longReads) add(t replica.Ticket) *longRead {
+// add registers a query; it returns nil if there are too many. Each keeps its own copy of the
+// scripts' constants, and the budget has room for the given number of copies.
+func (ls *longReads) add(t replica.Ticket, copies int64) *longRead {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if len(ls.running) >= longReadsMax {
+	if int64(len(ls.running)) >= min(max(copies, 1), longReadsMax) {
 		return nil
 	}
 	l := &longRead{ticket: t}
@@ -86,4 +86,4 @@ func (ls *longReads) nextTurn(n *Node, l *longRead) error {
 	return nil
 }
 
-var errLongReads = &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("%d long queries are running on this node", longReadsMax)}
+var errLongReads = &command.Error{Code: command.CodeOverloaded, Message: "too many long queries are running on this node"}

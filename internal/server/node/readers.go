@@ -195,7 +195,7 @@ func (r *readers) run() {
 	querier.Print, querier.Failed = r.node.print, r.node.callFailed
 	querier.Yield = func() error {
 		if long == nil {
-			if long = r.long.add(turn[done].query.Ticket); long == nil {
+			if long = r.long.add(turn[done].query.Ticket, r.node.budget.Queries/int64(querier.ScriptBytes()+1)); long == nil {
 				return errLongReads
 			}
 			r.put(c, done+1, turn[done+1:])
