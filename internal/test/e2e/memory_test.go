@@ -4,11 +4,11 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -31,7 +31,7 @@ import (
 
 var (
 	memoryPhases = flag.String("memory", "", "run the phases of TestMemory that match this expression; . runs all")
-	memoryTables = flag.Int64("memory.tables", 5, "percent of TestMemory's state that are small tables; the rest is incompressible")
+	memoryTables = flag.Int64("memory.tables", 5, "percent of TestMemory's state that are small tables; the rest is long strings")
 )
 
 const (
@@ -43,7 +43,9 @@ const (
 
 const hogScript = `local H = object "hog"
 function H:init() self.rows, self.small, self.news, self.count = {}, {}, {}, 0 end
-function H.replicated:add(row) self.rows[#self.rows + 1] = row return #self.rows end
+function H.replicated:add(n) self.rows[#self.rows + 1] = ("r"):rep(n) end
+function H.replicated:put(i, row) self.rows[i] = row end
+function H.query:size() return #self.rows end
 function H.replicated:add_small() for i = #self.small + 1, #self.small + 1000 do self.small[i] = {[i + 100] = {[i + 200] = true}} end end
 function H.replicated:remove(n) for i = 1, n do self.rows[#self.rows] = nil end return #self.rows end
 function H.replicated:rewrite(from, n)
@@ -218,6 +220,7 @@ func TestMemory(t *testing.T) {
 		s.startAll()
 	})
 	phase("diskless", func() {
+		s.randomize()
 		p := s.add(wiretest.Addrs(t, 1)[0], "--observer", "--durability", "memory", "--join", s.nodes[0].addr)
 		p.Binary = s.nodes[0].Binary
 		installed := s.nextInstall(p)
@@ -257,11 +260,9 @@ func newStrain(t *testing.T) *strain {
 	}
 	s.phase("fill", func() {
 		s.calls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
-		s.spread(8, 8, func(i int64) {
-			row, random := make([]byte, rowBytes), rand.NewChaCha8([32]byte{byte(i)})
+		s.spread(8, 8, func(int64) {
 			for err := error(nil); client.CodeOf(err) != client.CodeBudget && s.ctx.Err() == nil; {
-				random.Read(row)
-				_, err = s.cl.Call(s.ctx, "hog", "add", row)
+				_, err = s.cl.Call(s.ctx, "hog", "add", rowBytes)
 			}
 		})
 		s.calls(1, 1, "remove", 12)
@@ -400,6 +401,22 @@ func (s *strain) resources() (peakMiB []int, cpu []time.Duration) {
 		peakMiB, cpu = append(peakMiB, kB>>10), append(cpu, time.Duration((user+system)/100)*time.Second)
 	}
 	return peakMiB, cpu
+}
+
+// randomize makes the rows incompressible, so that a snapshot is as large as the state. That
+// matters only where snapshots are kept in memory, and would slow down the other phases.
+func (s *strain) randomize() {
+	var rows int64
+	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
+		s.t.Fatal(values, err)
+	}
+	s.spread(8, rows, func(i int64) {
+		row := make([]byte, rowBytes)
+		rand.Read(row)
+		if _, err := s.cl.Call(s.ctx, "hog", "put", i+1, row); err != nil {
+			s.t.Error(err)
+		}
+	})
 }
 
 // fallBehind keeps a node away until the others have dropped the log that it needs.
