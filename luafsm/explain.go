@@ -10,18 +10,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Limits of an explanation.
+// These constants limit the size of an explanation.
 const (
 	explainChangesMax = 1000
-	explainValueMax   = 64 << 10 // bytes of a value that is shown
-	explainBytesMax   = 4 << 20  // bytes of all of them
+	explainValueMax   = 64 << 10 // bytes of one reported value
+	explainBytesMax   = 4 << 20  // bytes of all reported values
 	explainPrintsMax  = 100
 )
 
-// explain runs a call on a copy of v as if it were the next entry, and appends
-// what came of it. The copy shares all with v that the call does not change; it
-// is gone afterwards. index() is the next one, random() and the session of
-// caller() are not those of the entry that a real call would be in.
+// explain runs a call on a temporary copy-on-write fork of v, as if it were the next entry,
+// and appends an explanation. index() returns the next index, but random() and caller()'s
+// session differ from those of a real call.
 func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, dst []byte) ([]byte, error) {
 	user := access.User{Name: q.User.Name, Rights: mayCallAll} // a reader may see what a call would do
 	if kind == command.ExplainAs {
@@ -63,8 +62,8 @@ func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, 
 
 var mayCallAll = access.Rights{{Right: access.Call}}
 
-// impersonate returns the user of a name. A cluster without users, as in development, takes
-// any name for that of a user who may call everything.
+// impersonate returns the named user. In a cluster without users, as in development, any
+// valid name is accepted and may call everything.
 func (v *Version) impersonate(name string) (access.User, error) {
 	if len(*v.users) == 0 {
 		return access.User{Name: name, Rights: mayCallAll}, access.CheckName(name)
@@ -76,7 +75,7 @@ func (v *Version) impersonate(name string) (access.User, error) {
 	return u, nil
 }
 
-// isQuery tells whether a call is that of a query method, which changes nothing.
+// isQuery reports whether the named method is a query method.
 func (q *Querier) isQuery(v *Version, object, method string) bool {
 	o := v.roots.named(object)
 	if o == nil || q.ready(v) != nil {
@@ -86,7 +85,7 @@ func (q *Querier) isQuery(v *Version, object, method string) bool {
 	return d != nil && d.methods[method] != nil && d.methods[method].kind == kindQuery
 }
 
-// addPrint adds what print said.
+// addPrint records one line of print output.
 func addPrint(e *command.Explanation, text string) {
 	if len(e.Prints) < explainPrintsMax {
 		e.Prints = append(e.Prints, text)
@@ -104,8 +103,8 @@ func (q *Querier) explainQuery(v *Version, e *command.Explanation, query []byte)
 	e.Clock, e.Steps.Used, e.Bytes.Used = v.clock, used.Steps, used.Bytes
 }
 
-// copy is a machine in the state of v that goes its own way, and the version that
-// its tables are read with. The caller holds v meanwhile.
+// copy returns a machine on a fork of v, and the version with which to read its tables. The
+// caller must hold v while it uses them.
 func (v *Version) copy() (*Machine, *state.Version, error) {
 	store, view := v.state.Fork()
 	limits := v.limits
@@ -158,13 +157,13 @@ func (q *Querier) explainCall(v *Version, user access.User, e *command.Explanati
 	return nil
 }
 
-// timers is the id of the timer that was set last, and how many wait.
+// timers returns the id of the most recently set timer, and the number of pending timers.
 func (m *Machine) timers() (last int64, waiting int) {
 	id, _ := m.store.Section(sectionMachine).GetString(nil, "timer").(lua.LNumber)
 	return int64(id), m.store.Section(sectionTimers).Count(nil) / 2
 }
 
-// timer is one that waits.
+// timer returns the pending timer with the given id.
 func (m *Machine) timer(id int64) (command.TimerSet, bool) {
 	timers := m.store.Section(sectionTimers)
 	key, _ := timers.Get(nil, lua.LNumber(id)).(lua.LString)
@@ -178,12 +177,12 @@ func (m *Machine) timer(id int64) (command.TimerSet, bool) {
 	return set, ok
 }
 
-// explained collects what a call on a copy changes. It implements state.Observer.
+// explained collects the changes that a call makes to a fork. It implements state.Observer.
 type explained struct {
 	before *Version
-	view   *state.Version // of the copy
+	view   *state.Version // the fork's view
 	e      *command.Explanation
-	bytes  int // of the values shown
+	bytes  int // total size of the reported values
 }
 
 // Wants implements state.Observer.
@@ -205,7 +204,7 @@ func (s *explained) Changed(path []lua.LValue, value lua.LValue) {
 	s.add(path, old, value)
 }
 
-// add tells a change, or counts it.
+// add records a change, or only counts it once the limit is reached.
 func (s *explained) add(path []lua.LValue, old, value lua.LValue) {
 	if len(s.e.Changes) >= explainChangesMax {
 		s.e.LeftOut++

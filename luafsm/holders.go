@@ -6,13 +6,13 @@ import (
 )
 
 // The parts of the state that the quota does not count, and the default memory of one call,
-// are bounded by fractions of the quota. So they scale with the voters' memory and are still
+// are limited to fractions of the quota. They thus scale with the voters' memory, yet are
 // equal on all replicas.
 
 // shareBaseMin is the smallest quota of which fractions are taken.
 const shareBaseMin = 32 << 20
 
-// share is a fraction of the quota, at most ceiling. A quota that was set below the default
+// share returns a fraction of the quota, up to ceiling. Setting the quota below its default
 // does not shrink it. Without a default the memory is unknown, and the ceiling applies.
 func (l *limits) share(divisor int64, ceiling int) int {
 	if l.has(quirkFixedBounds) || l.derivedQuota == 0 {
@@ -58,7 +58,7 @@ func (m *Machine) keepCallLimits(next *limits) {
 	}
 }
 
-// sizeOf is the counted size of the entries of sections.
+// sizeOf returns the total size of the entries in the named sections.
 func (m *Machine) sizeOf(sections ...string) (n int64) {
 	for _, name := range sections {
 		n += m.store.Section(name).Size() - state.TableBytes
@@ -66,21 +66,21 @@ func (m *Machine) sizeOf(sections ...string) (n int64) {
 	return n
 }
 
-// Holder is a part of the state with a bound of its own.
+// A Holder is a part of the state that has its own size limit.
 type Holder struct {
 	Name  string
 	Bytes int64
-	Limit int64  // 0: none
-	Shed  uint64 // items that were evicted to keep the limit
+	Limit int64  // 0 if unlimited
+	Shed  uint64 // number of items evicted to stay within the limit
 }
 
-// Memory is how the machine uses memory, and what it lets one call use.
+// Memory describes the machine's memory use and its per-call limits.
 type Memory struct {
-	Holders                 []Holder // first what the quota counts
-	CallBytes, MessageBytes int64    // the settings
+	Holders                 []Holder // the first is the data that the quota counts
+	CallBytes, MessageBytes int64    // the settings call_bytes and message_bytes
 }
 
-// Memory describes the present state.
+// Memory returns the current memory use and limits.
 func (m *Machine) Memory() Memory {
 	l, machine := m.limits, m.store.Section(sectionMachine)
 	count := func(field string) uint64 { return uint64(numberOf(machine, nil, field)) }
@@ -94,12 +94,12 @@ func (m *Machine) Memory() Memory {
 	}}
 }
 
-// Size is the counted size of the whole state.
+// Size returns the size of the whole state, as counted by state.Store.Size.
 func (m *Machine) Size() int64 { return m.store.Size() }
 
 // Retained estimates the memory that only published versions need.
 func (m *Machine) Retained() int64 { return m.store.Retained() }
 
-// Sweep frees what released versions have left in up to so many tables, and reports whether
-// there are more.
+// Sweep frees data that only released versions needed, in up to the given number of tables,
+// and reports whether work remains.
 func (m *Machine) Sweep(tables int) bool { return m.store.Sweep(tables) }

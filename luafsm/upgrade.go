@@ -8,41 +8,37 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The version of the machine is part of the state. All machines begin with
-// firstVersion, whatever their builds can do, and an Upgrade in the log raises
-// it at one index for all. What a build adds to the semantics it does only from
-// its version on: see quirks.go.
+// The machine version is part of the state. Every machine starts at firstVersion, whatever
+// its build supports, and an Upgrade command raises the version at the same index on all
+// replicas. New behaviour applies only from the version that introduced it; see quirks.go.
 
-// MachineVersion is the highest version of the machine's semantics that this
-// program runs. Machines of different versions may give different results for
-// the same entry.
+// MachineVersion is the highest machine version that this build supports. Different
+// versions may give different results for the same entry.
 const MachineVersion = 3
 
 const firstVersion = 1
 
-// ErrVersion is returned when the log or a dump asks for a machine version that
-// this program doesn't run.
+// ErrVersion is returned when the log or a dump requires an unsupported machine version.
 var ErrVersion = errors.New("luafsm: this program is too old for the cluster's machine version")
 
-// NewCurrent is New at MachineVersion, for a machine that follows no cluster's log.
+// NewCurrent is like New, but starts at MachineVersion, for use outside a cluster.
 func NewCurrent(o Options) *Machine {
 	m := New(o)
 	m.upgrade(nil, MachineVersion)
 	return m
 }
 
-// Version is the version in force.
+// Version returns the machine version in effect.
 func (m *Machine) Version() int { return m.limits.version }
 
-// Err is ErrVersion once the log has raised the version above what this program
-// runs, and nil before. The machine is then of no use: it has not applied that
-// entry, and must not be asked, dumped or given another. The node stops, to go
-// on from its last snapshot once it is started with a newer program; it must not
-// go on without applying what the others apply.
+// Err returns an error wrapping ErrVersion once the log has raised the machine version
+// beyond what this build supports, and nil until then. The machine has not applied that
+// entry, and must not be queried, dumped or given further entries. The node must stop
+// rather than skip it; a newer build resumes from the last snapshot.
 func (m *Machine) Err() error { return m.err }
 
-// upgrade raises the version, and compiles and loads the scripts under it. If one of them
-// doesn't load, the version stays.
+// upgrade raises the machine version, and recompiles and reloads the scripts. If one fails
+// to load, the version is unchanged.
 func (m *Machine) upgrade(b []byte, to int) []byte {
 	switch {
 	case to <= m.limits.version:
@@ -72,15 +68,14 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 		m.listOwners()
 	}
 	if noWaits && !m.limits.has(quirkNoWaits) {
-		m.unpark(p, m.roots) // those that wait for a migration park again, and record which
+		m.unpark(p, m.roots) // timers blocked by a migration park again, now recording their blocker
 	}
 	m.commit()
 	m.install(p)
 	return m.appendLines(b, nil)
 }
 
-// stopped is the result of all commands from an upgrade on that this program
-// can't follow.
+// stopped appends the result of every command from an unsupported upgrade onwards.
 func (m *Machine) stopped(b []byte) []byte {
 	return m.refuse(b, command.CodeClosed, "%v", m.err)
 }
