@@ -369,13 +369,13 @@ func readScripts(store *state.Store) (out []command.Script, err error) {
 	store.Section(sectionScripts).Each(nil, func(_, v lua.LValue) bool {
 		t, ok := state.TableOf(v)
 		if !ok {
-			err = fmt.Errorf("%w: script", ErrBadDump)
+			err = fmt.Errorf("%w: malformed script record", ErrBadDump)
 			return false
 		}
 		name, ok1 := t.GetString(nil, "name").(lua.LString)
 		text, ok2 := t.GetString(nil, "source").(lua.LString)
 		if !ok1 || !ok2 {
-			err = fmt.Errorf("%w: script", ErrBadDump)
+			err = fmt.Errorf("%w: malformed script record", ErrBadDump)
 			return false
 		}
 		out = append(out, command.Script{Name: string(name), Source: string(text)})

@@ -94,7 +94,7 @@ func readUsers(store *state.Store) (*access.Users, error) {
 			parts = append(parts, string(s))
 		}
 		if len(parts) < 2 {
-			err = fmt.Errorf("%w: user", ErrBadDump)
+			err = fmt.Errorf("%w: malformed user record", ErrBadDump)
 			return false
 		}
 		var u access.User
