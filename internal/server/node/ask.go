@@ -71,7 +71,7 @@ func (n *Node) askAll() (answers []answer, silent int) {
 			a, err := n.ask(ctx, addr)
 			switch {
 			case errors.Is(err, secure.WrongKey):
-				a = &answer{addr: addr, refusal: fmt.Errorf("has another key: compare %s", n.cfg.Names.KeyFile)}
+				a = &answer{addr: addr, refusal: fmt.Errorf("has a different cluster key; check %s", n.cfg.Names.KeyFile)}
 			case errors.Is(err, errNoKey):
 				a = &answer{addr: addr, refusal: fmt.Errorf("%w; set %s", err, n.cfg.Names.KeyFile)}
 			case err != nil:

@@ -64,7 +64,7 @@ func (l *loop) backup(to replica.Replier, req wire.Request) {
 		return
 	}
 	if l.backups.asks.Load() >= backupAsksMax {
-		l.failBackup(to, req.ID, command.CodeOverloaded, "backup: too many requests wait on this node")
+		l.failBackup(to, req.ID, command.CodeOverloaded, "backup: too many requests in flight on this node")
 		return
 	}
 	l.backups.asks.Add(1)
@@ -140,7 +140,7 @@ func (b *beginBackup) open() {
 	id, ok := n.backups.add(raw)
 	if !ok {
 		raw.Close()
-		n.failBackup(b.to, b.req.ID, command.CodeOverloaded, "backup: too many are in progress on this node")
+		n.failBackup(b.to, b.req.ID, command.CodeOverloaded, "backup: too many backups in progress on this node")
 		return
 	}
 	m := raw.Meta
@@ -208,7 +208,7 @@ func (n *Node) readBackup(to replica.Replier, id uint64, read wire.BackupRead) {
 	defer b.mu.Unlock()
 	o, ok := b.open[read.Backup]
 	if !ok {
-		n.failBackup(to, id, command.CodeNotFound, "backup: this node has no such snapshot open")
+		n.failBackup(to, id, command.CodeNotFound, "backup: the snapshot is not open on this node; start the backup again")
 		return
 	}
 	o.idle.Reset(backupIdle)

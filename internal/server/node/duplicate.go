@@ -16,7 +16,7 @@ import (
 // new run of a peer, it probes that member's known address for a different run. After a
 // plain restart, the new run itself responds there.
 const (
-	duplicateText = "node %s already runs at %s: a copy of its data directory can't be started"
+	duplicateText = "node %s is already running at %s; can't start a copy of its data directory"
 	removedText   = "node %s (%s) was removed from the cluster; rejoining requires an empty data directory"
 
 	// duplicatePatience is how long startup waits for the other run to exit,

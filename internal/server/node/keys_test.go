@@ -115,7 +115,7 @@ func TestKeyOfACluster(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	for want, file := range map[string]string{"has another key": other, "requires a cluster key; set --key-file": ""} {
+	for want, file := range map[string]string{"has a different cluster key": other, "requires a cluster key; set --key-file": ""} {
 		n, err := Start(Config{Name: "n4", Addr: wiretest.Addrs(t, 1)[0], KeyFile: file, Join: addrs})
 		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

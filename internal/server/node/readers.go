@@ -94,10 +94,10 @@ func (r *readers) admit(q *request) bool {
 	return true
 }
 
-var readsBusy = command.AppendError(nil, 0, command.CodeOverloaded, "too many queries wait for a reader", "", nil)
+var readsBusy = command.AppendError(nil, 0, command.CodeOverloaded, "too many queries are waiting to run", "", nil)
 
 var (
-	errQueriesBusy = &command.Error{Code: command.CodeOverloaded, Message: "other queries are using the node's memory for queries"}
+	errQueriesBusy = &command.Error{Code: command.CodeOverloaded, Message: "the node's query memory is in use by other queries"}
 	unreadWaits    = command.AppendError(nil, 0, command.CodeOverloaded, "too many responses are waiting for this client to read them", "", nil)
 )
 
@@ -250,7 +250,7 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 		return buf
 	}
 	if t.Deadline <= r.node.clock.Load() {
-		late := command.AppendError(nil, 0, command.CodeTimeout, "too many queries were ahead of this one", "", nil)
+		late := command.AppendError(nil, 0, command.CodeTimeout, "the query timed out while waiting behind other queries", "", nil)
 		t.To.Reply(t.ID, late)
 		return buf
 	}

@@ -186,9 +186,9 @@ func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 			e.n.inbox.do(func(l *loop) { l.failed = err })
 		}
 		e.n.inbox.do(func(l *loop) { l.progress.transferErr = err })
-		e.n.log.Warn("snapshot of the leader not installed", "index", meta.Index, "err", err)
+		e.n.log.Warn("failed to install the leader's snapshot", "index", meta.Index, "err", err)
 		return nil, err
 	}
-	e.n.log.Info("snapshot of the leader installed", "index", meta.Index, "bytes", meta.Bytes)
+	e.n.log.Info("installed the leader's snapshot", "index", meta.Index, "bytes", meta.Bytes)
 	return m, nil
 }

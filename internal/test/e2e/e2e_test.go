@@ -176,7 +176,7 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	})
 	away.start(t)
 	c.awaitEqual(3)
-	const installed = "snapshot of the leader installed"
+	const installed = "installed the leader's snapshot"
 	if !strings.Contains(away.Log(), installed) {
 		t.Fatalf("%s caught up without a snapshot", away.Name)
 	}

@@ -462,7 +462,7 @@ func (s *strain) supervise(p *process) {
 
 // nextInstall returns a function that waits until a node has installed one more snapshot.
 func (s *strain) nextInstall(p *process) (await func()) {
-	installs := func() int { return strings.Count(p.Log(), "snapshot of the leader installed") }
+	installs := func() int { return strings.Count(p.Log(), "installed the leader's snapshot") }
 	before := installs()
 	return func() { s.await(p.Name+" to install a snapshot", func() bool { return installs() > before }) }
 }

@@ -132,7 +132,7 @@ func TestSecuredCluster(t *testing.T) {
 		c.syncsh("keygen", other)
 		addr := wiretest.Addrs(t, 1)[0]
 		code, out := c.as("", "node", "--name", "n9", "--addr", addr, "--data", filepath.Join(c.dir, "n9"), "--join", c.connect(), "--key-file", other)
-		if _, err := os.Stat(filepath.Join(c.dir, "n9")); code != 2 || !strings.Contains(out, "has another key: compare --key-file") || err == nil {
+		if _, err := os.Stat(filepath.Join(c.dir, "n9")); code != 2 || !strings.Contains(out, "has a different cluster key; check --key-file") || err == nil {
 			t.Errorf("code %d, %s", code, out)
 		}
 	})
@@ -143,7 +143,7 @@ func TestSecuredCluster(t *testing.T) {
 		}
 		addr := wiretest.Addrs(t, 1)[0]
 		code, out := c.as("", "node", "--name", "n2", "--addr", addr, "--data", copied, "--join", c.connect(), "--key-file", c.key)
-		if want := "node n2 already runs at " + c.nodes[1].addr + ": a copy of its data directory can't be started"; code != 2 || !strings.Contains(out, want) {
+		if want := "node n2 is already running at " + c.nodes[1].addr + "; can't start a copy of its data directory"; code != 2 || !strings.Contains(out, want) {
 			t.Errorf("code %d, %s", code, out)
 		}
 		c.awaitHealthy(3)
