@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// lookEvery is how often the nodes are asked how they are, however often a page asks.
+	// lookEvery is the minimum interval between status requests, however often pages poll.
 	lookEvery = time.Second
-	// lookTimeout bounds how long that takes: a node may be lost.
+	// lookTimeout limits a status or state request, since a node may be unreachable.
 	lookTimeout = 3 * time.Second
-	// stateBytesMax bounds a state that is read again and again while a page shows it.
+	// stateBytesMax limits the size of a state that a page displays, and so keeps polling.
 	stateBytesMax = 256 << 10
-	// pagesMax bounds the pages that are open at once; another one ends the oldest.
+	// pagesMax limits the open pages. Opening another one closes the oldest.
 	pagesMax = 8
 	// callsMax bounds the methods that are listed.
 	callsMax = 100
@@ -36,7 +36,7 @@ const (
 	idleMax = 10 * time.Second
 )
 
-// Console answers the pages of a running cluster, with the rights of a client.
+// A Console serves the pages for a real cluster, with the permissions of its client.
 type Console struct {
 	client  *client.Client
 	idleMax time.Duration
@@ -48,23 +48,23 @@ type Console struct {
 	status  *client.Status
 	view    *top.View
 	objects *client.Description
-	known   uint64 // index of objects
+	known   uint64 // log index at which objects was read
 }
 
-// tab is one page.
+// tab is the state of one open page.
 type tab struct {
 	*play.Prompt
-	objectsIndex uint64 // of the objects that it knows
+	objectsIndex uint64 // log index of the objects last sent to the page
 	idle         *time.Timer
 	refreshed    atomic.Int64 // when its completion last read the objects, in Unix seconds
 }
 
-// NewConsole returns a Console; Close ends it.
+// NewConsole returns a Console, which the caller must close.
 func NewConsole(c *client.Client) *Console {
 	return &Console{client: c, idleMax: idleMax, pages: map[int]*tab{}, view: &top.View{}}
 }
 
-// Close ends what runs in the pages.
+// Close stops the code running in all pages.
 func (c *Console) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *Console) Close() {
 	clear(c.pages)
 }
 
-// consoleAnswer is a play.Answer with what only a running cluster has.
+// consoleAnswer extends play.Answer with the fields for a real cluster.
 type consoleAnswer struct {
 	play.Answer
 	Cluster string        `json:"cluster"`
@@ -84,7 +84,7 @@ type consoleAnswer struct {
 	State   string        `json:"state,omitempty"`
 }
 
-// call is a method with how often it is called.
+// call holds one method's call rates and latencies.
 type call struct {
 	Name   string   `json:"name"`
 	Rate   float64  `json:"rate"`
@@ -106,7 +106,7 @@ func (c *Console) Ask(ctx context.Context, request []byte) []byte {
 	}
 	b, err := json.Marshal(a)
 	if err != nil {
-		return []byte(`{"error":"no JSON"}`) // there is nothing in it that JSON can't hold
+		return []byte(`{"error":"no JSON"}`) // unreachable: the response always marshals
 	}
 	return b
 }
@@ -154,7 +154,7 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 	return nil
 }
 
-// open returns the number of a new page.
+// open registers a new page and returns its number.
 func (c *Console) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +168,7 @@ func (c *Console) open() int {
 	return c.last
 }
 
-// look tells how the cluster is.
+// look fills a with the cluster's status, refreshing it at most once per lookEvery.
 func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +176,7 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 		ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 		defer cancel()
 		now, err := c.client.StatusWithCalls(ctx)
-		if client.CodeOf(err) == client.CodeDenied { // asking again does not help
+		if client.CodeOf(err) == client.CodeDenied { // retrying would not help
 			return err
 		}
 		if err != nil {
@@ -210,7 +210,7 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	return nil
 }
 
-// health is the cluster in a sentence.
+// health summarises the cluster's status for the page's header.
 func health(v *top.View, why string) string {
 	text := string(v.Health)
 	text = strings.ToUpper(text[:min(len(text), 1)]) + text[min(len(text), 1):]
@@ -238,7 +238,7 @@ func nodeOf(n *top.Node) play.Node {
 	return out
 }
 
-// state is that of an object, as any node has it.
+// state returns an object's state as text, using a stale read.
 func (c *Console) state(ctx context.Context, object string) string {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()

@@ -1,9 +1,9 @@
-// Package page has the page of syncsh play and serves it on a loopback address.
+// Package page serves the web page of `syncsh play` and `syncsh web` on a loopback address.
 //
-// A person's browser also has pages of strangers open. They get nothing here: only
-// names of this machine are answered, requests that other sites cause are refused, and
-// what the page asks carries a secret that the browser never sends by itself. The page
-// shows all text as text; its Content-Security-Policy lets no other script run.
+// Other sites open in the same browser must not reach it. Only loopback host names are
+// accepted, cross-site requests are rejected, and API requests need a secret that the
+// browser never sends by itself. The page never interprets text as HTML, and its
+// Content-Security-Policy blocks all other scripts.
 package page
 
 import (
@@ -24,21 +24,20 @@ import (
 //go:embed page.html
 var source string
 
-// Kind says what the page is on.
+// Kind selects the page's backend.
 type Kind string
 
-// The kinds of pages.
 const (
-	Play Kind = "play" // a cluster in virtual time, in the program that serves the page
-	Site Kind = "site" // the same within the page
+	Play Kind = "play" // a simulated cluster in the serving process
+	Site Kind = "site" // a simulated cluster in the browser
 
-	Running Kind = "console" // a cluster that runs
+	Running Kind = "console" // a real cluster
 )
 
-// requestBytesMax bounds what the page may send: a script may have 1 MB.
+// requestBytesMax limits a request from the page. It leaves room for a 1 MB script.
 const requestBytesMax = 4 << 20
 
-// HTML returns the page, and the policy under which a browser is to show it.
+// HTML returns the page and its Content-Security-Policy.
 func HTML(kind Kind) (page, policy string) {
 	page = strings.Replace(source, `data-kind="play"`, `data-kind="`+string(kind)+`"`, 1)
 	scripts := hashOf("script")
@@ -46,13 +45,13 @@ func HTML(kind Kind) (page, policy string) {
 		scripts += " 'self' 'wasm-unsafe-eval'"
 	}
 	policy = "default-src 'none'; script-src " + scripts + "; style-src " + hashOf("style") + "; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'"
-	if kind == Site { // a server of files sends no such header
+	if kind == Site { // a static file server won't send the header
 		page = strings.Replace(page, "<meta charset=\"utf-8\">", "<meta charset=\"utf-8\">\n<meta http-equiv=\"Content-Security-Policy\" content=\""+policy+"\">", 1)
 	}
 	return page, policy
 }
 
-// hashOf names the only text that an element may have.
+// hashOf returns the Content-Security-Policy hash of an inline element's content.
 func hashOf(element string) string {
 	_, text, _ := strings.Cut(source, "<"+element+">")
 	text, _, _ = strings.Cut(text, "</"+element+">")
@@ -60,20 +59,19 @@ func hashOf(element string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// Asked answers what the page asks, in JSON.
+// Asked is the page's backend. Requests and responses are JSON.
 type Asked interface {
 	Ask(ctx context.Context, request []byte) []byte
 }
 
-// Handler serves the page. A request needs the secret, as the password of Basic
-// authentication.
+// Handler serves the page. API requests must send secret as their Basic auth password.
 func Handler(kind Kind, a Asked, secret string) http.Handler {
 	html, policy := HTML(kind)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
-		io.WriteString(w, html) //nolint:errcheck // the browser is gone
+		io.WriteString(w, html)
 	})
 	mux.HandleFunc("POST /ask", func(w http.ResponseWriter, r *http.Request) {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(secret)) != 1 {
@@ -86,7 +84,7 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Write(a.Ask(r.Context(), request)) //nolint:errcheck // as above
+		w.Write(a.Ask(r.Context(), request))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -95,7 +93,7 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		switch origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site"); {
-		case !ofThisMachine(r.Host): // a name that a stranger has pointed here
+		case !ofThisMachine(r.Host): // prevents DNS rebinding
 			http.Error(w, "this is not "+r.Host, http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && (origin != "" && origin != "http://"+r.Host || site != "" && site != "same-origin"):
 			http.Error(w, "requests of other sites are refused", http.StatusForbidden)
@@ -105,7 +103,7 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 	})
 }
 
-// ofThisMachine tells whether a host, perhaps with a port, can only be this machine.
+// ofThisMachine reports whether host, with an optional port, is a loopback name or address.
 func ofThisMachine(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
@@ -115,11 +113,11 @@ func ofThisMachine(host string) bool {
 	return name == "localhost" || err == nil && addr.IsLoopback()
 }
 
-// Serve serves the page until the context ends.
+// Serve serves h on l until ctx is cancelled.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	const headTimeout = 5 * time.Second
 	s := http.Server{Handler: h, ReadHeaderTimeout: headTimeout}
-	defer context.AfterFunc(ctx, func() { s.Close() })() //nolint:errcheck // nothing is left to do about it
+	defer context.AfterFunc(ctx, func() { s.Close() })()
 	if err := s.Serve(l); ctx.Err() == nil {
 		return err
 	}

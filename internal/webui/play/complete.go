@@ -7,17 +7,17 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// Hint is what helps with an input that is being typed.
+// A Hint holds the help and completions for partially typed input.
 type Hint struct {
-	Text string   `json:"text"` // the signature of the call that is open, and what it does
-	Word string   `json:"word"` // before the cursor
-	More []string `json:"more"` // what the word may become
+	Text string   `json:"text"` // signature and summary of the enclosing call
+	Word string   `json:"word"` // the word before the cursor
+	More []string `json:"more"` // completions of Word
 }
 
-// moreMax bounds what is offered.
+// moreMax limits the number of completions.
 const moreMax = 50
 
-// Hint tells what may follow a text. Time has to pass meanwhile.
+// Hint returns a hint for the text before the cursor. It may block until time advances.
 func (p *Prompt) Hint(before string) Hint {
 	before = before[max(len(before)-inputBytesMax, 0):]
 	word, candidates := shell.Completer{Session: p.session, Cluster: p.cluster}.Candidates(before)

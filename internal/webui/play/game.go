@@ -22,24 +22,23 @@ import (
 )
 
 const (
-	// moveMax is how long the world is moved for one request: another one may wait, as
-	// a click on a node.
+	// moveMax limits the real time spent simulating per request, so that clicks stay
+	// responsive.
 	moveMax = 40 * time.Millisecond
-	// messagesMax bounds the messages that are kept until the page asks for them.
+	// messagesMax limits the network messages buffered between polls.
 	messagesMax = 400
-	// stateBytesMax bounds the text of an object's state.
+	// stateBytesMax limits the displayed text of an object's state.
 	stateBytesMax = 300
-	// settle is how long a new world runs before it is shown: all nodes know what was
-	// deployed by then.
+	// settle is how long a new cluster runs before it is shown, so that all nodes apply the
+	// deploy.
 	settle = 300 * time.Millisecond
 )
 
-// errEnded is the answer of a game that is over.
+// errEnded is returned after a game has been closed.
 var errEnded = errors.New("this cluster is no more")
 
-// game is a cluster with a prompt. The goroutine of the prompt's session owns the
-// world: it asks for steps of it while tasks wait, and what others want to do with the
-// world they hand to it.
+// A game is a simulated cluster with a prompt. The prompt's session goroutine owns the
+// simulation and steps it while tasks wait. Other goroutines send it functions via orders.
 type game struct {
 	*lab.World
 	*logs
@@ -49,15 +48,15 @@ type game struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	// The rest belongs to the owner.
-	until    time.Duration // the world is moved up to here
-	deadline time.Time     // or up to here by the real clock
-	moved    func()        // called then; nil: the world stands still
+	// Only the owning goroutine may access the remaining fields.
+	until    time.Duration // virtual time at which to stop
+	deadline time.Time     // real time at which to stop
+	moved    func()        // called on stopping; nil while paused
 	messages []lab.Message
 	described
 }
 
-// described is what the objects were when a node had applied so much.
+// described caches the objects' description as of an applied index.
 type described struct {
 	at     raft.Index
 	result command.Result
@@ -84,8 +83,8 @@ func newGame(nodes int, seed uint64, scripts []command.Script, memo *luafsm.Memo
 	if err := g.prompt.session.Refresh(g.ctx); err != nil {
 		return nil, err
 	}
-	// The session asks for steps only while a task waits.
-	go g.prompt.session.Task(g.ctx, func(*lua.LState) error { return g.prompt.session.Wait(func(func()) {}) }) //nolint:errcheck // it ends with the game
+	// The session steps the simulation only while a task is waiting, so keep one waiting.
+	go g.prompt.session.Task(g.ctx, func(*lua.LState) error { return g.prompt.session.Wait(func(func()) {}) }) // returns when the game closes
 	return g, nil
 }
 
@@ -101,12 +100,12 @@ func (g *game) Sent(m lab.Message) {
 	}
 }
 
-// world is the game as the session sees it.
+// world adapts a game to shell.World.
 type world struct{ *game }
 
 func (w world) After(d time.Duration, f func()) (stop func()) { return w.World.After(d, f).Stop }
 
-// Step moves the world as far as the page wants, and waits for orders.
+// Step advances the simulation, or waits for an order once the requested time is reached.
 func (w world) Step() bool {
 	g := w.game
 	if g.moved != nil {
@@ -123,16 +122,16 @@ func (w world) Step() bool {
 	case <-g.ctx.Done():
 		return false
 	}
-	return true // what the order was about comes first
+	return true // let the session handle the order's effects first
 }
 
-// do has the owner do something with the world, and waits for its end.
+// do runs f on the owning goroutine and waits for it to return.
 func (g *game) do(ctx context.Context, f func()) error {
 	done := make(chan struct{})
 	return g.wait(ctx, done, func() { f(); close(done) })
 }
 
-// wait has the owner begin something, and waits until it is done.
+// wait runs begin on the owning goroutine and waits until done is closed.
 func (g *game) wait(ctx context.Context, done <-chan struct{}, begin func()) error {
 	select {
 	case g.orders <- begin:
@@ -151,7 +150,7 @@ func (g *game) wait(ctx context.Context, done <-chan struct{}, begin func()) err
 	}
 }
 
-// move lets time pass; then picture is called by the owner.
+// move advances virtual time, then calls picture on the owning goroutine.
 func (g *game) move(ctx context.Context, by time.Duration, picture func()) error {
 	done := make(chan struct{})
 	return g.wait(ctx, done, func() {
@@ -160,7 +159,7 @@ func (g *game) move(ctx context.Context, by time.Duration, picture func()) error
 	})
 }
 
-// best is the node that has applied most.
+// best returns the running node with the highest applied index.
 func (g *game) best() (node string, applied raft.Index) {
 	for _, n := range g.Look() {
 		if n.Up && (node == "" || n.Applied > applied) {
@@ -170,8 +169,7 @@ func (g *game) best() (node string, applied raft.Index) {
 	return node, applied
 }
 
-// describe says what objects there are. It needs no message: those on the page are of
-// what people do.
+// describe reads the description directly, so that the page shows only the user's traffic.
 func (g *game) describe() (command.Result, error) {
 	node, applied := g.best()
 	if node != "" && g.described.at != applied {
@@ -184,14 +182,13 @@ func (g *game) describe() (command.Result, error) {
 	return g.described.result, nil
 }
 
-// connection is the client of the prompt. What the shell only wants to know it is told
-// at once.
+// connection is the prompt's client. The shell's own lookups bypass the simulated network.
 type connection struct {
 	spec.Connection
 	g *game
 }
 
-// Do is of shell.Cluster.
+// Do implements shell.Cluster.
 func (c connection) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if op == wire.OpQuery && slices.Equal(payload, command.AppendDescribe(nil)) {
 		done(c.g.describe())
@@ -200,7 +197,7 @@ func (c connection) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payloa
 	c.Connection.Do(op, mode, timeout, payload, done)
 }
 
-// Exec is of shell.Cluster, for other goroutines than the owner's.
+// Exec implements shell.Cluster. It must not be called on the owning goroutine.
 func (c connection) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (r command.Result, err error) {
 	done := make(chan struct{})
 	werr := c.g.wait(ctx, done, func() {
@@ -221,7 +218,7 @@ func (c connection) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payloa
 	return r, err
 }
 
-// Describe is of deploy.Deployer.
+// Describe implements deploy.Deployer.
 func (c connection) Describe(ctx context.Context) (d command.Description, err error) {
 	r, err := c.Exec(ctx, wire.OpQuery, wire.Linearizable, command.AppendDescribe(nil))
 	if err != nil {
@@ -234,7 +231,7 @@ func (c connection) Describe(ctx context.Context) (d command.Description, err er
 	return command.DecodeDescription(&decoder)
 }
 
-// Deploy is of deploy.Deployer.
+// Deploy implements deploy.Deployer.
 func (c connection) Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error) {
 	r, err := c.Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, scripts))
 	if err != nil {

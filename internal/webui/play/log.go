@@ -15,27 +15,26 @@ import (
 )
 
 const (
-	// rowsMax bounds the rows that are shown, the newest.
+	// rowsMax is how many of the newest log rows are shown.
 	rowsMax = 200
-	// rowBytesMax bounds the text of one.
+	// rowBytesMax limits the text of a row.
 	rowBytesMax = 200
 )
 
-// place is one command of the log. Two nodes may have different ones at an index until
-// one of them is committed.
+// A place identifies a log command. Nodes may differ at an index until it is committed.
 type place struct {
 	index raft.Index
 	term  raft.Term
 }
 
-// disk is what a node has written.
+// disk tracks the log that a node has persisted.
 type disk struct {
 	terms    map[raft.Index]raft.Term
 	snapshot raft.Index
-	commit   raft.Index // the highest that the node knew of
+	commit   raft.Index // highest commit index that the node has seen
 }
 
-// logs are those of all nodes, for a picture.
+// logs tracks the logs of all nodes for display.
 type logs struct {
 	names []string
 	disks map[string]*disk
@@ -44,17 +43,17 @@ type logs struct {
 
 type rowText struct {
 	text string
-	own  bool // of the cluster, and not of its users
+	own  bool // issued by the cluster, not by a user
 }
 
-// Row is a command of the log.
+// A Row is one log command as the page shows it.
 type Row struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 	Text  string `json:"text"`
-	Own   bool   `json:"own,omitempty"` // of the cluster itself
-	// On has a character for each node: "." it has not got it, "w" it is written, "c" the
-	// node knows that it is committed, "s" it is in the node's snapshot.
+	Own   bool   `json:"own,omitempty"` // issued by the cluster, not by a user
+	// On has one character per node: "." for absent, "w" for written, "c" for known to be
+	// committed, and "s" for included in a snapshot.
 	On string `json:"on"`
 }
 
@@ -103,7 +102,7 @@ func (l *logs) append(d *disk, entries []raft.Entry) {
 	}
 }
 
-// textsOf are the texts of an entry's commands, one for each index.
+// textsOf returns the display text of each command in e, one per index.
 func textsOf(e raft.Entry) []rowText {
 	texts := make([]rowText, e.Span)
 	for i := range texts {
@@ -115,7 +114,7 @@ func textsOf(e raft.Entry) []rowText {
 	case raft.EntryConfig:
 		texts[0].text = "members"
 	case raft.EntryBatch:
-		batch, _ := command.ReadBatch(e.Data, e.Span) // what is unreadable keeps its placeholder
+		batch, _ := command.ReadBatch(e.Data, e.Span) // malformed commands keep their placeholder
 		for i, b := range batch.Commands() {
 			texts[i] = textOf(b)
 		}
@@ -145,7 +144,7 @@ func textOf(cmd []byte) rowText {
 	return rowText{tty.Harmless(text), own}
 }
 
-// rows are the newest rows, in order.
+// rows returns the newest rows in log order.
 func (l *logs) rows(nodes []lab.Node) []Row {
 	last := raft.Index(0)
 	for _, n := range nodes {
@@ -193,7 +192,7 @@ func (d *disk) on(p place, committed bool) byte {
 	return '.'
 }
 
-// forget drops what is too old to be shown.
+// forget drops the rows that are too old to be shown.
 func (l *logs) forget(last raft.Index) {
 	if last < rowsMax {
 		return

@@ -20,32 +20,32 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// Nodes that a cluster may have.
+// Limits on the size of a cluster.
 const (
 	NodesMin = 1
 	NodesMax = 5
 )
 
-// moveByMax bounds how much time passes for one request.
+// moveByMax limits how far one request advances virtual time.
 const moveByMax = time.Minute
 
-// Request is what the page asks.
+// A Request is a message from the page.
 type Request struct {
-	Op    string `json:"op"`    // one of those in Ask
-	World int    `json:"world"` // which cluster is meant
-	// For the operations that need them:
+	Op    string `json:"op"`    // see Play.answer for the operations
+	World int    `json:"world"` // identifies the cluster
+	// Arguments, depending on Op.
 	Nodes int     `json:"nodes"`
-	By    float64 `json:"by"`   // ms
-	Text  string  `json:"text"` // typed, or the source of a script
-	Name  string  `json:"name"` // of a node, a script or an object
+	By    float64 `json:"by"`   // milliseconds to advance
+	Text  string  `json:"text"` // prompt input or script source
+	Name  string  `json:"name"` // node, script or object name
 	Other string  `json:"other"`
 }
 
-// Answer is what the page shows. What has not changed since the last answer is left out.
+// An Answer is the response to a Request. Log and Objects are omitted if unchanged.
 type Answer struct {
 	Error    string          `json:"error,omitempty"`
 	World    int             `json:"world,omitempty"`
-	Now      float64         `json:"now"` // ms of the world
+	Now      float64         `json:"now"` // virtual time in milliseconds
 	Nodes    []Node          `json:"nodes,omitempty"`
 	Cut      [][2]string     `json:"cut,omitempty"`
 	Messages []Message       `json:"messages,omitempty"`
@@ -58,21 +58,21 @@ type Answer struct {
 // Node is a node as the page shows it.
 type Node struct {
 	Name    string  `json:"name"`
-	Role    string  `json:"role"` // leader, follower, candidate, asks (who would vote), off
+	Role    string  `json:"role"` // leader, follower, candidate, asks (pre-candidate) or off
 	Term    uint64  `json:"term,omitempty"`
-	Timeout float64 `json:"timeout,omitempty"` // ms that it waits for a leader
-	Waited  float64 `json:"waited,omitempty"`  // of them
+	Timeout float64 `json:"timeout,omitempty"` // election timeout in milliseconds
+	Waited  float64 `json:"waited,omitempty"`  // elapsed part of Timeout
 	Applied uint64  `json:"applied,omitempty"`
 	State   []State `json:"state,omitempty"`
 }
 
-// State is that of an object on a node.
+// State is an object's state on one node, as text.
 type State struct {
 	Object string `json:"object"`
 	Text   string `json:"text"`
 }
 
-// Message is one on its way, in ms.
+// A Message is a network message in flight. Times are in milliseconds.
 type Message struct {
 	From    string          `json:"from"`
 	To      string          `json:"to"`
@@ -82,15 +82,15 @@ type Message struct {
 	Lost    bool            `json:"lost,omitempty"`
 }
 
-// Object is one that is deployed.
+// Object describes a deployed object.
 type Object struct {
 	Name   string `json:"name"`
 	Script string `json:"script"`
 	Source string `json:"source"`
-	Call   string `json:"call,omitempty"` // one that changes it and needs no arguments, if there is any
+	Call   string `json:"call,omitempty"` // example of a replicated call without arguments, if any
 }
 
-// Default are the scripts of a cluster for which none are named.
+// Default returns the scripts to deploy when the user names none.
 func Default() (out []command.Script) {
 	for _, name := range []string{"counter.lua", "kv.lua"} {
 		s, _ := scripts.Get(name)
@@ -99,30 +99,30 @@ func Default() (out []command.Script) {
 	return out
 }
 
-// Play answers a page. There is one cluster at a time: a page that is opened gets a
-// new one, and another page that still asks about the old one is told so.
+// Play serves the playground page. It runs one cluster at a time: opening a page starts a
+// new one, and requests for the old one fail.
 type Play struct {
 	Scripts []command.Script // deployed to each cluster
 
 	mu       sync.Mutex
 	game     *game
 	number   int
-	fresh    bool // no page has asked for it yet
+	fresh    bool // no page has used the cluster yet
 	seed     uint64
 	memo     luafsm.Memo
 	lastSent struct{ log, objects []byte }
 
-	known   *command.Description // what objects are of
+	known   *command.Description // the description that objects was built from
 	objects []Object
 }
 
-// New returns a Play with a cluster of three; the error is that of the scripts.
+// New returns a Play with a three-node cluster. It fails if the scripts can't be deployed.
 func New(scripts []command.Script, seed uint64) (*Play, error) {
 	p := &Play{Scripts: scripts, seed: seed}
 	return p, p.restart(3)
 }
 
-// Close ends the cluster.
+// Close stops the cluster.
 func (p *Play) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,10 +153,11 @@ func (p *Play) restart(nodes int) error {
 	return nil
 }
 
-// errElsewhere is for a page whose cluster has made room for another page's.
+// errElsewhere means that another page has replaced the cluster. page.html matches the
+// text.
 var errElsewhere = errors.New("elsewhere")
 
-// Ask answers a request in JSON.
+// Ask handles a JSON-encoded Request and returns a JSON-encoded Answer.
 func (p *Play) Ask(ctx context.Context, request []byte) []byte {
 	var r Request
 	var a Answer
@@ -169,7 +170,7 @@ func (p *Play) Ask(ctx context.Context, request []byte) []byte {
 	}
 	b, err := json.Marshal(a)
 	if err != nil {
-		return []byte(`{"error":"no JSON"}`) // there is nothing in an Answer that JSON can't hold
+		return []byte(`{"error":"no JSON"}`) // unreachable: an Answer always marshals
 	}
 	return b
 }
@@ -177,7 +178,7 @@ func (p *Play) Ask(ctx context.Context, request []byte) []byte {
 func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 	p.mu.Lock()
 	if g := p.game; r.Op == "hint" && g != nil && r.World == p.number {
-		p.mu.Unlock() // it takes until the page has moved the world
+		p.mu.Unlock() // Hint may block until the page advances time
 		h := g.prompt.Hint(r.Text)
 		a.World, a.Hint = r.World, &h
 		return nil
@@ -229,7 +230,7 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 
 func ms(d time.Duration) float64 { return math.Round(float64(d)/1e4) / 100 }
 
-// picture fills in what the world looks like; it is called by the world's owner.
+// picture fills a with the cluster's current state. It must run on the owning goroutine.
 func (p *Play) picture(a *Answer) {
 	g := p.game
 	nodes := g.Look()
@@ -251,7 +252,7 @@ func (p *Play) picture(a *Answer) {
 	a.Log = changed(&p.lastSent.log, g.rows(nodes))
 }
 
-// changed is a value in JSON, empty if it is what was sent last.
+// changed returns value as JSON, or nil if that equals *lastSent.
 func changed(lastSent *[]byte, value any) json.RawMessage {
 	b, err := json.Marshal(value)
 	if err != nil || bytes.Equal(b, *lastSent) {
@@ -261,7 +262,7 @@ func changed(lastSent *[]byte, value any) json.RawMessage {
 	return b
 }
 
-// Objects are those of a description, with the sources of their scripts.
+// Objects returns the objects in d, with the source of their scripts.
 func Objects(d *command.Description) []Object {
 	out := []Object{}
 	for _, o := range d.Objects {

@@ -17,48 +17,48 @@ import (
 )
 
 const (
-	// inputInstructions is what an input and the timers that it starts may execute:
-	// about a second.
+	// inputInstructions is the budget of one input and the timers it starts: about a
+	// second.
 	inputInstructions = 10_000_000
-	// inputBytesMax bounds an input, inputsMax those that wait for their turn.
+	// inputBytesMax limits the size of an input, and inputsMax the number of queued inputs.
 	inputBytesMax = 64 << 10
 	inputsMax     = 100
-	// linesMax and lineBytesMax bound what is kept until the page asks for it.
+	// linesMax and lineBytesMax limit the output buffered between polls.
 	linesMax     = 500
 	lineBytesMax = 8 << 10
 )
 
-// allowed are the globals of Lua in a page. What reaches the machine is not among them:
-// os, io, http, require, loadfile, dofile, exit.
+// allowed lists the Lua globals available in a page. It excludes everything that can reach
+// the host: os, io, http, require, loadfile, dofile and exit.
 var allowed = []string{
 	"_G", "_VERSION", "assert", "error", "getmetatable", "ipairs", "next", "pairs", "pcall", "print", "rawequal", "rawget", "rawset", "select",
 	"setmetatable", "tonumber", "tostring", "type", "unpack", "xpcall", "coroutine", "json", "math", "string", "table",
 	"after", "await", "every", "help", "now", "object", "sleep", "watch",
 }
 
-// Cluster is what a prompt is on.
+// Cluster is the cluster that a Prompt is connected to.
 type Cluster interface {
 	shell.Cluster
 	deploy.Deployer
 }
 
-// Line is something for the page to show below an input.
+// A Line is a piece of output for the page to display.
 type Line struct {
-	Kind string `json:"kind"` // see below
+	Kind string `json:"kind"` // one of the Line constants
 	Text string `json:"text,omitempty"`
 }
 
 // The kinds of lines.
 const (
-	LineOut      = "out"      // a result, or what was printed
-	LineError    = "error"    //
-	LineMore     = "more"     // the input is not complete; nothing was done
-	LineEnd      = "end"      // the input has ended
-	LineDeployed = "deployed" // a script from the editor, with what has changed
-	LineRefused  = "refused"  // it was not deployed, and why
+	LineOut      = "out" // a result or printed output
+	LineError    = "error"
+	LineMore     = "more"     // the input is incomplete and did not run
+	LineEnd      = "end"      // the input has finished
+	LineDeployed = "deployed" // the editor's script was deployed; Text lists the changes
+	LineRefused  = "refused"  // the deploy failed; Text is the error
 )
 
-// Prompt carries out what is typed in a page, one input after the other.
+// A Prompt executes the input typed into a page, one input at a time.
 type Prompt struct {
 	session *shell.Session
 	cluster Cluster
@@ -69,11 +69,11 @@ type Prompt struct {
 
 	mu        sync.Mutex
 	lines     []Line
-	left      int // lines that were left out since the last Take
+	left      int // lines dropped since the last Take
 	interrupt context.CancelFunc
 }
 
-// NewPrompt returns a prompt; Close ends it. world is nil for a cluster in real time.
+// NewPrompt returns a Prompt, which the caller must close. world is nil for a real cluster.
 func NewPrompt(c Cluster, conf shell.Config, world shell.World) *Prompt {
 	p := &Prompt{cluster: c, inputs: make(chan string, inputsMax)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -88,7 +88,7 @@ func NewPrompt(c Cluster, conf shell.Config, world shell.World) *Prompt {
 	return p
 }
 
-// restrict leaves only the globals that a page may have.
+// restrict removes all globals that are not in allowed.
 func restrict(l *lua.LState) {
 	var names []lua.LValue
 	l.G.Global.ForEach(func(k, _ lua.LValue) {
@@ -101,14 +101,14 @@ func restrict(l *lua.LState) {
 	}
 }
 
-// Close ends what runs.
+// Close stops all running code and waits for it to exit.
 func (p *Prompt) Close() {
 	p.cancel()
 	p.session.Close()
 	p.ended.Wait()
 }
 
-// output takes what the session writes.
+// output turns the session's writes into lines.
 type output struct {
 	p    *Prompt
 	kind string
@@ -144,7 +144,7 @@ func (p *Prompt) Take() []Line {
 	return lines
 }
 
-// Input has an input carried out behind those before it.
+// Input queues text for execution.
 func (p *Prompt) Input(text string) {
 	if len(text) > inputBytesMax {
 		p.add(LineError, fmt.Sprintf("an input has %d bytes at most", inputBytesMax))
@@ -159,18 +159,18 @@ func (p *Prompt) Input(text string) {
 	}
 }
 
-// Interrupt ends the input that runs, and all timers and watches.
+// Interrupt cancels the running input and stops all timers and watches.
 func (p *Prompt) Interrupt() {
 	p.mu.Lock()
 	if p.interrupt != nil {
 		p.interrupt()
 	}
 	p.mu.Unlock()
-	p.ended.Go(func() { p.session.StopTimers(p.ctx) }) //nolint:errcheck // the session has ended then
+	p.ended.Go(func() { p.session.StopTimers(p.ctx) }) // fails only after Close
 }
 
-// Abandon is Interrupt for a page that is gone. If it was only suspended, a line tells it
-// what happened.
+// Abandon is like Interrupt for a page that has gone away, and also drops queued input. It
+// leaves an explanatory line in case the page was only suspended.
 func (p *Prompt) Abandon() {
 	p.mu.Lock()
 	for len(p.inputs) > 0 {
@@ -208,7 +208,7 @@ func (p *Prompt) run() {
 	}
 }
 
-// one carries out an input.
+// one executes a single input.
 func (p *Prompt) one(ctx context.Context, text string) {
 	var err error
 	p.session.Allow(inputInstructions)
@@ -240,7 +240,7 @@ func (p *Prompt) one(ctx context.Context, text string) {
 	p.add(LineEnd, "")
 }
 
-// explain is an error with the place that it names.
+// explain formats err with its source location and traceback.
 func (p *Prompt) explain(err error, source string) string {
 	text := shell.ErrorText(err, false)
 	if place := shell.PlaceOf(err, source, p.session.Description()); place != "" {
@@ -249,7 +249,7 @@ func (p *Prompt) explain(err error, source string) string {
 	return text + shell.TracebackLines(err)
 }
 
-// Deploy deploys a script; a line tells what came of it.
+// Deploy deploys a script in the background and reports the outcome as a Line.
 func (p *Prompt) Deploy(name, source string) {
 	p.ended.Go(func() {
 		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
@@ -257,7 +257,7 @@ func (p *Prompt) Deploy(name, source string) {
 			p.add(LineRefused, shell.ErrorText(err, false)+shell.DeployPlace(err))
 			return
 		}
-		p.session.Refresh(p.ctx) //nolint:errcheck // the next call that needs it tries again
+		p.session.Refresh(p.ctx) // on failure, the next call that needs it retries
 		p.add(LineDeployed, strings.Join(report, "\n"))
 	})
 }

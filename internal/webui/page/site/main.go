@@ -1,7 +1,7 @@
 //go:build !js
 
-// Command site writes the playground as files for any web server, with the cluster
-// compiled to WebAssembly: go run ./internal/webui/page/site DIR.
+// Command site builds the playground as a static site, with the cluster compiled to
+// WebAssembly: go run ./internal/webui/page/site DIR.
 package main
 
 import (
@@ -59,9 +59,9 @@ func write(dir string) error {
 	return nil
 }
 
-// build compiles the cluster and compresses it. Without inlining it is a sixth smaller,
-// starts sooner, and makes a tenth fewer calls a second. Its name says nothing of that, so that
-// no server takes it for something that the browser is to unpack.
+// build compiles and compresses the WebAssembly program. Disabling inlining makes it a
+// sixth smaller and faster to start, at a tenth less throughput. The result is served as
+// play.bin, so that no web server marks it as compressed content for the browser to decode.
 func build(dir string) ([]byte, error) {
 	file := filepath.Join(dir, "play.wasm")
 	defer os.Remove(file)

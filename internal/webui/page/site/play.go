@@ -1,6 +1,6 @@
 //go:build js
 
-// In a worker of the page this answers it, as syncsh play does over HTTP.
+// Command site runs in a web worker and serves the page, as `syncsh play` does over HTTP.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 func main() {
 	p, err := play.New(play.Default(), rand.Uint64())
 	if err != nil {
-		panic(err) // the scripts are a part of this program
+		panic(err) // the scripts are embedded, so this is a bug
 	}
 	js.Global().Call("answers", js.FuncOf(func(_ js.Value, args []js.Value) any {
 		id, request := args[0], args[1].String()
