@@ -36,7 +36,7 @@ func SuggestObject(name string, candidates []string) string {
 		return "; syncsh test runs specs"
 	}
 	if _, ok := scripts.Get(name + ".lua"); ok {
-		return fmt.Sprintf("; the library has one: .load %s in the REPL, or syncsh deploy %s", name, name)
+		return fmt.Sprintf("; to deploy the bundled one, run .load %s in the REPL, or syncsh deploy %s", name, name)
 	}
 	return Suggest(name, candidates)
 }

@@ -125,8 +125,8 @@ var goNames = &language{keywords: `_ any bool break case chan client const conte
 
 func (g *goFile) object(class string, o command.Object, signatures *signature.Signatures) {
 	constructor := g.class("New " + class)
-	fmt.Fprintf(g, "\n%stype %s struct{ object syncshObject }\n", goDoc(fmt.Sprintf("%s is the object %s, or an instance of it.", class, o.Name), signature.Text(o.Doc)), class)
-	fmt.Fprintf(g, "\n// %s returns the object with a name: %q, or that of an instance.\n", constructor, o.Name)
+	fmt.Fprintf(g, "\n%stype %s struct{ object syncshObject }\n", goDoc(fmt.Sprintf("%s is a client for the object %s, or an instance of it.", class, o.Name), signature.Text(o.Doc)), class)
+	fmt.Fprintf(g, "\n// %s returns a client for the named object: %q, or one of its instances.\n", constructor, o.Name)
 	fmt.Fprintf(g, "func %s(c *client.Client, name string) %s { return %[2]s{syncshObject{c, name}} }\n", constructor, class)
 	names := client{taken: map[string]bool{"Hold": isLock(o), "Consume": isQueue(o)}}
 	for _, m := range methods(o) {

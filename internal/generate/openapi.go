@@ -66,7 +66,7 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 				if defined := prototypes(objects); len(defined) < len(objects) && len(defined) > 0 {
 					return OpenAPI(defined, signatures, server, version)
 				}
-				return nil, &command.Error{Code: command.CodeBudget, Message: fmt.Sprintf("a document has at most %d methods; name the objects that it is to have", methodsMax)}
+				return nil, &command.Error{Code: command.CodeBudget, Message: fmt.Sprintf("an OpenAPI document is limited to %d methods; name the objects to include", methodsMax)}
 			}
 			s := signatures.Of(o.Name, m)
 			doc.Paths["/v1/call/"+o.Name+"/"+m.Name] = path{Post: operationOf(o.Name, m, s, types)}
@@ -75,7 +75,7 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 	}
 	doc.Components = map[string]any{
 		"schemas":         schemas,
-		"securitySchemes": Schema{"login": Schema{"type": "http", "scheme": "basic", "description": "Name and secret of a user; a cluster without a key asks nobody."}},
+		"securitySchemes": Schema{"login": Schema{"type": "http", "scheme": "basic", "description": "A user's name and secret. Not required if the cluster has no key."}},
 		"responses": Schema{"problem": Schema{
 			"description": "The call failed.",
 			"content":     Schema{"application/problem+json": Schema{"schema": problem}},
@@ -108,12 +108,12 @@ func operationOf(object string, m command.Method, s signature.Signature, types s
 		Description: s.Doc,
 		Body:        body(s.Params, types),
 		Responses: map[string]Schema{
-			"200": {"description": "What the method returned.", "content": Schema{"application/json": Schema{"schema": Schema{
+			"200": {"description": "The method's return values.", "content": Schema{"application/json": Schema{"schema": Schema{
 				"type":     "object",
 				"required": []string{"values", "index"},
 				"properties": Schema{
 					"values": values(s.Returns, types),
-					"index":  Schema{"type": "integer", "description": "of the call in the log, or of the state that a query saw"},
+					"index":  Schema{"type": "integer", "description": "log index of the call, or of the state that a query read"},
 				},
 			}}}},
 			"default": {"$ref": "#/components/responses/problem"},
@@ -171,7 +171,7 @@ func values(fields []signature.Field, types signature.Types) Schema {
 // session is the operation that opens a session for idempotency keys.
 var session = operation{
 	ID:         "session",
-	Summary:    "Open a session, whose calls happen once",
+	Summary:    "Open a session for idempotency keys",
 	Parameters: []Schema{{"$ref": "#/components/parameters/timeout"}},
 	Responses: map[string]Schema{
 		"201": {"description": "The session.", "content": Schema{"application/json": Schema{"schema": Schema{
@@ -194,7 +194,7 @@ var mirror = operation{
 	},
 	Responses: map[string]Schema{
 		"200": {
-			"description": "Server-sent events. Each has a JSON array of records of the kinds load, page, change, removed, progress and error.",
+			"description": "Server-sent events. Each contains a JSON array of records of the kinds load, page, change, removed, progress and error.",
 			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
 		},
 		"default": {"$ref": "#/components/responses/problem"},
@@ -221,20 +221,20 @@ var problem = Schema{
 	"properties": Schema{
 		"type":      Schema{"type": "string"},
 		"status":    Schema{"type": "integer"},
-		"code":      Schema{"type": "string", "description": "which error it is, for programs"},
-		"detail":    Schema{"type": "string", "description": "what is wrong, for people"},
-		"happened":  Schema{"type": []string{"boolean", "null"}, "description": "whether the call changed anything; null: unknown"},
+		"code":      Schema{"type": "string", "description": "machine-readable error code"},
+		"detail":    Schema{"type": "string", "description": "human-readable error message"},
+		"happened":  Schema{"type": []string{"boolean", "null"}, "description": "whether the call took effect; null if unknown"},
 		"traceback": Schema{"type": "string", "description": "where the method failed, innermost function first"},
-		"index":     Schema{"type": "integer", "description": "of the failed call in the log, or of the state that a query read"},
+		"index":     Schema{"type": "integer", "description": "log index of the failed call, or of the state that a query read"},
 	},
 }
 
 var parameters = map[string]Schema{
-	"timeout":       query("timeout", "how long to try, such as 2s", Schema{"type": "string"}),
-	"read":          query("read", "what the query sees", Schema{"enum": []string{"linearizable", "lease", "bounded", "stale"}}),
-	"max-staleness": query("max-staleness", "bound of read=bounded, such as 1s", Schema{"type": "string"}),
+	"timeout":       query("timeout", "request timeout including retries, such as 2s", Schema{"type": "string"}),
+	"read":          query("read", "read consistency", Schema{"enum": []string{"linearizable", "lease", "bounded", "stale"}}),
+	"max-staleness": query("max-staleness", "maximum staleness for read=bounded, such as 1s", Schema{"type": "string"}),
 	"Idempotency-Key": {"name": "Idempotency-Key", "in": "header", "schema": Schema{"type": "string", "pattern": `^[0-9]+\.[0-9]+$`},
-		"description": "session and serial, as 812.1: sent again with the same key, the call happens once"},
+		"description": "session and sequence number, such as 812.1; a call retried with the same key executes at most once"},
 }
 
 func query(name, text string, schema Schema) Schema {

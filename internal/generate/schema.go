@@ -12,10 +12,10 @@ type Schema map[string]any
 // components holds the built-in schemas, whose names no class or alias can have. Values
 // that JSON can't represent are objects with a single key.
 var components = map[string]Schema{
-	"number": {"description": "A number; those that JSON lacks as an object.", "anyOf": []Schema{
+	"number": {"description": "A number. NaN and infinities are encoded as an object.", "anyOf": []Schema{
 		{"type": "number"}, special("$number", Schema{"enum": []string{"nan", "inf", "-inf"}}),
 	}},
-	"string": {"description": "A text; one that isn't UTF-8 as an object.", "anyOf": []Schema{
+	"string": {"description": "A string. One that isn't valid UTF-8 is encoded as an object.", "anyOf": []Schema{
 		{"type": "string"}, special("$bytes", Schema{"type": "string", "contentEncoding": "base64"}),
 	}},
 }

@@ -135,7 +135,7 @@ func appendValue(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 			return appendString(b, text, s)
 		}
 		if s == strictStyle {
-			r.Refuse(fmt.Errorf("text that is not UTF-8 %w", ErrStrict))
+			r.Refuse(fmt.Errorf("a string that is not UTF-8 %w", ErrStrict))
 		}
 		b = append(b, `{"$bytes":"`...)
 		return append(base64.StdEncoding.AppendEncode(b, text), `"}`...)
@@ -343,7 +343,7 @@ func isObject(r *codec.Reader, s style) bool {
 }
 
 // ErrTrailing is returned by Parse when data follows the value.
-var ErrTrailing = errors.New("something follows the value")
+var ErrTrailing = errors.New("unexpected data after the value")
 
 // Parse parses JSON into a value for the Go client. It rejects integers that a Lua number
 // can't represent exactly, and invalid Unicode.
@@ -362,14 +362,14 @@ func (p parser) parse(text []byte) (any, error) {
 		return nil, err
 	}
 	if at := notText(text); at >= 0 {
-		return nil, fmt.Errorf(`byte %d is not UTF-8: write such text as {"$bytes":"..."}, in base64`, at)
+		return nil, fmt.Errorf(`byte %d is not UTF-8: send binary strings in base64, as {"$bytes":"..."}`, at)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
 	if err := d.Decode(&v); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errors.New("the text ends too early")
+			err = errors.New("unexpected end of input")
 		}
 		return nil, err
 	}
@@ -461,24 +461,24 @@ func (p parser) form(key string, inner any) (out any, special bool, err error) {
 		if f, ok := specials[text]; ok {
 			return f, true, nil
 		}
-		return nil, true, errors.New(`$number: want "nan", "inf" or "-inf"`)
+		return nil, true, errors.New(`$number: expected "nan", "inf" or "-inf"`)
 	case bytesKey:
 		text, _ := inner.(string)
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || text == "" && inner != "" {
-			return nil, true, errors.New("$bytes: want base64")
+			return nil, true, errors.New("$bytes: expected a base64 string")
 		}
 		return b, true, nil
 	case mapKey:
 		pairs, isList := inner.([]any)
 		if !isList {
-			return nil, true, errors.New("$map: want a list of [key, value]")
+			return nil, true, errors.New("$map: expected an array of [key, value] pairs")
 		}
 		out := make(map[any]any, len(pairs))
 		for _, entry := range pairs {
 			pair, _ := entry.([]any)
 			if len(pair) != 2 {
-				return nil, true, errors.New("$map: want a list of [key, value]")
+				return nil, true, errors.New("$map: expected an array of [key, value] pairs")
 			}
 			k, err := p.plain(pair[0])
 			if b, isBytes := k.([]byte); isBytes {
@@ -511,5 +511,5 @@ func checkKey(k any) error {
 			return nil
 		}
 	}
-	return errors.New("$map: a key is text, a number or a boolean")
+	return errors.New("$map: a key must be a string, a number or a boolean")
 }

@@ -78,14 +78,14 @@ func TestStrict(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		``: "too early", `[1`: "too early", `[1] 2`: "follows", `{"a":nope}`: "invalid character",
+		``: "end of input", `[1`: "end of input", `[1] 2`: "after the value", `{"a":nope}`: "invalid character",
 		`1234567890123456789`: "can't hold", `76561198000000020`: "can't hold", `1e999`: "out of range",
 		`{"$map":[["a",1],[{"$bytes":"YQ=="},2]]}`: "duplicate key", "\xff\xfe1\x00": "UTF-16",
-		`{"$number":"five"}`: "want", `{"$number":[1]}`: "want", `{"$bytes":"?"}`: "base64", `{"$bytes":{}}`: "base64",
-		`{"$map":5}`: "list of", `{"$map":[[1]]}`: "list of", `{"$map":[[[1],2]]}`: "a key is", `{"$map":[[{"$number":"nan"},2]]}`: "a key is",
+		`{"$number":"five"}`: "$number: expected", `{"$number":[1]}`: "$number: expected", `{"$bytes":"?"}`: "base64", `{"$bytes":{}}`: "base64",
+		`{"$map":5}`: "array of", `{"$map":[[1]]}`: "array of", `{"$map":[[[1],2]]}`: "a key must be", `{"$map":[[{"$number":"nan"},2]]}`: "a key must be",
 		strings.Repeat("[", 20000): "depth",
 		"[\"a\xffb\"]":             "byte 3 is not UTF-8", "\"\xc3\\": "not UTF-8",
-		`"\\\ud83d"`: "byte 3 is not", `"\ude00\ud83d"`: "byte 1", `"\ud83d\n"`: "byte 1", `"\`: "early", `"\u`: "early", `"\ud83`: "early",
+		`"\\\ud83d"`: "byte 3 is not", `"\ude00\ud83d"`: "byte 1", `"\ud83d\n"`: "byte 1", `"\`: "end of input", `"\u`: "end of input", `"\ud83`: "end of input",
 	} {
 		if v, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40s: %v, %v, want %q", text, v, err, want)

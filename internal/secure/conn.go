@@ -189,7 +189,7 @@ func (c *Conn) readDialer(keys Keys, find func(string, func(Verifier) bool) (Ver
 		}
 		return [][]byte{mac(v.Node, "accept", c.exporter)}, nil
 	}
-	return nil, fmt.Errorf("proof of kind %d", head[0])
+	return nil, fmt.Errorf("unknown authentication method %d", head[0])
 }
 
 // readProofs reads a count followed by that many proofs.
@@ -199,7 +199,7 @@ func readProofs(r io.Reader) ([][]byte, error) {
 		return nil, err
 	}
 	if n[0] == 0 || n[0] > KeysMax {
-		return nil, fmt.Errorf("%d proofs, want 1 to %d", n[0], KeysMax)
+		return nil, fmt.Errorf("received %d key proofs, expected 1 to %d", n[0], KeysMax)
 	}
 	b := make([]byte, int(n[0])*macBytes)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -219,7 +219,7 @@ func handshake(t *tls.Conn) ([]byte, error) {
 	}
 	s := t.ConnectionState()
 	if s.NegotiatedProtocol != alpn {
-		return nil, fmt.Errorf("it speaks %q, not %s", s.NegotiatedProtocol, alpn)
+		return nil, fmt.Errorf("peer negotiated protocol %q, expected %s", s.NegotiatedProtocol, alpn)
 	}
 	return s.ExportKeyingMaterial("EXPORTER-syncsh", nil, keyBytes)
 }

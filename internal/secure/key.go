@@ -56,13 +56,13 @@ func ParseKeys(text []byte) (Keys, error) {
 		var k Key
 		b, err := base64.StdEncoding.DecodeString(string(line))
 		if err != nil || len(b) != keyBytes { // don't quote the line: it may be a real key with a typo
-			return nil, fmt.Errorf("line %d is no key: want %d bytes in base64, as 'syncsh keygen' writes them", i+1, keyBytes)
+			return nil, fmt.Errorf("line %d is not a valid key: expected %d bytes in base64, as written by 'syncsh keygen'", i+1, keyBytes)
 		}
 		copy(k[:], b)
 		keys = append(keys, k)
 	}
 	if len(keys) == 0 || len(keys) > KeysMax {
-		return nil, fmt.Errorf("%d keys, want 1 to %d", len(keys), KeysMax)
+		return nil, fmt.Errorf("found %d keys, expected 1 to %d", len(keys), KeysMax)
 	}
 	return keys, nil
 }
@@ -102,7 +102,7 @@ func (s Secret) String() string { return base64.RawURLEncoding.EncodeToString(s[
 func ParseSecret(text string) (s Secret, err error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) != keyBytes {
-		return s, fmt.Errorf("the secret is incomplete: want %d letters and digits", base64.RawURLEncoding.EncodedLen(keyBytes))
+		return s, fmt.Errorf("the secret is incomplete or malformed: expected %d characters", base64.RawURLEncoding.EncodedLen(keyBytes))
 	}
 	copy(s[:], b)
 	return s, nil

@@ -7,7 +7,7 @@ import (
 
 // Code in a browser opens no connections, so these stubs save half a megabyte of
 // cryptography.
-var errPage = errors.New("there are no connections in a page")
+var errPage = errors.New("network connections are not available in the browser")
 
 // Key, Keys and Secret are empty placeholders.
 type (

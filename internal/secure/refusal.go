@@ -21,19 +21,19 @@ var refusalTexts = [...]string{
 	NeedsLogin:  "this cluster wants a login: run 'syncsh login'",
 	WrongKey:    "has another key: compare --key-file",
 	WrongLogin:  "unknown user or wrong secret",
-	Unavailable: "can't check logins now: it hears no leader",
+	Unavailable: "can't verify credentials without a leader",
 }
 
 func (r Refusal) Error() string {
 	if int(r) < len(refusalTexts) && r != accepted {
 		return refusalTexts[r]
 	}
-	return fmt.Sprintf("refused for reason %d, which this version does not know", uint8(r))
+	return fmt.Sprintf("refused with unknown reason code %d", uint8(r))
 }
 
 // ErrNotProven is returned when the peer fails to authenticate: it is not a node of this
 // cluster, or the connection is being intercepted.
-var ErrNotProven = errors.New("did not prove that it is of the cluster")
+var ErrNotProven = errors.New("failed to authenticate as a cluster member")
 
 // ErrOpen is returned when the peer has no key and responds in plaintext.
 var ErrOpen = fmt.Errorf("%w: it runs without a key", ErrNotProven)

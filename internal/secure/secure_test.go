@@ -145,8 +145,8 @@ func TestParseKeys(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                                 "0 keys",
-		one.Line()[:40]:                    "line 1 is no key",
-		one.Line() + "\nx":                 "line 2 is no key",
+		one.Line()[:40]:                    "line 1 is not a valid key",
+		one.Line() + "\nx":                 "line 2 is not a valid key",
 		strings.Repeat("\n"+one.Line(), 5): "5 keys",
 	} {
 		if _, err := ParseKeys([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), one.Line()[:10]) {

@@ -46,11 +46,11 @@ class Cluster(_Nodes):
         return self._run([object, method, *args], "write", returns, self.timeout)
 
     def query(self, object: str, method: str, *args: Any, returns: int = 1) -> Any:
-        """Calls a method that changes nothing."""
+        """Calls a read-only method."""
         return self._run([object, method, *args], "query", returns, self.timeout)
 
     def create(self, object: str, prototype: str) -> None:
-        """Creates an object with the methods of another and a state of its own."""
+        """Creates an instance of a prototype: an object with the same methods and its own state."""
         self._run({"create": object, "prototype": prototype}, "write", 0, self.timeout)
 
     def drop(self, object: str) -> None:
@@ -96,17 +96,17 @@ class Cluster(_Nodes):
         return mirror if _in_event_loop() else mirror.__enter__()
 
     def watch(self, object: str, *path: Any) -> _Watch:
-        """Follows a path in the state of an object: its value, then its changes.
+        """Watches a path in an object's state: yields its value, then its changes.
 
-        Intermediate changes may be skipped, the last never is. Each update is a dict with kind
+        Intermediate changes may be skipped, but never the latest. Each update is a dict with kind
         ("picture": the whole value; "change" or "removed"), index, object, path, value, and "more"
         if the same call made further changes. Read it with `for` or `async for`. close() ends it,
-        also while another thread waits for an update.
+        even while another thread is waiting for an update.
         """
         return self._open_watch(f"watch/{_url_path(object, path)}?", None)
 
     def events(self, topic: str, after: int | None = None, *, from_index: int | None = None) -> _Watch:
-        """Follows the events of a topic, "*" for all, each once: from now on, after an event's number, or after a log index.
+        """Yields each event of a topic ("*" for all) once, starting now, after an event number, or after a log index.
 
         Each is a dict with number, index, object, topic and values. close() ends it, as with watch.
         """

@@ -41,7 +41,7 @@ class _Nodes:
         login, _, nodes = target.removeprefix(scheme + "://").rpartition("@")
         self.nodes = [n.strip().rpartition("://")[2].rstrip("/") for n in nodes.split(",") if n.strip()]
         if not self.nodes:
-            raise ValueError("the target names no node")
+            raise ValueError("the target contains no node address")
         self.timeout = timeout
         self.head: dict[str, str] = {}
         self.connect: Any = http.client.HTTPConnection
@@ -214,7 +214,7 @@ class _Link:
     def lost(self, why: Exception, happened: bool | None) -> SyncshError:
         """Leaves a node that did not respond properly, and returns the error to report."""
         self.leave()
-        return SyncshError("timeout", f"no answer from {self._node}: {str(why) or type(why).__name__}", happened, 504)
+        return SyncshError("timeout", f"no response from {self._node}: {str(why) or type(why).__name__}", happened, 504)
 
     def leave(self) -> None:
         self.close()

@@ -76,7 +76,7 @@ class _Mirror:
         return time.monotonic() - self._current
 
     def snapshot(self) -> tuple[Any, int]:
-        """Returns value and index, which belong together."""
+        """Returns the value and its log index as a consistent pair."""
         return self._read(self._loop is None)
 
     def on_change(
@@ -84,7 +84,7 @@ class _Mirror:
     ) -> typing.Callable[[], None]:
         """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) when the mirror ends.
 
-        They run on a thread of the mirror; after `async with`, in the event loop. Returns a function that cancels this.
+        They run on a thread of the mirror; after `async with`, in the event loop. Returns an unsubscribe function.
         """
         listener = lambda value: callback(value), on_error  # distinct from another registration of the same callback
         self._listeners.append(listener)

@@ -12,10 +12,10 @@ from typing import Any
 
 
 class SyncshError(Exception):
-    """The error of a call.
+    """The error from a failed call.
 
     code: "script" if the method raised it, "denied", "timeout" and so on
-    detail: a message for people
+    detail: a human-readable message
     happened: whether the call took effect; None if unknown
     value: what the method passed to error(), unless that was a string
     index: the log index of the call, or of the state that a query read; None if it never ran

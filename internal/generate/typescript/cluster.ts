@@ -7,7 +7,7 @@ import { after, now } from "./time.js";
 import { type _Value, SyncshError, encode, lost } from "./values.js";
 import { type Change, type Emitted, follow, updates, urlPath } from "./watch.js";
 
-/** A client of a cluster. A program needs one. */
+/** A client of a cluster. One per program is enough. */
 export class Cluster {
   #nodes: _Nodes;
   #timeout: number;
@@ -35,12 +35,12 @@ export class Cluster {
     return this.#run("write", object, [object, method, ...args], returns, timeout, this.#thisCaller());
   }
 
-  /** Calls a method that changes nothing. */
+  /** Calls a read-only method. */
   query(object: string, method: string, args: _Value[], returns = 1, timeout = this.#timeout): Promise<_Value> {
     return this.#run("query", object, [object, method, ...args], returns, timeout);
   }
 
-  /** Creates an object with the methods of another and a state of its own. */
+  /** Creates an instance of a prototype: an object with the same methods and its own state. */
   async create(object: string, prototype: string): Promise<void> {
     await this.#run("write", object, { create: object, prototype }, 0, this.#timeout, this.#thisCaller());
   }
@@ -52,7 +52,7 @@ export class Cluster {
 
   /**
    * Resolves to a live local copy of an object's state, or of a path in it, once it is loaded. The last argument may be
-   * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than so many milliseconds. Default: 10,000; null
+   * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null
    * for no limit.
    */
   async mirror<T = _Value>(object: string, ...path: (string | number | boolean | Uint8Array | { maxStaleness?: number | null })[]): Promise<_Mirror<T>> {
@@ -66,8 +66,8 @@ export class Cluster {
   }
 
   /**
-   * Follows a path in the state of an object: its value, then its changes. Intermediate changes may be skipped, the last never
-   * is. It ends with the loop that reads it, or with return(), also while that waits.
+   * Watches a path in an object's state: yields its value, then its changes. Intermediate changes may be skipped, but never
+   * the latest. To stop, leave the loop or call return(), which also works while the loop is waiting.
    */
   watch(object: string, ...path: _Value[]): AsyncGenerator<Change, void> {
     const url = `watch/${urlPath(object, path)}?`, stop = this.#newStream();
@@ -75,8 +75,8 @@ export class Cluster {
   }
 
   /**
-   * Follows the events of a topic, "*" for all, each once: from now on, after an event's number, or after a log index. It ends as
-   * watch does. This client's later calls wait until "now" is fixed; before another client's, await `ready`.
+   * Yields each event of a topic ("*" for all) once, starting now, after an event number, or after a log index. Stop it like
+   * a watch. This client's later calls wait until "now" is fixed; await `ready` before calling through another client.
    */
   events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
     const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();

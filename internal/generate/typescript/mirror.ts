@@ -58,7 +58,7 @@ export class _Mirror<T = _Value> {
     return now() - this.#current;
   }
 
-  /** Calls a listener whenever getSnapshot() may have changed. Returns a function that cancels this. */
+  /** Calls a listener whenever getSnapshot() may have changed. Returns an unsubscribe function. */
   subscribe = (listener: () => void): (() => void) => {
     const own = () => listener(); // distinct from another subscription of the same listener
     this.#listeners.add(own);
@@ -76,7 +76,7 @@ export class _Mirror<T = _Value> {
     return this.#snapshot!;
   };
 
-  /** Calls `callback` with each new value, and `onError` when it becomes stale or ends. Returns a function that cancels this. */
+  /** Calls `callback` with each new value, and `onError` when it becomes stale or ends. Returns an unsubscribe function. */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
     return this.subscribe(() => {
       const { value, error } = this.getSnapshot();

@@ -191,7 +191,7 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   } finally {
     signal?.removeEventListener("abort", abort);
     lease.stop();
-    if ((await release()) === false) lost.abort(lockLost(`${name} was taken away`));
+    if ((await release()) === false) lost.abort(lockLost(`${name} is no longer held by this owner`));
   }
   if (lost.signal.reason instanceof SyncshError) throw lost.signal.reason;
   return result;

@@ -5,12 +5,12 @@
 export type _Value = any;
 /* eslint-enable */
 
-/** The error of a call. */
+/** The error from a failed call. */
 export class SyncshError extends Error {
   override name = "SyncshError";
   /** "script" if the method raised it, "denied", "timeout" and so on. */
   code!: string;
-  /** A message for people. */
+  /** A human-readable message. */
   detail!: string;
   /** Whether the call took effect; null if unknown. */
   happened!: boolean | null;

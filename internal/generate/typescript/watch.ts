@@ -3,10 +3,10 @@ import { type _Attempt, type _Nodes, _TRY } from "./nodes.js";
 import { now, sleep } from "./time.js";
 import { type _Value, SyncshError, decode, encode } from "./values.js";
 
-/** An update of a watch. A "picture" is the whole value. `more` says that the same call made further changes. */
+/** An update of a watch. A "picture" is the whole value. `more` is set if the same call made further changes. */
 export interface Change { kind: "picture" | "change" | "removed"; index: number; object: string; path: _Value[]; value?: _Value; more?: boolean }
 
-/** What a method passed to emit(). */
+/** An event that a method published with emit(). */
 export interface Emitted { kind: "event"; number: number; index: number; object: string; topic: string; values: _Value[] }
 
 /** The records of whole messages, possibly none, with the node that sent them and the time of the request. */

@@ -103,7 +103,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	attempt, cancel := context.WithTimeout(ctx, max(s.Every, attemptTimeout))
 	defer cancel()
 	slow := time.AfterFunc(max(s.Every, slowAfter), func() {
-		s.node.BackupFailed(fmt.Errorf("the backup begun at %s has not finished", now.UTC().Format(time.RFC3339)))
+		s.node.BackupFailed(fmt.Errorf("the backup started at %s has not finished", now.UTC().Format(time.RFC3339)))
 	})
 	err := s.attempt(attempt, status.Cluster, self, now)
 	slow.Stop()

@@ -33,7 +33,7 @@ func refused(text string) error { return &command.Error{Code: command.CodeDenied
 // answer executes a query synchronously and rejects all other operations.
 func (n *Node) answer(op wire.Op, payload []byte) (command.Result, error) {
 	if op != wire.OpQuery {
-		return command.Result{}, refused("this is the past, which nobody changes; .explain CALL shows what a call would have done")
+		return command.Result{}, refused("historical state is read-only; .explain CALL shows what a call would have done")
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -70,15 +70,15 @@ func (n *Node) Describe(context.Context) (out command.Description, err error) {
 
 // Deploy implements deploy.Deployer. Like Drop, Use, Status and Snapshot, it always fails.
 func (n *Node) Deploy(context.Context, []command.Script) ([]string, uint64, error) {
-	return nil, 0, refused("this is the past, in which nothing is deployed; 'syncsh rehearse' tries scripts on it")
+	return nil, 0, refused("can't deploy to historical state; use 'syncsh rehearse' to try scripts against it")
 }
 
 func (n *Node) Drop(context.Context, string) error {
-	return refused("this is the past, in which nothing is dropped")
+	return refused("can't drop an object: historical state is read-only")
 }
 
 func (n *Node) Use(context.Context, string) error {
-	return refused("the past has no other nodes")
+	return refused("can't switch nodes while viewing historical state")
 }
 
 // NodeStatus returns the log index and digest of the historical state.
@@ -88,9 +88,9 @@ func (n *Node) NodeStatus(context.Context) (*client.NodeStatus, error) {
 }
 
 func (n *Node) Status(context.Context) (*client.Status, error) {
-	return nil, refused("the past has no cluster")
+	return nil, refused("cluster status is not available for historical state")
 }
 
 func (n *Node) Snapshot(context.Context) (uint64, error) {
-	return 0, refused("'syncsh at --backup' makes a file of the state of a moment")
+	return 0, refused("can't snapshot historical state; use 'syncsh at --backup' to save it to a file")
 }

@@ -90,7 +90,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 		first = errors.Join(first, err) // deleted or corrupt: try an older one
 	}
 	if !p.whole {
-		return nil, errors.Join(first, missing("the directory does not reach back to index %d%s", at, p.reach()))
+		return nil, errors.Join(first, missing("history does not go back to index %d%s", at, p.reach()))
 	}
 	p.at = raft.SnapshotMeta{}
 	return luafsm.New(luafsm.Options{Memo: p.memo}), nil
@@ -101,7 +101,7 @@ func (p *Past) reach() string {
 	if len(p.files.Snapshots) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(": it begins at %d; 'syncsh node --history' keeps more, and another node may have it", p.files.Snapshots[0].Index)
+	return fmt.Sprintf(": it starts at index %d; try another node, or keep more with 'syncsh node --history'", p.files.Snapshots[0].Index)
 }
 
 func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {
@@ -155,16 +155,16 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 	if errors.Is(err, errEnough) || err != nil {
 		return ignore(err, errEnough)
 	}
-	return missing("the log ends at %d, in front of %d", m.Index(), to)
+	return missing("the log ends at index %d, before index %d", m.Index(), to)
 }
 
 // gap returns the error for missing indexes between last and e.
 func (p *Past) gap(last raft.Index, e raft.Entry) error {
 	goesOn := ""
 	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
-		goesOn = fmt.Sprintf("; from %d on it can be asked again", p.files.Snapshots[i].Index)
+		goesOn = fmt.Sprintf("; history resumes at index %d", p.files.Snapshots[i].Index)
 	}
-	return missing("indexes %d to %d are missing: no history was kept then, a snapshot came in their place, or a file is damaged%s", last+1, e.First()-1, goesOn)
+	return missing("indexes %d to %d are missing: history was disabled, a snapshot replaced them, or a file is corrupt%s", last+1, e.First()-1, goesOn)
 }
 
 func ignore(err, what error) error {
@@ -204,7 +204,7 @@ func cut(e raft.Entry, to raft.Index) raft.Entry {
 func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
 	to := raft.Index(index)
 	if to > p.last {
-		return nil, missing("index %d is not there yet: the log ends at %d", index, p.last)
+		return nil, missing("index %d does not exist yet: the log ends at %d", index, p.last)
 	}
 	m, err := p.start(to)
 	if err != nil {
@@ -282,7 +282,7 @@ func (p *Past) Check(ctx context.Context, index uint64) error {
 // compare adds a warning to Doubts if m's digest differs from want.
 func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
 	if got := m.Digest(); got != want {
-		p.Doubts = append(p.Doubts, fmt.Sprintf("not exact behind index %d: at %d the node had the digest %s, what was played has %s; the log was run by another build, or the node's state was wrong",
+		p.Doubts = append(p.Doubts, fmt.Sprintf("replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
 			from, m.Index(), want, got))
 	}
 }
@@ -339,7 +339,7 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 		return 0, failed
 	}
 	if n == 0 && !p.whole {
-		return 0, missing("the log of that time is not there%s", p.reach())
+		return 0, missing("history does not go back to that time%s", p.reach())
 	}
 	last := starts[max(n-1, 0)]
 	var lost error // a gap between the last timestamp read and the next

@@ -429,7 +429,7 @@ func TestDoubts(t *testing.T) {
 	if err := p.Check(context.Background(), 2); err != nil || len(p.Doubts) > 0 {
 		t.Errorf("in front of it: %v %v", err, p.Doubts)
 	}
-	if err := p.Check(context.Background(), first); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], "not exact behind index 2:") {
+	if err := p.Check(context.Background(), first); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], "not exact after index 2:") {
 		t.Errorf("where it is: %v %v", err, p.Doubts)
 	}
 	p.Doubts = nil

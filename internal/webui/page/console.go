@@ -106,7 +106,7 @@ func (c *Console) Ask(ctx context.Context, request []byte) []byte {
 	}
 	b, err := json.Marshal(a)
 	if err != nil {
-		return []byte(`{"error":"no JSON"}`) // unreachable: the response always marshals
+		return []byte(`{"error":"failed to encode the response"}`) // unreachable: the response always marshals
 	}
 	return b
 }
@@ -149,7 +149,7 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 	case "deploy":
 		p.Deploy(r.Name, r.Text)
 	default:
-		return fmt.Errorf("no operation %q", r.Op)
+		return fmt.Errorf("unknown operation %q", r.Op)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 			return err
 		}
 		if err != nil {
-			a.Health = "No node answers: " + err.Error()
+			a.Health = "No node is responding: " + err.Error()
 			for _, n := range c.view.Nodes {
 				a.Nodes = append(a.Nodes, play.Node{Name: n.Name, Role: "off"})
 			}
@@ -222,7 +222,7 @@ func health(v *top.View, why string) string {
 	} else {
 		text += ":"
 	}
-	return fmt.Sprintf("%s %s leads, %s, %d may fail. %.0f calls a second.", text, v.Leader, tty.Count(v.Voters, "voter"), v.Tolerates, v.CallsPerSecond)
+	return fmt.Sprintf("%s %s is the leader, %s, %d may fail. %.0f calls per second.", text, v.Leader, tty.Count(v.Voters, "voter"), v.Tolerates, v.CallsPerSecond)
 }
 
 func nodeOf(n *top.Node) play.Node {
@@ -247,7 +247,7 @@ func (c *Console) state(ctx context.Context, object string) string {
 	case err != nil:
 		return err.Error()
 	case len(r.Values) > stateBytesMax:
-		return fmt.Sprintf("(%d KB: too much to show; read parts of it at the prompt)", len(r.Values)>>10)
+		return fmt.Sprintf("(%d KB: too large to show; read parts of it at the prompt)", len(r.Values)>>10)
 	}
 	return shell.StateLines(r)
 }

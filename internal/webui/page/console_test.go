@@ -40,7 +40,7 @@ func TestConsole(t *testing.T) {
 	for _, theme := range themes {
 		t.Run(theme.name, func(t *testing.T) {
 			b := openBrowser(t, s.URL+"/#"+secret, theme.width, theme.height, theme.dark)
-			b.until(`document.querySelector("#say p")?.textContent.includes("leads, 3 voters, 1 may fail")`)
+			b.until(`document.querySelector("#say p")?.textContent.includes("is the leader, 3 voters, 1 may fail")`)
 			b.run(`for i = 1, 100 do counter:inc() kv:set("key" .. i % 7, i) end return counter:set(7)`)
 			b.until(answers)
 			b.until(`[...document.querySelectorAll("#calls td")].some(e => e.textContent === "counter:inc")`)
@@ -103,7 +103,7 @@ func TestConsoleFollowsTheMembers(t *testing.T) {
 			t.Fatalf("the page has ended: %v", why)
 		}
 	}
-	shows(`document.querySelector("#say p")?.textContent.includes("No node answers")`)
+	shows(`document.querySelector("#say p")?.textContent.includes("No node is responding")`)
 	if tabs := b.eval(`$("tabs").textContent`); tabs != "Calls+" {
 		t.Errorf("tabs without objects: %q", tabs)
 	}

@@ -75,12 +75,12 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 	})
 	mux.HandleFunc("POST /ask", func(w http.ResponseWriter, r *http.Request) {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(secret)) != 1 {
-			http.Error(w, "Open the address that syncsh printed, with all that is behind the #.", http.StatusForbidden)
+			http.Error(w, "Open the address that syncsh printed, including the part after the #.", http.StatusForbidden)
 			return
 		}
 		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, requestBytesMax))
 		if err != nil {
-			http.Error(w, fmt.Sprintf("a request has %d bytes at most", requestBytesMax), http.StatusRequestEntityTooLarge)
+			http.Error(w, fmt.Sprintf("request exceeds the limit of %d bytes", requestBytesMax), http.StatusRequestEntityTooLarge)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -94,9 +94,9 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 		h.Set("Cache-Control", "no-store")
 		switch origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site"); {
 		case !ofThisMachine(r.Host): // prevents DNS rebinding
-			http.Error(w, "this is not "+r.Host, http.StatusMisdirectedRequest)
+			http.Error(w, "host not allowed: "+r.Host, http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && (origin != "" && origin != "http://"+r.Host || site != "" && site != "same-origin"):
-			http.Error(w, "requests of other sites are refused", http.StatusForbidden)
+			http.Error(w, "cross-site requests are refused", http.StatusForbidden)
 		default:
 			mux.ServeHTTP(w, r)
 		}

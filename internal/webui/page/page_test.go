@@ -71,7 +71,7 @@ func visit(b *browser, name string) {
 	b.click(`document.querySelector(".hit")`)
 	b.until(`document.querySelector(".link.cut")`)
 	b.click(button("counter:inc()"))
-	b.until(`document.querySelector("#say p").textContent.includes("mend")`)
+	b.until(`document.querySelector("#say p").textContent.includes("restore")`)
 	b.whole()
 	b.save(name + "-4.png")
 	b.click(`document.querySelector(".link.cut + .hit")`)

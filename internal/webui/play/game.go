@@ -35,7 +35,7 @@ const (
 )
 
 // errEnded is returned after a game has been closed.
-var errEnded = errors.New("this cluster is no more")
+var errEnded = errors.New("this cluster has been stopped")
 
 // A game is a simulated cluster with a prompt. The prompt's session goroutine owns the
 // simulation and steps it while tasks wait. Other goroutines send it functions via orders.

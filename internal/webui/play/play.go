@@ -134,7 +134,7 @@ func (p *Play) Close() {
 
 func (p *Play) restart(nodes int) error {
 	if nodes < NodesMin || nodes > NodesMax {
-		return fmt.Errorf("%d nodes: %d to %d are possible", nodes, NodesMin, NodesMax)
+		return fmt.Errorf("invalid node count %d: expected %d to %d", nodes, NodesMin, NodesMax)
 	}
 	if p.fresh && nodes == len(p.game.names) {
 		return nil
@@ -170,7 +170,7 @@ func (p *Play) Ask(ctx context.Context, request []byte) []byte {
 	}
 	b, err := json.Marshal(a)
 	if err != nil {
-		return []byte(`{"error":"no JSON"}`) // unreachable: an Answer always marshals
+		return []byte(`{"error":"failed to encode the response"}`) // unreachable: an Answer always marshals
 	}
 	return b
 }
@@ -223,7 +223,7 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 	case "mend":
 		do(func() error { return g.Mend(r.Name, r.Other) })
 	default:
-		return fmt.Errorf("no operation %q", r.Op)
+		return fmt.Errorf("unknown operation %q", r.Op)
 	}
 	return err
 }

@@ -138,7 +138,7 @@ func (p *Prompt) Take() []Line {
 	defer p.mu.Unlock()
 	lines := p.lines
 	if p.left > 0 {
-		lines = append(lines, Line{LineError, fmt.Sprintf("(%d more were printed)", p.left)})
+		lines = append(lines, Line{LineError, fmt.Sprintf("(%d more lines omitted)", p.left)})
 	}
 	p.lines, p.left = nil, 0
 	return lines
@@ -147,14 +147,14 @@ func (p *Prompt) Take() []Line {
 // Input queues text for execution.
 func (p *Prompt) Input(text string) {
 	if len(text) > inputBytesMax {
-		p.add(LineError, fmt.Sprintf("an input has %d bytes at most", inputBytesMax))
+		p.add(LineError, fmt.Sprintf("input exceeds the limit of %d bytes", inputBytesMax))
 		p.add(LineEnd, "")
 		return
 	}
 	select {
 	case p.inputs <- text:
 	default:
-		p.add(LineError, fmt.Sprintf("%d inputs wait already", inputsMax))
+		p.add(LineError, fmt.Sprintf("too many queued inputs (limit %d)", inputsMax))
 		p.add(LineEnd, "")
 	}
 }

@@ -146,7 +146,7 @@ func TestBudget(t *testing.T) {
 	if got := g.run("for i = 1, 10 do counter:inc() end return counter.value"); got != "out 10\n" {
 		t.Errorf("afterwards: %s", got)
 	}
-	if got := g.run("for i = 1, 1e5 do print(i) end"); !strings.Contains(got, "more were printed") || len(got) > 1e5 {
+	if got := g.run("for i = 1, 1e5 do print(i) end"); !strings.Contains(got, "more lines omitted") || len(got) > 1e5 {
 		t.Errorf("%d bytes are kept", len(got))
 	}
 }

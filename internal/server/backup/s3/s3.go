@@ -36,7 +36,7 @@ func Open(location string) (*Store, error) {
 	// As in the AWS CLI, the key is taken literally: it has no escapes and no query.
 	bucket, prefix, _ := strings.Cut(strings.TrimPrefix(location, Scheme), "/")
 	if strings.Contains(bucket, "@") || strings.Contains(bucket, ":") {
-		return nil, errors.New("an S3 URL has no credentials or host: set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
+		return nil, errors.New("an S3 URL must not contain credentials or a host: set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
 	}
 	if err := s3utils.CheckValidBucketName(bucket); err != nil {
 		return nil, fmt.Errorf("%s: %w", location, err)

@@ -13,5 +13,5 @@ function answers(ask) {
   const plain = packed ? data.stream().pipeThrough(new DecompressionStream("gzip")) : data;
   const program = new Response(plain, {headers: {"Content-Type": "application/wasm"}});
   await go.run((await WebAssembly.instantiateStreaming(program, go.importObject)).instance);
-  throw new Error("The cluster has ended.");
+  throw new Error("The cluster has stopped.");
 })().catch(err => postMessage([0, err.message]));
