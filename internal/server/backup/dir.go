@@ -17,7 +17,6 @@ type Dir string
 // partialSuffix marks a file that is being written, or that a crash left behind.
 const partialSuffix = ".partial"
 
-// List implements Store.
 func (d Dir) List(context.Context) (files []File, err error) {
 	entries, err := os.ReadDir(string(d))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -31,7 +30,6 @@ func (d Dir) List(context.Context) (files []File, err error) {
 	return files, err
 }
 
-// Put implements Store.
 func (d Dir) Put(_ context.Context, name string, content *io.SectionReader) error {
 	if err := os.MkdirAll(string(d), 0o750); err != nil {
 		return err
@@ -53,7 +51,6 @@ func (d Dir) Put(_ context.Context, name string, content *io.SectionReader) erro
 	return persist.OSFS().SyncDir(string(d))
 }
 
-// Open implements Store.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	f, err := os.Open(d.Location(name))
 	if err != nil {
@@ -67,7 +64,6 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) 
 	return f, info.Size(), nil
 }
 
-// Delete implements Store.
 func (d Dir) Delete(_ context.Context, name string) error {
 	if err := os.Remove(d.Location(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -75,5 +71,4 @@ func (d Dir) Delete(_ context.Context, name string) error {
 	return nil
 }
 
-// Location implements Store.
 func (d Dir) Location(name string) string { return filepath.Join(string(d), name) }

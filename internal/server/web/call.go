@@ -176,7 +176,6 @@ func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	}
 }
 
-// postCall handles POST /v1/call/OBJECT/METHOD.
 func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -260,7 +259,6 @@ func problemCode(err error) client.Code {
 	return code
 }
 
-// getState handles GET /v1/state/OBJECT/FIELD/KEY...
 func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {

@@ -132,7 +132,6 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.values("syncsh_alarms", "gauge", "Occurrences of each alarm shown by syncsh status.", alarms)
 }
 
-// usage writes the metrics for the size of the state.
 func (m *metrics) usage(u *client.Usage) {
 	m.gauge("syncsh_state_bytes", "Size of objects and timers, as counted against the quota.", float64(u.Bytes))
 	m.gauge("syncsh_state_quota_bytes", "Quota on the size of the state (the state_bytes setting); 0 means unlimited.", float64(u.Quota))
@@ -143,7 +142,6 @@ func (m *metrics) usage(u *client.Usage) {
 	m.values("syncsh_object_bytes", "gauge", "Size of each of the largest objects.", objects)
 }
 
-// memory writes the metrics for the node's memory budget.
 func (m *metrics) memory(holders []client.HolderUsage) {
 	used, limits, shed := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, h := range holders {

@@ -29,7 +29,6 @@ type syncer struct {
 	sync func(index uint64)
 }
 
-// getMirror handles GET /v1/mirror/OBJECT/FIELD/KEY...
 func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r, "heartbeat")
 	if err != nil {

@@ -28,7 +28,6 @@ func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) error {
 	return s.answers.reply(w, status, "application/json", b.Bytes())
 }
 
-// postSession handles POST /v1/session.
 func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -47,7 +46,6 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account)
 	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
 }
 
-// putScript handles PUT /v1/scripts/NAME.
 func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account) error {
 	return s.deploy(w, r, a, func(body []byte) ([]client.Script, error) {
 		return []client.Script{{Name: r.PathValue("name"), Source: string(body)}}, nil
@@ -110,7 +108,6 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, read
 	}{report, res.Index})
 }
 
-// getObjects handles GET /v1/objects.
 func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -125,7 +122,6 @@ func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) 
 	return s.writeJSON(w, http.StatusOK, api.ScriptList(d))
 }
 
-// getOpenAPI handles GET /v1/openapi.json.
 func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account) error {
 	o, err := optionsOf(r)
 	if err != nil {
@@ -165,7 +161,6 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) e
 	return a.manage(w, r, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
 }
 
-// deleteObject handles DELETE /v1/objects/OBJECT.
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account) error {
 	return a.manage(w, r, command.AppendDrop(nil, 0, 0, r.PathValue("object")))
 }

@@ -71,14 +71,12 @@ func (s *Store) list(ctx context.Context) (files []backup.File, err error) {
 	return files, ctx.Err() // the iterator ends silently on cancellation
 }
 
-// Put implements backup.Store.
 func (s *Store) Put(ctx context.Context, name string, content *io.SectionReader) error {
 	// Buckets with Object Lock require Content-MD5.
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, content.Size(), minio.PutObjectOptions{SendContentMd5: true})
 	return err
 }
 
-// Open implements backup.Store.
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	get := func(o minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, error) {
 		body, info, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, o)
@@ -94,10 +92,8 @@ func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, int64, er
 	return &download{ReadCloser: body, get: get, info: info}, info.Size, nil
 }
 
-// Delete implements backup.Store.
 func (s *Store) Delete(ctx context.Context, name string) error {
 	return s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
 }
 
-// Location implements backup.Store.
 func (s *Store) Location(name string) string { return Scheme + s.bucket + "/" + s.prefix + name }
