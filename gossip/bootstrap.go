@@ -201,7 +201,7 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	if broken {
 		if next == b.state.Generation {
 			if next == math.MaxUint32 {
-				return wait("bootstrap generations exhausted; start with an empty data directory")
+				return wait("too many attempts to bootstrap a cluster; start again with an empty data directory")
 			}
 			next++
 		}

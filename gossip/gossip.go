@@ -107,7 +107,7 @@ type Gossip struct {
 // Start starts gossiping. On success it takes ownership of cfg.Port.
 func Start(cfg Config) (*Gossip, error) {
 	if cfg.Name == "" || len(cfg.Name) > NameBytesMax || !printable(cfg.Name) {
-		return nil, fmt.Errorf("%w: name %q: want 1 to %d printable characters", ErrBadConfig, cfg.Name, NameBytesMax)
+		return nil, fmt.Errorf("%w: name %q must consist of 1 to %d printable characters", ErrBadConfig, cfg.Name, NameBytesMax)
 	}
 	advertise := cfg.Port.advertise
 	if cfg.Meta.Addr == "" {

@@ -120,7 +120,7 @@ func readMeta(b []byte) (Meta, error) {
 	r := codec.NewReader(b)
 	n := r.Len()
 	if n < metaValues {
-		r.Refuse(fmt.Errorf("%w: %d values, want %d", errBadMeta, n, metaValues))
+		r.Refuse(fmt.Errorf("%w: got %d values, expected %d", errBadMeta, n, metaValues))
 	}
 	if v := r.Uint(); v != metaVersion {
 		r.Refuse(fmt.Errorf("%w: unsupported version %d, expected %d", errBadMeta, v, metaVersion))
@@ -171,10 +171,10 @@ func (m Meta) check() error {
 		return fmt.Errorf("%w: no address", errBadMeta)
 	}
 	if m.SaveTime < 0 || m.SaveTime > paceMsMax*time.Millisecond {
-		return fmt.Errorf("%w: save time %v is out of range", errBadMeta, m.SaveTime)
+		return fmt.Errorf("%w: disk write latency %v is out of range", errBadMeta, m.SaveTime)
 	}
 	if m.Expect < 0 || m.Expect > ExpectMax {
-		return fmt.Errorf("%w: expects %d nodes, limit is %d", errBadMeta, m.Expect, ExpectMax)
+		return fmt.Errorf("%w: cannot bootstrap with %d nodes; the limit is %d", errBadMeta, m.Expect, ExpectMax)
 	}
 	return nil
 }

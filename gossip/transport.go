@@ -232,7 +232,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	_ = conn.SetDeadline(time.Now().Add(timeout))
 	if _, err := conn.Write(wire.AppendPreamble(nil, wire.RoleGossip)); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("gossip: preamble to %s: %w", addr, err)
+		return nil, fmt.Errorf("gossip: cannot send the preamble to %s: %w", addr, err)
 	}
 	return conn, nil
 }

@@ -21,7 +21,7 @@ var (
 	errNoIdentity = errors.New("directory has no identity")
 	// errNotLoaded is returned by the log's methods before Load, and by a second
 	// Load.
-	errNotLoaded = errors.New("log not loaded, or loaded twice")
+	errNotLoaded = errors.New("Load must be called exactly once before the log is used")
 	// errClosed is returned after Close.
 	errClosed = errors.New("directory closed")
 	// ErrDead is returned by the log's methods after a write or sync has failed. The next

@@ -297,7 +297,7 @@ func (r *replay) segment(i int) (cut bool, err error) {
 			return r.endOf(i, next)
 		}
 		if h.prev != r.prev {
-			return false, damage(name, r.offset, "record does not chain to the previous record")
+			return false, damage(name, r.offset, "record does not contain the previous record's checksum")
 		}
 		// Copy the payload: the entries alias it, and the buffer is reused.
 		if err := r.record(i, bytes.Clone(payload)); err != nil {

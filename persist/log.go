@@ -133,7 +133,7 @@ func (l *log) follow(s raft.Save) (mark, error) {
 	for i := range s.Entries {
 		e := &s.Entries[i]
 		if e.Span == 0 || raft.Index(e.Span) > e.Index || e.First() != m.end+1 || e.Term < m.term {
-			return m, fmt.Errorf("entry %d of term %d and span %d after index %d of term %d: %w",
+			return m, fmt.Errorf("entry %d (term %d, span %d) cannot follow index %d (term %d): %w",
 				e.Index, e.Term, e.Span, m.end, m.term, errBadSave)
 		}
 		m.end, m.term = e.Index, e.Term

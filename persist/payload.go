@@ -56,7 +56,7 @@ func readItem(r *codec.Reader) (it item, err error) {
 	n := r.Len()
 	it.kind = r.UintIn("item of kind", itemHardState, itemSeal)
 	if r.Err() == nil && n != itemLens[it.kind] {
-		return it, fmt.Errorf("item of kind %d with %d values", it.kind, n)
+		return it, fmt.Errorf("item of kind %d has the wrong number of values (%d)", it.kind, n)
 	}
 	switch it.kind {
 	case itemHardState:

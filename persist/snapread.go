@@ -284,7 +284,7 @@ func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	case r.err != nil:
 		return r.err
 	case offset != r.at || uint64(len(p)) > r.meta.Bytes-r.at:
-		return fmt.Errorf("snapshot at %d: got %d bytes at offset %d after receiving %d of %d: %w", r.meta.Index, len(p), offset, r.at, r.meta.Bytes, errOffset)
+		return fmt.Errorf("snapshot at %d: unexpected chunk of %d bytes at offset %d; %d of %d bytes have been received: %w", r.meta.Index, len(p), offset, r.at, r.meta.Bytes, errOffset)
 	}
 	if err := r.write(p, int64(offset)); err != nil {
 		return r.failed(err)

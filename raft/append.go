@@ -112,7 +112,7 @@ func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
 	if !ok {
-		r.invariant("next index %d of %v does not follow an entry boundary; base %d last %d", p.next, p.id, r.log.base, r.log.last())
+		r.invariant("next index %d of member %v is not the start of an entry; the log covers %d..%d", p.next, p.id, r.log.base, r.log.last())
 	}
 	end := prev
 	if n := len(entries); n > 0 {
@@ -236,7 +236,7 @@ func (r *Raft) appendForeign(entries []Entry) {
 // may already have seen their results (scenario 14).
 func (r *Raft) truncate(to Index) {
 	if to < r.commit {
-		r.invariant("truncation to %d below commit %d, log %d..%d", to, r.commit, r.log.base, r.log.last())
+		r.invariant("cannot truncate to index %d, which is below the commit index %d; the log covers %d..%d", to, r.commit, r.log.base, r.log.last())
 	}
 	r.log.truncate(to)
 	r.undoConfigs(to)
@@ -432,7 +432,7 @@ func (r *Raft) commitTo(i Index) {
 		return
 	}
 	if i > r.log.last() {
-		r.invariant("commit %d is above the last index %d", i, r.log.last())
+		r.invariant("commit index %d is above the last index %d", i, r.log.last())
 	}
 	if in := &r.incoming; in.complete && i >= in.meta.Index {
 		// The caller is replacing its state with this snapshot. If the log disagrees, one

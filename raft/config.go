@@ -119,10 +119,10 @@ func (c *Config) validate() error {
 	case c.ID == 0:
 		return fmt.Errorf("raft: config: ID must not be 0")
 	case c.ElectionTicks < 3 || c.HeartbeatTicks < 1 || 2*c.HeartbeatTicks >= c.ElectionTicks:
-		return fmt.Errorf("raft: config: heartbeat of %d ticks and election timeout of %d: want 2*heartbeat < election, election at least 3",
+		return fmt.Errorf("raft: config: HeartbeatTicks (%d) must be less than half of ElectionTicks (%d), which must be at least 3",
 			c.HeartbeatTicks, c.ElectionTicks)
 	case c.InflightMessagesMax < 1 || c.SnapshotChunksInflightMax < 1 || c.CompactKeepEntries < 0:
-		return fmt.Errorf("raft: config: negative limit")
+		return fmt.Errorf("raft: config: limits must not be negative")
 	case c.LeaseMs > 0 && c.LeaseMs >= c.PromiseMs:
 		return fmt.Errorf("raft: config: LeaseMs (%d) must be less than PromiseMs (%d)", c.LeaseMs, c.PromiseMs)
 	case c.SnapshotChunkBytes > chunkBytesMax:

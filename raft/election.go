@@ -27,7 +27,7 @@ func (r *Raft) becomeFollower(term Term, leader ID) {
 // 2).
 func (r *Raft) setTerm(term Term, vote ID) {
 	if term < r.term || term == r.term && r.vote != 0 && r.vote != vote {
-		r.invariant("term %d vote %v after term %d vote %v", term, vote, r.term, r.vote)
+		r.invariant("cannot change to term %d and vote %v from term %d and vote %v", term, vote, r.term, r.vote)
 	}
 	r.changed = r.changed || term != r.term
 	r.term, r.vote = term, vote

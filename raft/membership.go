@@ -254,7 +254,7 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 func lenUpTo(r *codec.Reader, most int) int {
 	n := r.Len()
 	if n > most {
-		r.Refuse(fmt.Errorf("%w: %d members or ids, limit is %d", ErrBadConfig, n, most))
+		r.Refuse(fmt.Errorf("%w: the list has %d members or ids, but the limit is %d", ErrBadConfig, n, most))
 		return 0
 	}
 	return n

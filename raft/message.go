@@ -130,9 +130,9 @@ func (r *Raft) check(m *Message) error {
 	case m.Kind < MsgPreVote || m.Kind > MsgTimeoutNow:
 		return fmt.Errorf("%w: %v", ErrBadMessage, m.Kind)
 	case m.To != r.id || m.From == 0 || m.From == r.id:
-		return fmt.Errorf("%w: %v from %v to %v at %v", ErrBadMessage, m.Kind, m.From, m.To, r.id)
+		return fmt.Errorf("%w: %v from %v is addressed to %v and was received by %v", ErrBadMessage, m.Kind, m.From, m.To, r.id)
 	case m.Term == 0:
-		return fmt.Errorf("%w: %v from %v without a term", ErrBadMessage, m.Kind, m.From)
+		return fmt.Errorf("%w: %v from %v has no term", ErrBadMessage, m.Kind, m.From)
 	case m.Term > r.term && m.Term-r.term > termJumpMax || m.Term > termMax:
 		return fmt.Errorf("%w: %v from %v: term %d is too far above %d", ErrBadMessage, m.Kind, m.From, m.Term, r.term)
 	}
@@ -150,19 +150,19 @@ func (r *Raft) check(m *Message) error {
 func checkEntries(m *Message, bytesMax uint64) error {
 	prev, prevTerm := m.LogIndex, m.LogTerm
 	if prevTerm > m.Term || (prev == 0) != (prevTerm == 0) {
-		return fmt.Errorf("%w: append from %v in term %d after %d/%d", ErrBadMessage, m.From, m.Term, prev, prevTerm)
+		return fmt.Errorf("%w: append from %v in term %d has an invalid previous entry (index %d, term %d)", ErrBadMessage, m.From, m.Term, prev, prevTerm)
 	}
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if e.Span == 0 || e.Index <= prev || e.Index-prev != Index(e.Span) || e.Term < prevTerm || e.Term > m.Term || e.Term == 0 ||
 			e.Kind < EntryNoop || e.Kind > EntryConfig ||
 			e.Span > spanMax || e.Index > indexMax || uint64(len(e.Data)) > bytesMax {
-			return fmt.Errorf("%w: append from %v in term %d: entry %d/%d of span %d with %d bytes after %d/%d",
+			return fmt.Errorf("%w: append from %v in term %d: entry %d (term %d, span %d, %d bytes) is invalid or cannot follow entry %d (term %d)",
 				ErrBadMessage, m.From, m.Term, e.Index, e.Term, e.Span, len(e.Data), prev, prevTerm)
 		}
 		if e.Kind == EntryConfig {
 			if _, err := DecodeConfiguration(e.Data); err != nil {
-				return fmt.Errorf("%w: append from %v: entry %d/%d: %w", ErrBadMessage, m.From, e.Index, e.Term, err)
+				return fmt.Errorf("%w: append from %v: entry %d (term %d) is invalid: %w", ErrBadMessage, m.From, e.Index, e.Term, err)
 			}
 		}
 		prev, prevTerm = e.Index, e.Term
@@ -177,7 +177,7 @@ func checkChunk(m *Message) error {
 	}
 	if c.Meta.Index == 0 || c.Meta.Index > indexMax || c.Meta.Term == 0 || c.Meta.Term > m.Term || c.Offset > c.Meta.Bytes ||
 		uint64(c.Length) > c.Meta.Bytes-c.Offset || c.Length > chunkBytesMax || len(c.Data) != int(c.Length) {
-		return fmt.Errorf("%w: snapshot %d/%d from %v in term %d: chunk of %d bytes (declared length %d) at offset %d of %d",
+		return fmt.Errorf("%w: snapshot %d/%d from %v in term %d has invalid metadata or an invalid chunk (%d bytes, declared length %d, offset %d of %d)",
 			ErrBadMessage, c.Meta.Index, c.Meta.Term, m.From, m.Term, len(c.Data), c.Length, c.Offset, c.Meta.Bytes)
 	}
 	if err := c.Meta.Config.validate(); err != nil {

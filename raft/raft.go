@@ -142,7 +142,7 @@ func New(cfg Config, initial Initial) (*Raft, error) {
 	r.commit = max(hs.Commit, initial.Applied, r.snapshot.Index)
 	if r.commit > last {
 		if !initial.Untrusted || initial.Applied > last {
-			return nil, fmt.Errorf("raft: the log ends at %d, but %d was committed and %d applied", last, hs.Commit, initial.Applied)
+			return nil, fmt.Errorf("raft: the log ends at index %d, but the commit index is %d and the applied index is %d", last, hs.Commit, initial.Applied)
 		}
 		r.commit = last
 	}
@@ -184,10 +184,10 @@ func (r *Raft) loadLog(initial Initial) error {
 	for i := range entries {
 		e := &entries[i]
 		if e.Span == 0 || e.Index < Index(e.Span) || e.Term == 0 {
-			return fmt.Errorf("raft: log: invalid entry %d/%d with span %d", e.Index, e.Term, e.Span)
+			return fmt.Errorf("raft: log entry %d (term %d, span %d) is invalid", e.Index, e.Term, e.Span)
 		}
 		if i > 0 && (e.First() != entries[i-1].Index+1 || e.Term < entries[i-1].Term) {
-			return fmt.Errorf("raft: log: entry %d-%d/%d cannot follow %d/%d", e.First(), e.Index, e.Term, entries[i-1].Index, entries[i-1].Term)
+			return fmt.Errorf("raft: log entry %d-%d (term %d) cannot follow entry %d (term %d)", e.First(), e.Index, e.Term, entries[i-1].Index, entries[i-1].Term)
 		}
 	}
 	if len(entries) == 0 {
@@ -207,7 +207,7 @@ func (r *Raft) loadLog(initial Initial) error {
 	} else {
 		whole.baseTerm = snap.Term
 		if t := entries[0].Term; t < snap.Term {
-			return fmt.Errorf("raft: log: entry %d/%d cannot follow snapshot %d/%d", entries[0].Index, t, snap.Index, snap.Term)
+			return fmt.Errorf("raft: log entry %d (term %d) cannot follow the snapshot at index %d (term %d)", entries[0].Index, t, snap.Index, snap.Term)
 		}
 	}
 	r.log = log{base: whole.base, baseTerm: whole.baseTerm, entries: make([]Entry, 0, len(entries))}
@@ -217,7 +217,7 @@ func (r *Raft) loadLog(initial Initial) error {
 		if e.Kind == EntryConfig && e.Index > snap.Index {
 			c, err := DecodeConfiguration(e.Data)
 			if err != nil {
-				return fmt.Errorf("raft: log: entry %d/%d: %w", e.Index, e.Term, err)
+				return fmt.Errorf("raft: log entry %d (term %d) is invalid: %w", e.Index, e.Term, err)
 			}
 			r.configs = append(r.configs, newConfigAt(e.Index, c))
 		}
@@ -306,7 +306,7 @@ func (r *Raft) admit(m *Message) bool {
 // Applied records that the caller has applied all entries up to index i.
 func (r *Raft) Applied(i Index) {
 	if i > r.delivered {
-		r.invariant("applied %d, delivered %d", i, r.delivered)
+		r.invariant("invalid applied index %d; the last delivered index is %d", i, r.delivered)
 	}
 	r.applied = max(r.applied, i)
 }
@@ -314,7 +314,7 @@ func (r *Raft) Applied(i Index) {
 // Stored records that all Saves up to lsn are durable.
 func (r *Raft) Stored(lsn LSN) {
 	if lsn > r.lsn {
-		r.invariant("stored %d, saved %d", lsn, r.lsn)
+		r.invariant("LSN %d was reported as stored, but the last LSN issued is %d", lsn, r.lsn)
 	}
 	if lsn <= r.stored {
 		return

@@ -28,7 +28,7 @@ func (r *Raft) Compact(meta SnapshotMeta) {
 		return
 	}
 	if t, ok := r.log.term(meta.Index); meta.Index > r.delivered || !ok || t != meta.Term {
-		r.invariant("compaction at %d/%d, delivered %d, log %d..%d", meta.Index, meta.Term, r.delivered, r.log.base, r.log.last())
+		r.invariant("cannot compact to index %d of term %d; the last delivered index is %d and the log covers %d..%d", meta.Index, meta.Term, r.delivered, r.log.base, r.log.last())
 	}
 	r.snapshot = meta
 	r.compactTo(r.keepFrom(meta.Index))

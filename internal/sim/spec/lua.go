@@ -33,7 +33,7 @@ func (p *testRun) open(_ *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(func(l *lua.LState) int {
 		name, fn := l.CheckString(1), l.CheckFunction(2)
 		if strings.TrimSpace(name) == "" || strings.ContainsAny(name, "\r\n") {
-			l.ArgError(1, "non-empty, single-line name expected")
+			l.ArgError(1, "the test name must be a non-empty, single-line string")
 		}
 		if slices.Contains(p.names, name) {
 			l.RaiseError("two tests are named '%s'", name)
@@ -86,7 +86,7 @@ func guard(l *lua.LState, t *lua.LTable, name string, methods map[string]lua.LGF
 	mt.RawSetString("__index", l.NewFunction(func(l *lua.LState) int {
 		hint := ""
 		if name == "client" {
-			hint = "; c:run(function() return counter:inc() end) calls as that client"
+			hint = "; to make a call as this client, write c:run(function() return counter:inc() end)"
 		}
 		l.RaiseError("%s has no '%s'; it has %s%s", name, l.Get(2).String(), strings.Join(names, ", "), hint)
 		return 0
@@ -139,7 +139,7 @@ func (p *testRun) equal(l *lua.LState) int {
 // differ implements t:differ(got, other [, why]).
 func (p *testRun) differ(l *lua.LState) int {
 	if got := l.Get(2); same(got, l.Get(3), 0) {
-		p.raise(l, 4, "got %s, want something else", show(got))
+		p.raise(l, 4, "got %s, want a different value", show(got))
 	}
 	return 0
 }
@@ -165,7 +165,7 @@ func (p *testRun) near(l *lua.LState) int {
 	got, ok := l.Get(2).(lua.LNumber)
 	want, most := l.CheckNumber(3), l.CheckNumber(4)
 	if !ok || !(math.Abs(float64(got-want)) <= float64(most)) {
-		p.raise(l, 5, "got %s, want %s give or take %s", show(l.Get(2)), show(want), show(most))
+		p.raise(l, 5, "got %s, want %s with a tolerance of %s", show(l.Get(2)), show(want), show(most))
 	}
 	return 0
 }
@@ -393,7 +393,7 @@ func (c *program) methods() map[string]lua.LGFunction {
 func (c *program) function(l *lua.LState) (fn *lua.LFunction, args []lua.LValue) {
 	fn = l.CheckFunction(2)
 	if c.process.Dead() {
-		l.RaiseError("client %s is dead", c.client.Name())
+		l.RaiseError("client %s has been killed", c.client.Name())
 	}
 	return fn, shell.Args(l, 3)
 }

@@ -160,7 +160,7 @@ func (p *testRun) test(l *lua.LState) error {
 		return nil
 	}
 	if p.run == nil {
-		return fmt.Errorf("test is not defined with this seed; the set of tests must not depend on randomness")
+		return fmt.Errorf("the spec does not define this test when run with this seed; the set of tests must not depend on randomness")
 	}
 	if _, err := shell.Call(l, p.run, p.newT(l)); err != nil {
 		return p.locate(err)

@@ -196,7 +196,7 @@ func (p *Process) loop() {
 func (p *Process) carryOut() {
 	for turns := 0; !p.ended && !p.busy(); turns++ {
 		if turns > turnsMax {
-			panic("virtual: replica produces output endlessly")
+			panic("virtual: the replica never stops producing output")
 		}
 		out, err := p.Next()
 		if err != nil {
