@@ -32,7 +32,7 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 		addr = advertise
 	}
 	if host, port, err := net.SplitHostPort(addr); err == nil && host == "" {
-		addr = net.JoinHostPort("0.0.0.0", port) // ":7400"
+		addr = net.JoinHostPort("0.0.0.0", port) // the host was omitted, as in ":7400"
 	}
 	addrs, err := resolve(context.Background(), addr)
 	if err == nil && len(addrs) == 0 {
@@ -58,7 +58,6 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(ip, a.Port()), nil
 }
 
-// hostAddr is an address of one of this host's interfaces.
 type hostAddr struct {
 	iface string
 	ip    netip.Addr
@@ -85,7 +84,6 @@ func ownAddr() (netip.Addr, error) {
 	return bestAddr(addrs)
 }
 
-// bestAddr returns the first address of the highest rank.
 func bestAddr(addrs []hostAddr) (netip.Addr, error) {
 	var best hostAddr
 	for _, a := range addrs {

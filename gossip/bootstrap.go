@@ -17,31 +17,33 @@ import (
 // or join an existing one. It performs no I/O: the caller passes in the gossip members and
 // executes the Decision.
 //
-// Two founding sets (the initial voters) that share a node can never both bootstrap. A set
-// is identified by a hash of a generation and the IDs, names and addresses of its nodes,
-// and bootstraps only after all of them have promised that hash. A node stores a promise
-// before publishing it and makes at most one per generation. It advances to a later
-// generation only if it has made no promise in the current one, or has proof that the
-// promised set can never be completed: one of its nodes is in a later generation, has
-// promised another set in the same generation, or belongs to another cluster. The first
-// such node had promised a different set or none, and generations never go back, so the set
-// remains incomplete forever. None of this depends on gossip being up to date.
+// The initial voters of a cluster are called its founding set. A set is identified by a
+// hash of its nodes' IDs, names and addresses and a generation (an attempt number). It
+// bootstraps only after all of its nodes have promised that hash. To avoid wasting
+// promises, a node first publishes the set it sees (its view), and promises that set only
+// once all of its nodes have published the same view.
 //
-// To avoid wasting promises, a node first publishes the set it sees (its view), and
-// promises that set only once all of its nodes have published the same view.
+// Two sets that share a node can never both bootstrap, however stale gossip is:
+//
+//   - A node makes at most one promise per generation, and stores it before publishing it.
+//   - A node that has promised a set advances to a later generation only with proof that
+//     the set can never be completed: one of its nodes is in a later generation, has
+//     promised another set in the same generation, or belongs to another cluster.
+//   - The first node to provide such proof had promised a different set or none.
+//     Generations never decrease, so the set remains incomplete forever.
 type Bootstrap struct {
 	// ExpectName is how a Decision's Reason refers to Meta.Expect. The default is "--expect".
 	ExpectName string
 
 	state BootstrapState
-	view  string // hash of the founding set as this node sees it
+	view  string // hash of the initial voters as this node sees them
 }
 
 // BootstrapState is the part of a Bootstrap that must survive restarts.
 type BootstrapState struct {
 	Generation uint32
 	Promise    string             // 32 hex digits, or empty if there is no promise in this generation
-	Config     raft.Configuration // the promised set
+	Config     raft.Configuration // the initial voters that this node has promised to bootstrap with
 }
 
 // DecisionKind is the action that a Decision calls for.
@@ -50,25 +52,25 @@ type DecisionKind uint8
 const (
 	// Wait means that nothing can be done yet.
 	Wait DecisionKind = iota + 1
-	// Publish means: persist State if Store is set, publish Generation, View and Promise
-	// with SetMeta, and call Decide again immediately.
+	// Publish instructs the caller to persist State if Store is set, publish Generation,
+	// View and Promise with SetMeta, and call Decide again immediately.
 	Publish
-	// Found means: bootstrap Cluster by writing the first log entry with Config. All nodes
-	// of the founding set write the same entry.
+	// Found instructs the caller to bootstrap Cluster by writing the first log entry with
+	// Config. All initial voters write the same entry.
 	Found
-	// Join means: ask the members of Cluster to add this node.
+	// Join instructs the caller to ask the members of Cluster to add this node.
 	Join
 )
 
 // A Decision is a node's next step. Each field's comment names the kinds that set it.
 type Decision struct {
 	Kind    DecisionKind
-	Reason  string             // Wait: a human-readable explanation
-	Store   bool               // Publish: State has changed since it was last stored
-	State   BootstrapState     // Publish
-	View    string             // Publish
-	Cluster string             // Found, Join: 32 hex digits
-	Config  raft.Configuration // Found
+	Reason  string             // for Wait: a human-readable explanation
+	Store   bool               // for Publish: State has changed since it was last stored
+	State   BootstrapState     // for Publish: the generation and promise to publish
+	View    string             // for Publish: hash of the initial voters as this node sees them
+	Cluster string             // for Found and Join: the cluster ID as 32 hex digits
+	Config  raft.Configuration // for Found: the initial configuration
 }
 
 // NewBootstrap resumes from a stored state. Pass the zero BootstrapState for a new data
@@ -97,7 +99,8 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }
 
-// decideOpen decides for a node that has made no promise in its generation.
+// decideOpen returns the next step for a node that has not yet promised a set of initial
+// voters in its current generation; see Bootstrap.
 func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	set := []Member{me}
 	for _, m := range others {
@@ -144,7 +147,7 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	return d
 }
 
-// meet advances to the latest generation in the set.
+// meet advances this node to the highest bootstrap generation of any node in set.
 func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	for _, m := range set {
 		if m.Meta.ID != self && m.Meta.Generation > b.state.Generation {
@@ -153,9 +156,9 @@ func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	}
 }
 
-// pass advances past every generation in which another node of the set has promised
-// something other than this node's view, and reports whether it advanced. This voids those
-// promises, so that all nodes start over in the next generation.
+// pass advances this node past every generation in which another node of set has promised
+// different initial voters, and reports whether it advanced. This voids those promises, so
+// that all nodes start over in the next generation.
 func (b *Bootstrap) pass(set []Member, self raft.ID) bool {
 	moved := false
 	for _, m := range set {
@@ -168,7 +171,8 @@ func (b *Bootstrap) pass(set []Member, self raft.ID) bool {
 	return moved
 }
 
-// decidePromised decides for a node that has promised a set.
+// decidePromised returns the next step for a node that has promised a set of initial
+// voters.
 func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	if d, ok := b.publish(self); ok {
 		return d
@@ -180,7 +184,8 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	next := b.state.Generation
 	for _, m := range others {
 		if m.Meta.Cluster == cluster {
-			// A node can have this cluster ID only if the whole set promised.
+			// Another node can have this cluster ID only if all initial voters have
+			// promised, so it is safe to bootstrap.
 			return Decision{Kind: Found, Cluster: cluster, Config: b.state.Config}
 		}
 		if !slices.ContainsFunc(b.state.Config.Members, func(c raft.Member) bool { return c.ID == m.Meta.ID }) {
@@ -296,7 +301,7 @@ func configuration(set []Member) raft.Configuration {
 	return c
 }
 
-// setHash returns the hash that identifies a founding set in a generation.
+// setHash returns the hash that identifies a set of initial voters in a generation.
 func setHash(generation uint32, c raft.Configuration) string {
 	b := codec.AppendString(nil, "syncsh-founding-set")
 	b = codec.AppendUint(b, uint64(generation))
@@ -304,8 +309,8 @@ func setHash(generation uint32, c raft.Configuration) string {
 	return hex.EncodeToString(sum[:hashBytes])
 }
 
-// clusterID derives the cluster ID from a promised set. It is random because the node IDs
-// are.
+// clusterID derives the cluster ID from the hash of the initial voters. The result is
+// random because the node IDs are random.
 func clusterID(promise string) string {
 	sum := sha256.Sum256([]byte("syncsh-cluster" + promise))
 	return hex.EncodeToString(sum[:hashBytes])

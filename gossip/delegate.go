@@ -23,7 +23,6 @@ func foreign(a, b Meta) bool {
 	return a.Cluster != "" && b.Cluster != "" && a.Cluster != b.Cluster
 }
 
-// foreignError is the error for a node that belongs to another cluster.
 type foreignError struct {
 	name, addr, theirs, ours string
 }
@@ -36,7 +35,6 @@ func nodeAddr(n *memberlist.Node) string {
 	return net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port)))
 }
 
-// admit returns an error if a node must be rejected.
 func (g *Gossip) admit(n *memberlist.Node) error {
 	if n.Name == "" || len(n.Name) > NameBytesMax || !printable(n.Name) {
 		return fmt.Errorf("%w: name %.100q at %s", errBadMeta, n.Name, nodeAddr(n))
@@ -134,9 +132,9 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 // AckPayload is part of memberlist.PingDelegate. It adds the cluster ID to probe responses.
 func (d delegate) AckPayload() []byte { return []byte(d.g.Meta().Cluster) }
 
-// NotifyPingComplete is part of memberlist.PingDelegate. A node responds to any probe for
-// its name, so a node from another cluster that has a dead member's name and address would
-// keep that member alive. The address is blocked until memberlist declares the member dead.
+// NotifyPingComplete is part of memberlist.PingDelegate. It blocks an address whose probe
+// response names another cluster, until memberlist declares the member dead. Otherwise a
+// node that reuses a dead member's name and address would make that member appear alive.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluster []byte) {
 	if own := d.g.Meta(); foreign(own, Meta{Cluster: string(cluster)}) {
 		d.g.logRefused(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
@@ -144,7 +142,6 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluste
 	}
 }
 
-// metaID returns the node ID in encoded metadata, for logging.
 func metaID(b []byte) string {
 	m, err := decodeMeta(b)
 	if err != nil {
@@ -153,13 +150,10 @@ func metaID(b []byte) string {
 	return m.ID.String()
 }
 
-// NotifyJoin is part of memberlist.EventDelegate.
 func (d delegate) NotifyJoin(n *memberlist.Node) { d.g.seen(n, true) }
 
-// NotifyUpdate is part of memberlist.EventDelegate.
 func (d delegate) NotifyUpdate(n *memberlist.Node) { d.g.seen(n, true) }
 
-// NotifyLeave is part of memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.transport.shunned.Delete(nodeAddr(n))
 	d.g.seen(n, false)
@@ -184,7 +178,6 @@ func (g *Gossip) seen(n *memberlist.Node, alive bool) {
 	signal(g.changed)
 }
 
-// NodeMeta is part of memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -239,7 +232,6 @@ func (n *notices) say(level slog.Level, msg string, args ...any) {
 	}
 }
 
-// Write logs a line from memberlist.
 func (n *notices) Write(line []byte) (int, error) {
 	n.out.Debug(strings.TrimSpace(string(line)))
 	return len(line), nil

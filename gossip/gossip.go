@@ -18,15 +18,15 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// memberlist's timing, which cannot change at run time. Probes allow for a round trip of
-// 500 ms, yet a small cluster detects a dead member sooner than with memberlist's LAN
-// defaults. False positives on an overloaded host are harmless: the member refutes them,
-// and liveness is only a hint.
+// These are memberlist's timing settings, which cannot change at run time. They tolerate a
+// 500 ms round trip, but detect a dead member of a small cluster sooner than memberlist's
+// LAN defaults. A false positive on an overloaded host is harmless, because the member
+// refutes it and liveness is only a hint.
 const (
 	probeInterval    = 800 * time.Millisecond
 	probeTimeout     = 600 * time.Millisecond
 	suspicionMult    = 2 // a member is suspect for 2 probe intervals before it is declared dead
-	suspicionMaxMult = 2 // up to twice as long if no other member confirms
+	suspicionMaxMult = 2 // suspicion lasts up to twice as long if no other member confirms it
 	gossipInterval   = 100 * time.Millisecond
 	pushPullInterval = 5 * time.Second // full state sync, which makes up for lost packets
 	streamTimeout    = 3 * time.Second
@@ -40,8 +40,7 @@ const (
 var (
 	// ErrBadConfig is returned for an invalid name or address.
 	ErrBadConfig = errors.New("gossip: bad configuration")
-	// errClosed is returned after Close.
-	errClosed = errors.New("gossip: closed")
+	errClosed    = errors.New("gossip: closed")
 )
 
 // Config holds the settings for Start.
@@ -156,7 +155,6 @@ func Start(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// settings returns the memberlist configuration.
 func (g *Gossip) settings() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.name
@@ -235,7 +233,7 @@ func (g *Gossip) SetMeta(m Meta) error {
 	}
 	g.meta, g.encoded = m, encoded
 	signal(g.publish)
-	signal(g.changed) // Members filters by this node's cluster
+	signal(g.changed) // the result of Members depends on this node's cluster ID
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (g *Gossip) seek(join []string) {
 	wait := seekWaitMin
 	for {
 		missing := g.missing(join)
-		var contacts sync.WaitGroup // in parallel, since an unreachable address takes seconds to fail
+		var contacts sync.WaitGroup // contact them in parallel, since an unreachable address takes seconds to fail
 		for _, addr := range missing {
 			contacts.Go(func() { g.contact(addr) })
 		}
@@ -74,9 +74,10 @@ func (g *Gossip) missing(join []string) []string {
 	return missing
 }
 
-// unknownAddrs selects which addresses of one host name to contact. Knowing some of them is
-// not enough: the others may be on the far side of a partition. But once members have been
-// found in one IP family, addresses in the other are assumed to be the same hosts.
+// unknownAddrs selects which addresses of one host name to contact. Unknown addresses are
+// contacted even if others are known, because they may be beyond a partition. The exception
+// is a dual-stack name: once members are found over IPv4 or IPv6, addresses of the other
+// family are assumed to be the same hosts.
 func unknownAddrs(addrs []netip.AddrPort, known map[string]bool, alone bool) (unknown []string) {
 	familyKnown := map[bool]bool{}
 	for _, a := range addrs {
@@ -92,7 +93,6 @@ func unknownAddrs(addrs []netip.AddrPort, known map[string]bool, alone bool) (un
 	return unknown
 }
 
-// alone reports whether no other member is alive.
 func (g *Gossip) alone() bool {
 	for _, m := range g.Members() {
 		if m.Alive && m.Name != g.name {

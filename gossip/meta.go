@@ -35,7 +35,6 @@ const metaValues = 14
 // hashBytes is the size of a cluster ID, view or promise before hex encoding.
 const hashBytes = 16
 
-// errBadMeta is returned for metadata that is malformed or exceeds a limit.
 var errBadMeta = errors.New("gossip: bad metadata")
 
 // Meta is the metadata that a member publishes about itself.
@@ -43,7 +42,7 @@ type Meta struct {
 	ID      raft.ID
 	Cluster string // 32 hex digits; empty while the member has no cluster
 	Addr    string // advertised service address
-	Expect  int    // number of nodes to bootstrap with; 0 if it only joins
+	Expect  int    // number of nodes to bootstrap with; 0 if this node only joins existing clusters
 	// Generation, View and Promise are managed by Bootstrap. A member keeps publishing its
 	// Promise and Generation after it has bootstrapped or joined a cluster.
 	Generation uint32
@@ -67,7 +66,6 @@ const (
 	flagFull     = 1 << 2
 )
 
-// encode returns m as a msgpack array.
 func (m Meta) encode() ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
@@ -141,7 +139,6 @@ func readMeta(b []byte) (Meta, error) {
 
 func readHash(r *codec.Reader) string { return hex.EncodeToString(r.Bytes()) }
 
-// check returns errBadMeta if a field is invalid.
 func (m Meta) check() error {
 	for _, s := range []struct {
 		what, value string

@@ -41,7 +41,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 	c.ProbeTimeout = timeout
 	c.ProbeInterval = 2 * timeout // how long memberlist waits for the response
 	c.GossipInterval, c.PushPullInterval = 0, 0
-	c.UDPBufferSize = 0 // no room to piggyback its own announcement, which the member would reject and log
+	c.UDPBufferSize = 0 // leave no room to announce this node, which the member would reject and log
 	c.Logger = log.New(io.Discard, "", 0)
 	list, err := memberlist.Create(c)
 	if err != nil {

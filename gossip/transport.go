@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	// packetBytesMax is the maximum size of a UDP packet.
 	packetBytesMax = 65535
 	// packetReadBufferBytes is the socket's receive buffer size. It is large so that probes
 	// are not dropped while the process is busy with a burst of requests.
@@ -26,11 +25,11 @@ const (
 	// streamsMax limits concurrent incoming streams. Each costs a goroutine and the memory
 	// for a full state sync.
 	streamsMax = 32
-	// unheardAfter is how long a host must have sent no valid packet before its
-	// undecryptable packets are logged.
+	// unheardAfter is how long after a host's last valid packet its undecryptable packets
+	// start to be logged.
 	unheardAfter = 10 * time.Second
-	// shunMax is the maximum time an address is blocked: long enough for every member to
-	// probe it.
+	// shunMax is how long the address of a node from another cluster may be blocked. It is
+	// long enough for every member to probe that address.
 	shunMax = 30 * time.Second
 )
 
@@ -91,7 +90,7 @@ func (p *Port) Close() error { return p.conn.Close() }
 
 // newTransport takes ownership of p. It calls refuse for packets that no key can decrypt.
 func newTransport(p *Port, sealed *secure.Packets, open bool, refuse func(from netip.Addr)) *transport {
-	_ = p.conn.SetReadBuffer(packetReadBufferBytes) // the kernel's default works too
+	_ = p.conn.SetReadBuffer(packetReadBufferBytes) // on failure, the kernel's default size is good enough
 	t := &transport{
 		conn:      p.conn,
 		advertise: p.advertise,
@@ -181,7 +180,6 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// FinalAdvertiseAddr is part of memberlist.Transport.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
@@ -191,7 +189,6 @@ func (t *transport) shuns(addr string) bool {
 	return ok && time.Now().Before(until.(time.Time))
 }
 
-// WriteTo is part of memberlist.Transport.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -215,10 +212,8 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// PacketCh is part of memberlist.Transport.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// DialTimeout is part of memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	if t.shuns(addr) {
 		return nil, fmt.Errorf("gossip: %s belongs to another cluster", addr)
@@ -237,10 +232,8 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return conn, nil
 }
 
-// StreamCh is part of memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown is part of memberlist.Transport.
 func (t *transport) Shutdown() error {
 	t.cancel()
 	err := t.conn.Close()

@@ -18,7 +18,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	name, size := d.takeSpare(head.size)
 	if name == "" {
 		if err := d.Space(); err != nil {
-			return err // leave retries to Reserve: each may write a whole segment of zeros
+			return err // only Reserve retries, because each attempt may write a whole segment of zeros
 		}
 		name, size = final+tmpSuffix, head.size
 		if err := spaceError(d.makeZeroed(name, size)); err != nil {
@@ -50,7 +50,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 		err = d.fs.Rename(d.file(name), d.file(final))
 	}
 	if name == spareName && inUse(err) {
-		return d.begin(l, wanted, m) // as above; Load removes the partly written spare
+		return d.begin(l, wanted, m) // retry with a new file; Load removes the partly written spare segment
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -92,8 +92,7 @@ func (d *Dir) takeSpare(size int64) (name string, got int64) {
 
 // prepareAhead preallocates a spare segment in the background if there is none, so that a
 // full disk is noticed before a record needs the space. size is the size of the active
-// segment. After a failure for lack of space, it retries only if again is set, as Reserve
-// does.
+// segment. If an earlier attempt ran out of space, it retries only if again is set.
 func (d *Dir) prepareAhead(size int64, again bool) {
 	if d.opt.Go == nil && !again {
 		return
@@ -119,7 +118,6 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 	}
 }
 
-// prepare creates the spare segment.
 func (d *Dir) prepare(size int64) {
 	err := d.makeZeroed(spareName+tmpSuffix, size)
 	if err == nil {
@@ -160,7 +158,6 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 	})
 }
 
-// zero fills the range [from, to) with zeros.
 func zero(f File, from, to int64) error {
 	b := make([]byte, min(zeroBytes, to-from))
 	for at := from; at < to; at += int64(len(b)) {

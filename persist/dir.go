@@ -13,7 +13,6 @@ import (
 
 const lockName = "lock"
 
-// Limits and their defaults.
 const (
 	defaultSegmentBytes = 64 << 20
 	segmentBytesMin     = 4096
@@ -25,15 +24,15 @@ const (
 	segmentGrowth     = 4
 	// saveBytesMax is the maximum size of a Save, which also bounds a record.
 	saveBytesMax = 512 << 20
-	// recordBytesTarget is the payload size at which the next Save starts a new record
-	// within the same write. It limits the data lost with one corrupt record.
+	// recordBytesTarget is the payload size above which the next Save starts a new record,
+	// even within one write. This limits how much data one corrupt record can destroy.
 	recordBytesTarget = 1 << 20
 	// keepBufferBytes is the size of the largest write buffer that is reused.
 	keepBufferBytes = 8 << 20
 	// zeroBytes is the size of each write when zeroing a file.
 	zeroBytes = 256 << 10
-	// sectorBytes is the unit that a disk writes atomically, and in which MemFS.Crash keeps
-	// or loses unsynced writes.
+	// sectorBytes is the unit that a disk writes atomically. MemFS.Crash also keeps or
+	// loses unsynced writes in this unit.
 	sectorBytes = 512
 	// snapshotsKept is the number of snapshots retained, in case the newest turns out to be
 	// corrupt. Older ones are kept only while they are being sent.
@@ -56,9 +55,10 @@ type Options struct {
 	Go func(f func())
 	// History sets the retention of segments and snapshots that are no longer needed.
 	History History
-	// Rewrite, if not nil, is called by Restore and Recover with the snapshot's content
-	// (nil if there is none) and the entries after it. Instead of these, the new directory
-	// gets a single snapshot at the returned index, whose content is produced by write.
+	// Rewrite, if not nil, lets Restore and Recover transform the state. It receives the
+	// snapshot's content (nil if there is none) and the entries after it. The new directory
+	// then holds only one snapshot, at the returned index, with the content that write
+	// produces.
 	Rewrite func(snapshot io.Reader, entries []raft.Entry) (index raft.Index, write func(io.Writer) error, err error)
 }
 
@@ -106,7 +106,7 @@ type Dir struct {
 	full       error  // non-nil if there was no space for another segment
 	missing    error  // see CheckFiles
 	tight      bool   // a write has run out of space since the last Reserve
-	tail       logEnd // end of the written log
+	tail       logEnd // where the written part of the log ends
 
 	trimming sync.Mutex      // held while the history is trimmed
 	heads    map[string]head // cached file headers by name; guarded by trimming
@@ -161,7 +161,6 @@ func (d *Dir) tidy(names []string) error {
 	return nil
 }
 
-// file returns the path of a file in the directory.
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
 func (d *Dir) note(format string, args ...any) {
@@ -170,7 +169,6 @@ func (d *Dir) note(format string, args ...any) {
 	}
 }
 
-// notesMax limits the length of Recovered.Notes.
 const notesMax = 100
 
 // Close closes and unlocks the directory. Saves that have not been flushed are lost.

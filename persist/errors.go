@@ -16,14 +16,12 @@ var (
 	ErrOldFormat = errors.New("created by an older build")
 	// ErrIdentity is returned when a directory or file belongs to another node or cluster,
 	// or when a new identity is invalid.
-	ErrIdentity = errors.New("identity mismatch")
-	// errNoIdentity is returned by Load before SetIdentity has been called.
+	ErrIdentity   = errors.New("identity mismatch")
 	errNoIdentity = errors.New("directory has no identity")
 	// errNotLoaded is returned by the log's methods before Load, and by a second
 	// Load.
 	errNotLoaded = errors.New("Load must be called exactly once before the log is used")
-	// errClosed is returned after Close.
-	errClosed = errors.New("directory closed")
+	errClosed    = errors.New("directory closed")
 	// ErrDead is returned by the log's methods after a write or sync has failed. The next
 	// Load, in a new process, determines what is on disk.
 	ErrDead = errors.New("log unusable after a failed write")

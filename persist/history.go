@@ -21,7 +21,7 @@ const HistoryDir = "history"
 // space.
 type History struct {
 	Bytes int64         // maximum total size, not counting one snapshot; 0 means no limit
-	Age   time.Duration // how far back the history should reach; 0 means no limit
+	Age   time.Duration // how long history is retained; 0 means no limit
 }
 
 // giveUp retires a file by moving it into the history. It deletes the file if the history
@@ -43,7 +43,6 @@ func (d *Dir) giveUp(name string) error {
 	return err
 }
 
-// remove deletes a file, if it still exists.
 func (d *Dir) remove(name string) error {
 	if err := d.fs.Remove(d.file(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -51,8 +50,8 @@ func (d *Dir) remove(name string) error {
 	return nil
 }
 
-// part is a file in the history. A replay that starts at or after the snapshot until does
-// not need it.
+// part is a file in the history directory. Its field until is the snapshot that supersedes
+// it: a replay that starts at or after that snapshot does not need the file.
 type part struct {
 	name  string
 	size  int64
@@ -70,7 +69,7 @@ func (d *Dir) trimHistory(fresh []string) {
 	defer d.trimming.Unlock()
 	p, names, err := d.history()
 	if err != nil {
-		return // retried after the next snapshot
+		return // trimming is retried after the next snapshot
 	}
 	d.thinHistory(p, names, fresh)
 	most := h.Bytes
@@ -82,10 +81,10 @@ func (d *Dir) trimHistory(fresh []string) {
 	})
 }
 
-// thinHistory removes each fresh snapshot that is larger than the log since the last
-// retained one, because replaying that log is cheaper than keeping the snapshot. The
-// history is pruned one snapshot interval at a time, so an interval is limited to a
-// fraction of the retention limits.
+// thinHistory removes each newly retired snapshot that is larger than the log written since
+// the previous retained snapshot, because that log can rebuild it. The distance between
+// retained snapshots is still limited to a fraction of the retention limits, because the
+// history is pruned one snapshot interval at a time.
 func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	d.mu.Lock()
 	tail := d.tail
@@ -121,9 +120,9 @@ func (p *Past) has(index raft.Index) (has bool) {
 	return has
 }
 
-// shortenHistory removes the oldest parts while more returns true. more receives the bytes
-// left and the time of the snapshot that supersedes the next parts. The results are the
-// number of bytes removed and the first error.
+// shortenHistory removes the oldest history files while more returns true. The arguments of
+// more are the size of the remaining files and the time of the snapshot that supersedes the
+// next ones. It returns the number of bytes removed and the first error.
 func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, until time.Time) bool) (removed int64, failed error) {
 	parts, bytes := p.parts(names)
 	for i, f := range parts {
@@ -173,7 +172,7 @@ func (d *Dir) shrinkHistory(bytes int64) (removed int64, failed error) {
 	defer d.trimming.Unlock()
 	p, names, err := d.history()
 	if err != nil {
-		return 0, nil // no history
+		return 0, nil // there is no history to remove
 	}
 	all := int64(-1)
 	return d.shortenHistory(p, names, func(left int64, _ time.Time) bool {
@@ -233,7 +232,8 @@ type logEnd struct {
 	offset int64
 }
 
-// apart is the distance assigned to a gap in the log. It exceeds the size of any log.
+// apart is the size in bytes that position assumes for a gap in the log. It exceeds the
+// size of any real log.
 const apart = 1 << 50
 
 // position estimates the number of log bytes before index.

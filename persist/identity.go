@@ -24,13 +24,10 @@ const IdentityFile = "identity"
 const directoryVersion = 3
 
 const (
-	identityMagic = "SYNCSHID"
-	// identityBytesMax is the maximum size of the identity file.
+	identityMagic    = "SYNCSHID"
 	identityBytesMax = 4096
-	// nameBytesMax is the maximum length of Identity.Name.
-	nameBytesMax = 255
-	// clusterHexLen is the length of a cluster ID in hex digits.
-	clusterHexLen = 32
+	nameBytesMax     = 255
+	clusterHexLen    = 32
 )
 
 // Identity identifies the node and cluster that own a data directory.
@@ -137,7 +134,6 @@ func (d *Dir) WriteNote(name string, b []byte) error {
 	return nil
 }
 
-// createFile creates a file, fills it by calling write, and syncs it.
 func (d *Dir) createFile(name string, write func(File) error) error {
 	f, err := d.fs.Create(d.file(name))
 	if err != nil {
@@ -153,13 +149,11 @@ func (d *Dir) createFile(name string, write func(File) error) error {
 	return err
 }
 
-// noteBytesMax is the size of the largest note that can be read.
 const noteBytesMax = 1 << 20
 
 // ReadNote returns the content stored by WriteNote, or fs.ErrNotExist.
 func (d *Dir) ReadNote(name string) ([]byte, error) { return d.readFile(name, noteBytesMax) }
 
-// readFile reads a whole file of at most bytesMax bytes.
 func (d *Dir) readFile(name string, bytesMax int64) ([]byte, error) {
 	f, err := d.fs.Open(d.file(name))
 	if err != nil {
@@ -189,7 +183,6 @@ func (d *Dir) RemoveNote(name string) error {
 	return err
 }
 
-// readIdentity reads the identity file, if it exists.
 func (d *Dir) readIdentity() error {
 	b, err := d.readFile(IdentityFile, identityBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -30,9 +30,9 @@ type Contents struct {
 	Identity Identity
 	// InUse means that a node had the directory open; see InspectOptions.Beside.
 	InUse bool
-	// Recovered is what Load would return if the whole log was readable, and otherwise the
-	// data before the first corruption. In that case HardState is the last readable one:
-	// its Term and Commit are lower bounds, and the actual vote is unknown.
+	// Recovered is what Load would return. If the log is corrupt, it holds only the data
+	// before the first corruption. HardState is then the last readable one: its Term and
+	// Commit are lower bounds, and the actual vote is unknown.
 	Recovered
 	// Read indicates how much of the log was readable.
 	Read      Extent
@@ -42,7 +42,7 @@ type Contents struct {
 	// Most are DamageErrors.
 	Damage []error
 
-	dir   *Dir   // read-only
+	dir   *Dir   // the directory, opened read-only
 	first uint64 // first segment that Load reads; earlier ones serve only an older snapshot
 }
 
@@ -51,8 +51,8 @@ type Extent uint8
 
 const (
 	ReadNothing Extent = iota // the hard state is unknown
-	ReadPart                  // up to the first corruption
-	ReadAll                   // the whole log
+	ReadPart                  // the log was readable up to the first corruption
+	ReadAll                   // the whole log was readable
 )
 
 // SnapshotInfo describes a snapshot file. Meta.Sum is set only with InspectOptions.Deep.
@@ -97,7 +97,7 @@ type Item struct {
 var itemNames = [...]string{itemHardState: "hardstate", itemTruncate: "truncate", itemEntry: "entry",
 	itemReset: "reset", itemHead: "head", itemSeal: "seal"}
 
-// livePasses is the maximum number of times to read a directory in use that looks corrupt.
+// livePasses limits how often Inspect rereads a directory that is in use and looks corrupt.
 // The node may simply have created or retired a segment during the read.
 const livePasses = 5
 
@@ -285,8 +285,8 @@ func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 	for i := range r.heads {
 		cut, err := r.segment(i)
 		if err != nil {
-			// The last segment's seal reports its successor missing, which is already
-			// known.
+			// The last readable segment reports that its successor is missing. Ignore that
+			// error: the successor's corrupt header has already been reported.
 			if damaged && i == len(r.heads)-1 && errors.Is(err, ErrDamage) {
 				return true, nil
 			}
@@ -329,8 +329,8 @@ func (c *Contents) measure(s *SegmentInfo) error {
 	return c.found(err)
 }
 
-// checkEach checks that the valid records of each segment but the last extend as far as its
-// successor's header says.
+// checkEach checks that the valid records of each segment, except the last, end at the
+// offset recorded in the next segment's header.
 func (c *Contents) checkEach(segments []SegmentInfo) {
 	for i := range len(segments) - 1 {
 		s, next := segments[i], segments[i+1].head

@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-// errReadOnly is returned for any attempt to modify a readOnly file system.
 var errReadOnly = errors.New("opened read-only")
 
 // readOnly wraps f so that all modifications fail. This ensures that inspection never

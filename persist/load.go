@@ -51,8 +51,9 @@ type Torn struct {
 	Bytes  int64  // length up to the last non-zero byte
 }
 
-// TornMeaning explains a Torn to operators. A torn record is normally unacknowledged, but
-// may have been acknowledged if durability is async or the disk lost synced sectors.
+// TornMeaning is a note for operators about a torn record. Such a record is normally
+// unacknowledged, but may have been acknowledged if durability is async or the disk lost
+// synced sectors.
 const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
 func (t *Torn) String() string {
@@ -137,8 +138,9 @@ func (d *Dir) load() (*Recovered, error) {
 }
 
 // segmentNumbers returns the last run of consecutive segment numbers, which form the log,
-// and in old the numbers before it. Old segments were normally retired by a Compact that
-// was not synced. Otherwise, the log will not extend back to the snapshot.
+// and any earlier numbers in old. Old segments are normally left over from a Compact whose
+// removals were not synced. If instead a segment was lost, the log will not extend back to
+// the snapshot.
 func segmentNumbers(names []string) (numbers, old []uint64) {
 	for _, name := range names {
 		if n, ok := parseNumber(name, segmentSuffix); ok {
@@ -154,7 +156,6 @@ func segmentNumbers(names []string) (numbers, old []uint64) {
 	return numbers, nil
 }
 
-// beginLog creates the first segment of a new directory.
 func (d *Dir) beginLog() error {
 	l := &log{id: d.identity.NodeID}
 	first := segmentHead{number: 1, size: min(d.opt.SegmentBytes, firstSegmentBytes), flags: flagSynced}
@@ -194,10 +195,9 @@ func (r *replay) snapshotIndex() raft.Index {
 	return r.snapshot.Index
 }
 
-// passOver returns the segments to read, skipping those that the snapshot makes
-// unnecessary. They are kept only as a fallback for the older snapshot, so corruption in
-// them is not fatal. Reading starts before the snapshot's index, so that its entry can be
-// checked.
+// passOver returns the segments to read. It skips those that the snapshot covers, which
+// serve only as a fallback for the older snapshot, so corruption in them is not fatal. The
+// segment that holds the snapshot's last entry is still read, to check that entry.
 func (r *replay) passOver(numbers []uint64) []uint64 {
 	for i := len(numbers) - 1; i > 0; i-- {
 		if s, err := r.d.begunAt(numbers[i]); err == nil && s.synced && s.from < r.snapshotIndex() {
@@ -312,8 +312,9 @@ func (r *replay) segment(i int) (cut bool, err error) {
 func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	if r.offset == segmentHeadBytes {
-		// The first record is synced before the segment is renamed into place. If the log
-		// starts with this segment, the record holds the only copy of the vote.
+		// The first record cannot be torn, because it is synced before the segment is
+		// renamed into place. If the log starts with this segment, the record holds the
+		// only copy of the vote.
 		return false, damage(name, r.offset, "corrupt record: the first record of a segment cannot be a torn write")
 	}
 	if r.syncedWhole(i) || r.laterSynced(i, from) > r.offset {
@@ -386,7 +387,6 @@ func (r *replay) dropAfter(i int) error {
 	return nil
 }
 
-// record replays one record of segment i.
 func (r *replay) record(i int, payload []byte) error {
 	d := codec.NewReader(payload)
 	for first := r.offset == segmentHeadBytes; d.Left() > 0; first = false {
@@ -447,8 +447,9 @@ func (r *replay) truncate(to raft.Index) error {
 		if r.reset {
 			return fmt.Errorf("truncation to index %d, but the log starts after %d", to, r.base)
 		}
-		// The truncation reaches into compacted segments, so a snapshot covered r.base. The
-		// log before the truncation point is unknown, but it is complete after it.
+		// The truncation reaches back into compacted segments, so a snapshot must have
+		// covered r.base. Restart the log at the truncation point: all later entries are
+		// present.
 		r.base, r.first, r.entries = to, 0, nil
 	}
 	n := len(r.entries)
@@ -484,10 +485,11 @@ func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	return errors.Join(all...)
 }
 
-// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log, as after a
-// crash between installing it and resetting the log. Its data may have been acknowledged
-// and exists nowhere else in the directory. The snapshot might instead be that of a leader
-// whose own disk lagged the majority, but the two cases are indistinguishable.
+// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log, because its
+// data may have been acknowledged and has no other copy in the directory. This happens
+// after a crash between installing a snapshot and resetting the log. It also happens,
+// harmlessly, when a leader snapshots entries that it has not yet saved, but the two cases
+// cannot be told apart.
 func (r *replay) lacks(found []SnapshotInfo) error {
 	for _, s := range found {
 		at := s.Meta

@@ -14,7 +14,7 @@ type log struct {
 	file     File      // the active segment
 	size     int64     // size of file
 	offset   int64     // offset of the next record
-	prev     uint32    // header checksum of the last record, or of the segment
+	prev     uint32    // header checksum of the last record, or of the segment if it has no records
 	synced   int64     // file is durable up to this offset
 	behind   bool      // an earlier segment was not synced
 	unsynced bool      // file has been written since its last sync
@@ -24,15 +24,14 @@ type log struct {
 
 	buf     []byte    // appended records not yet written, with room for their headers
 	pending []pending // the records in buf
-	// voidBefore is the number of the segment that holds a reset not yet known to be
-	// durable, or 0.
+	// voidBefore is the number of the segment that holds a log reset (raft.Save.Reset) that
+	// may not be durable yet, or 0 if there is none.
 	voidBefore uint64
 	covered    raft.Index // the newest snapshot covers the log up to this index
 	dead       error
 	id         raft.ID
 }
 
-// segment is one file of the log.
 type segment struct {
 	number uint64
 	// end is the last index of the log after this segment's records, or 0 if a later
@@ -48,14 +47,13 @@ type mark struct {
 	term raft.Term // term at end, or 0 if unknown
 }
 
-// pending is a record in buf.
+// pending describes a record that is buffered in log.buf but not yet written.
 type pending struct {
 	start, end int // payload range in buf; the header precedes it
 	after      mark
 	reset      bool // contains a reset
 }
 
-// ready returns the log, or an error if it is not usable.
 func (d *Dir) ready() (*log, error) {
 	switch {
 	case d.closed:

@@ -53,11 +53,11 @@ type MemFS struct {
 }
 
 type memDir struct {
-	names   map[string]*memNode // currently visible
-	durable map[string]*memNode // after a crash that loses all unsynced changes
-	changes []dirChange         // since the last SyncDir
+	names   map[string]*memNode // the directory's current entries
+	durable map[string]*memNode // the entries that remain if a crash loses all unsynced changes
+	changes []dirChange         // changes since the last SyncDir
 
-	volatile bool // only names is maintained
+	volatile bool // only the names field is maintained; see NewVolatileFS
 }
 
 // dirChange unlinks a node, links it, or does both (a rename).
@@ -67,9 +67,9 @@ type dirChange struct {
 }
 
 type memNode struct {
-	data    []byte // currently visible
+	data    []byte // the file's current content
 	durable []byte
-	writes  []memWrite // since the last Sync
+	writes  []memWrite // writes since the last Sync
 
 	blocks blocks // replaces the other fields in a volatile file system
 }
@@ -203,7 +203,6 @@ func (n *memNode) crash(r *rand.Rand, mode int) {
 	n.data = bytes.Clone(n.durable)
 }
 
-// keep reports whether one unsynced change survives.
 func keep(r *rand.Rand, mode int) bool {
 	return mode == lossNone || mode == lossSome && r.Intn(2) == 0
 }
@@ -474,7 +473,7 @@ func (m *MemFS) SyncDir(path string) error {
 	}
 	d := m.dirs[filepath.Clean(path)]
 	if d == nil {
-		return nil // the parent of the first directory
+		return nil // the path is the parent of the first directory, which is not tracked
 	}
 	for _, c := range d.changes {
 		c.apply(d.durable)
@@ -519,7 +518,6 @@ func (m *MemFS) open(n *memNode, path string) File {
 	return &memFile{m: m, n: n, path: path, epoch: m.epoch}
 }
 
-// memFile is an open file of a MemFS.
 type memFile struct {
 	m      *MemFS
 	n      *memNode

@@ -9,7 +9,7 @@ import (
 
 var (
 	diskFullErrors = []error{syscall.ENOSPC, syscall.EDQUOT}
-	inUseErrors    = []error{syscall.EBUSY} // on an SMB mount
+	inUseErrors    = []error{syscall.EBUSY} // an SMB mount returns this for a file that is open elsewhere
 )
 
 func rename(oldpath, newpath string) error { return os.Rename(oldpath, newpath) }

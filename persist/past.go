@@ -63,7 +63,7 @@ func OpenPast(path string, f FS) (*Past, error) {
 func (p *Past) read(names []string) {
 	heads := make(map[string]head, len(names))
 	for _, name := range names {
-		if _, twice := heads[name]; twice { // it moved into the history while being listed
+		if _, twice := heads[name]; twice { // the file moved into the history during the listing
 			continue
 		}
 		h, ok := p.heads[name]
@@ -171,13 +171,12 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 			return err
 		}
 		if i++; more && !follows {
-			r, i = &replay{d: p.dir}, 0 // a missing segment may have replaced the uncommitted entries
+			r, i = &replay{d: p.dir}, 0 // drop uncommitted entries, which a missing segment may have overwritten
 		}
 	}
 	return r.give(after, r.last.end, visit)
 }
 
-// walkBytes is the size of walk's read buffer.
 const walkBytes = 1 << 20
 
 // walk replays segment i incrementally. It calls each after every record and stops at the
@@ -240,7 +239,8 @@ func (r *replay) walk(i int, each func() error) error {
 	return nil
 }
 
-// give removes the entries up to index to from r, and calls visit for those beyond after.
+// give removes the entries up to index to from r, and calls visit for each of them whose
+// index is greater than after.
 func (r *replay) give(after, to raft.Index, visit func(e raft.Entry, committed bool) error) error {
 	n := 0
 	for ; n < len(r.entries) && r.entries[n].Index <= to; n++ {

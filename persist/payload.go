@@ -11,12 +11,12 @@ import (
 // A record's payload is a sequence of items. Each is a msgpack array of its kind and the
 // fields listed here.
 const (
-	itemHardState = 1 // term, vote, commit
-	itemTruncate  = 2 // index: later entries are removed
-	itemEntry     = 3 // index, term, span, kind, data
-	itemReset     = 4 // index: the log is emptied and continues after it
-	itemHead      = 5 // index, term: the end of the log before this segment; always its first item
-	itemSeal      = 6 // number of the next segment, which is durable
+	itemHardState = 1 // fields: term, vote, commit index
+	itemTruncate  = 2 // field: the index after which entries are removed
+	itemEntry     = 3 // fields: index, term, span, kind, data
+	itemReset     = 4 // field: the index after which the emptied log continues
+	itemHead      = 5 // fields: index and term of the last entry before this segment; always the first item
+	itemSeal      = 6 // field: the number of the next segment, which is already durable
 )
 
 // itemHeadMax is the maximum encoded size of an item, excluding entry data.
@@ -31,7 +31,6 @@ func appendEntry(b []byte, e *raft.Entry) []byte {
 	return codec.AppendBytes(b, e.Data)
 }
 
-// appendItem appends an item with a single numeric field.
 func appendItem(b []byte, kind, n uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), kind, n)
 }
@@ -43,7 +42,6 @@ func appendHead(b []byte, index raft.Index, term raft.Term) []byte {
 // itemLens gives the array length of each kind of item.
 var itemLens = [...]int{itemHardState: 4, itemTruncate: 2, itemEntry: 6, itemReset: 2, itemHead: 3, itemSeal: 2}
 
-// item is a decoded item.
 type item struct {
 	kind  uint64
 	n     uint64    // the first field of a truncate, reset, head or seal item

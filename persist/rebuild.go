@@ -12,13 +12,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A restored or recovered directory belongs to a new member of a new cluster. It never
-// reuses the old identity, because the old voter may have made promises that the copy lacks
-// (scenario 57). The new directory is built in a subdirectory of the target, and its files
-// are moved up once it is complete, the identity last. Open rejects an interrupted rebuild.
+// Restore and Recover build the new directory in a subdirectory of the target. Once it is
+// complete, they move its files up, the identity last. Open rejects an interrupted rebuild.
+//
+// The result belongs to a new member of a new cluster. The old identity is never reused,
+// because the old member may have cast votes or acknowledged entries that the copy lacks
+// (scenario 57).
 const (
-	buildingDir = "building" // complete only if the parent's identity is gone; otherwise rebuilt
-	builtDir    = "built"    // complete, and the old files are gone; only moveIn remains
+	buildingDir = "building" // rebuilt on a retry, unless the parent's identity file is already gone
+	builtDir    = "built"    // the build is complete and the old files are gone; only moveIn remains
 	// replacedPrefix, followed by the new member's ID, names the subdirectory that keeps
 	// the files replaced by a recovery.
 	replacedPrefix = "replaced-by-"
@@ -111,7 +113,6 @@ func Recover(dir string, self raft.Member, cluster string, o Options) (replaced 
 	return b.replaced, nil
 }
 
-// recover runs the remaining stages of a recovery.
 func (b *builder) recover() error {
 	at, err := b.stage()
 	if err != nil {
@@ -205,7 +206,6 @@ func (b *builder) file(name ...string) string {
 	return filepath.Join(append([]string{b.dir}, name...)...)
 }
 
-// exists reports whether a file exists.
 func (b *builder) exists(name ...string) (bool, error) {
 	f, err := b.opt.FS.Open(b.file(name...))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -322,7 +322,6 @@ func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.Ha
 	return d.Close()
 }
 
-// firstSnapshot writes the initial snapshot of a new directory.
 func (d *Dir) firstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta, c raft.Configuration) (raft.SnapshotMeta, error) {
 	w, err := d.CreateSnapshot(meta.Index, meta.Term, c)
 	if err != nil {
@@ -398,7 +397,6 @@ func (b *builder) moveIn() error {
 	return b.remove(builtDir)
 }
 
-// remove deletes one of the builder's subdirectories, if it exists.
 func (b *builder) remove(name string) error {
 	names, err := b.opt.FS.List(b.file(name))
 	if errors.Is(err, fs.ErrNotExist) {

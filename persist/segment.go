@@ -94,11 +94,10 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 	return h, sum, nil
 }
 
-// recordHead is the header of a record.
 type recordHead struct {
 	length uint32 // payload length, never 0
 	sum    uint32 // CRC32C of the payload and trailer
-	prev   uint32 // header checksum of the previous record, or of the segment
+	prev   uint32 // header checksum of the previous record, or of the segment if there is none
 	synced int64  // the segment was synced up to this offset before this record was written
 	zeros  uint32 // number of sectors in the record that legitimately hold only zeros
 }
@@ -126,7 +125,6 @@ func (h recordHead) headSum(at place) uint32 {
 	return crc32.Checksum(b[:], castagnoli)
 }
 
-// tail returns the last 8 bytes of the header.
 func (h recordHead) tail() uint64 {
 	return uint64(uint32(h.synced)) | uint64(h.zeros)<<32 | writtenMark<<56
 }
@@ -219,7 +217,6 @@ func recordBytes(n int) int64 {
 
 func segmentName(number uint64) string { return fmt.Sprintf("%06d%s", number, segmentSuffix) }
 
-// parseNumber is the inverse of segmentName.
 func parseNumber(name, suffix string) (uint64, bool) {
 	digits, found := strings.CutSuffix(name, suffix)
 	if !found {

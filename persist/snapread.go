@@ -17,7 +17,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// rawReadBytes is the buffer size for hashing a snapshot file.
 const rawReadBytes = 1 << 20
 
 // SnapshotReader reads a snapshot's content. It verifies each block before returning any of
@@ -106,9 +105,8 @@ func (r *SnapshotReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next reads a block.
 func (r *SnapshotReader) next() ([]byte, error) {
-	runtime.Gosched() // yield to requests, as in SnapshotWriter.Write
+	runtime.Gosched() // let goroutines that serve requests run; see SnapshotWriter.Write
 	var head [blockHeadBytes]byte
 	if err := readFull(r.f, head[:], r.offset); err != nil {
 		return nil, cutShort(r.name, r.offset, err)
@@ -159,7 +157,6 @@ func cutShort(name string, offset int64, err error) error {
 	return fmt.Errorf("%s@%d: %w", name, offset, err)
 }
 
-// end checks the last block.
 func (r *SnapshotReader) end(data []byte) error {
 	end := r.offset + blockHeadBytes + int64(len(data))
 	if len(data) != snapshotEndBytes || uint64(end) != r.meta.Bytes ||
@@ -202,8 +199,8 @@ func sumFile(f File, size int64) ([16]byte, error) {
 }
 
 // ReadRaw reads the raw bytes of a snapshot file, for sending to another member. It returns
-// fewer than len(p) bytes only at the end of the file, with io.EOF. A snapshot that has
-// been read survives the pruning that follows the next snapshot.
+// fewer than len(p) bytes only at the end of the file, with io.EOF. Reading a snapshot
+// protects it from being pruned when the next snapshot is published.
 func (d *Dir) ReadRaw(meta raft.SnapshotMeta, offset uint64, p []byte) (int, error) {
 	if !d.hasSnapshot(meta) {
 		return 0, fmt.Errorf("%s: %w", snapshotName(meta), errNoSnapshot)
@@ -234,7 +231,7 @@ type RawSnapshot struct {
 
 // OpenNewestRaw opens the newest snapshot file for copying.
 func (d *Dir) OpenNewestRaw() (*RawSnapshot, error) {
-	d.publishing.Lock() // keep it from being pruned before it is open
+	d.publishing.Lock() // prevent pruning until the file is open
 	defer d.publishing.Unlock()
 	meta := d.newestSnapshot()
 	if meta.Index == 0 {

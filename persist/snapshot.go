@@ -44,7 +44,6 @@ func snapshotName(m raft.SnapshotMeta) string {
 	return fmt.Sprintf("%s%020d-%020d%s", snapshotPrefix, uint64(m.Index), uint64(m.Term), snapshotSuffix)
 }
 
-// parseSnapshotName is the inverse of snapshotName.
 func parseSnapshotName(name string) (m raft.SnapshotMeta, ok bool) {
 	if !strings.HasPrefix(name, snapshotPrefix) {
 		return m, false
@@ -55,7 +54,6 @@ func parseSnapshotName(name string) (m raft.SnapshotMeta, ok bool) {
 	return m, snapshotName(m) == name
 }
 
-// appendSnapshotHead appends the header of a snapshot file.
 func appendSnapshotHead(b []byte, m raft.SnapshotMeta) []byte {
 	p := codec.AppendUints(codec.AppendArrayLen(nil, 5), uint64(m.Index), uint64(m.Term))
 	p = raft.AppendMembers(p, m.Config)
@@ -156,7 +154,6 @@ func (d *Dir) CreateSnapshot(index raft.Index, term raft.Term, config raft.Confi
 	return d.createSnapshot(d.tmpName(), raft.SnapshotMeta{Index: index, Term: term, Config: config})
 }
 
-// createSnapshot starts a snapshot in the temporary file tmp.
 func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 	meta.Bytes = 0 // counted while writing
 	head := appendSnapshotHead(nil, meta)
@@ -175,7 +172,6 @@ func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWrite
 	return w, nil
 }
 
-// tmpName returns a new temporary file name.
 func (d *Dir) tmpName() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -183,7 +179,6 @@ func (d *Dir) tmpName() string {
 	return fmt.Sprintf("%s%d%s", snapshotPrefix, d.tmpNext, tmpSuffix)
 }
 
-// newSnapshot creates the temporary file for a snapshot.
 func (d *Dir) newSnapshot(tmp string, meta raft.SnapshotMeta) (u unnamed, err error) {
 	u = unnamed{d: d, meta: meta, tmp: tmp}
 	u.f, err = d.fs.Create(d.file(u.tmp))
@@ -228,7 +223,6 @@ func (u *unnamed) close() error {
 	return f.Close()
 }
 
-// put appends b to the file.
 func (w *SnapshotWriter) put(b []byte) {
 	if w.err == nil {
 		w.failed(w.write(b, int64(w.meta.Bytes)))
@@ -251,8 +245,8 @@ func (w *SnapshotWriter) Write(p []byte) (int, error) {
 			w.block()
 		}
 	}
-	// Yield to requests, which with few CPUs would otherwise wait for this goroutine's 10
-	// ms time slice to end.
+	// Yield the CPU. On a host with few CPUs, requests would otherwise wait for this
+	// goroutine's 10 ms time slice to end.
 	runtime.Gosched()
 	return n, w.err
 }
@@ -339,7 +333,7 @@ func (d *Dir) publish(tmp string, meta raft.SnapshotMeta) error {
 	defer d.publishing.Unlock()
 	name := snapshotName(meta)
 	if d.hasSnapshot(meta) && d.verify(name, meta) == nil {
-		return nil // replacing it would gain nothing, and fail on Windows while a backup reads it
+		return nil // keep the existing file; on Windows, replacing it fails while a backup reads it
 	}
 	if err := d.fs.Rename(d.file(tmp), d.file(name)); err != nil {
 		return err

@@ -35,7 +35,8 @@ func (d *Dir) Reserve() error {
 		return err
 	}
 	if d.lacksSpace() { // free the segments that only the older snapshot needs
-		// Some file systems need space to remove a file. The disk then simply stays full.
+		// Some file systems need free space to remove a file. Ignore that error; the disk
+		// stays full.
 		if err := spaceError(d.shorten(l, l.covered)); err != nil && !errors.Is(err, ErrNoSpace) {
 			return l.die(err)
 		}
@@ -49,7 +50,7 @@ func (d *Dir) Reserve() error {
 	if l.offset > l.size/2 {
 		d.prepareAhead(l.size, true)
 	} else {
-		d.setFull(nil) // a new segment has been started since
+		d.setFull(nil) // a new segment has been started since the disk was found full
 	}
 	return d.Space()
 }

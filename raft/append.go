@@ -26,7 +26,6 @@ func (r *Raft) Propose(data []byte, span uint32) (first, last Index, term Term, 
 	return last - Index(span) + 1, last, r.term, nil
 }
 
-// appendOwn appends a new entry to the leader's log.
 func (r *Raft) appendOwn(kind EntryKind, data []byte, span uint32) {
 	e := Entry{Index: r.log.last() + Index(span), Term: r.term, Span: span, Kind: kind, Data: data}
 	r.log.append(e)
@@ -53,8 +52,8 @@ func (r *Raft) sendTo(p *progress) {
 	switch {
 	case p.state == snapshotting:
 	case p.next-1 < r.log.base:
-		// Only live members get a snapshot: each attempt would waste a window of chunks on
-		// a dead one.
+		// Send snapshots only to live members. Each attempt to reach a dead member would
+		// waste a full window of chunks.
 		if r.alive(p) {
 			p.becomeSnapshot(r.snapshot)
 		}
@@ -75,12 +74,14 @@ func (r *Raft) sendTo(p *progress) {
 	r.sendHeartbeat(p)
 }
 
-// sendHeartbeat sends a heartbeat if one is due, a read round needs it, or the member's
-// commit index is stale. The commit of a batch entry waits for the next append or tick,
-// because a message per commit would slow down a lone client. Commits of other entries, and
-// those that a member's read is waiting for, are announced immediately.
+// sendHeartbeat sends a heartbeat if one is due, a read needs confirmation, or the member's
+// commit index is stale.
+//
+// The commit of a batch entry is not announced until the next append or tick, because an
+// extra message per commit would slow down a lone client. Other commits, and those that a
+// member's read is waiting for, are announced immediately.
 func (r *Raft) sendHeartbeat(p *progress) {
-	commit := min(p.match, r.commit) // scenario 19
+	commit := min(p.match, r.commit) // the member's log may differ beyond match (scenario 19)
 	m := Message{Kind: MsgHeartbeat, To: p.id, Term: r.term, LogIndex: p.match, Commit: commit, Stream: p.stream}
 	switch {
 	case r.heartbeatDue || p.voter && p.roundSent < r.round:
@@ -196,8 +197,8 @@ func (r *Raft) handleAppend(m *Message) {
 		r.refuse(m)
 		return
 	}
-	// A correct leader never has more than this many bytes that are uncommitted or unsaved
-	// here, allowing for one oversized entry per limit.
+	// Bound the entries that are still uncommitted or unsaved on this member. A correct
+	// leader stays within the bound, which allows for oversized entries.
 	settled := min(max(r.commit, min(m.Commit, prev)), r.savedTo)
 	if most := r.cfg.UncommittedBytesMax + 3*r.cfg.EntryBytesMax; r.log.bytes > most && r.log.bytesAfter(settled, most) > most {
 		r.alarm(AlarmMessage, m.From, "sent too many entries: more than %d bytes are uncommitted or unsaved", most)
@@ -208,7 +209,7 @@ func (r *Raft) handleAppend(m *Message) {
 		return
 	}
 	r.appendForeign(entries)
-	r.commitTo(r.log.floor(min(m.Commit, end))) // scenario 68
+	r.commitTo(r.log.floor(min(m.Commit, end))) // entries after end may differ from the leader's (scenario 68)
 	r.ack(m, end)
 }
 
@@ -219,7 +220,7 @@ func (r *Raft) appendForeign(entries []Entry) {
 		e := &entries[i]
 		if e.Index <= r.log.last() {
 			if t, ok := r.log.term(e.Index); ok && t == e.Term {
-				continue // log matching: the same entry
+				continue // the log already contains this entry
 			}
 		}
 		if e.First()-1 < r.log.last() {
@@ -301,7 +302,7 @@ func (r *Raft) handleAppendReply(m *Message) {
 	}
 	i := m.LogIndex
 	if _, ok := r.log.term(i); i > p.sentMax || i > r.log.base && !ok {
-		r.alarm(AlarmMessage, p.id, "acknowledged index %d, but the last index sent is %d", i, p.sentMax) // scenario 18
+		r.alarm(AlarmMessage, p.id, "acknowledged index %d, but the last index sent is %d", i, p.sentMax) // see scenario 18 in docs/EVIDENCE.md
 		return
 	}
 	found := p.state == probing && i >= p.next-1 || p.state == snapshotting && i >= min(p.transfer.meta.Index, r.log.base)
@@ -328,13 +329,13 @@ func (r *Raft) refused(p *progress, m *Message) {
 		return // stale rejection
 	}
 	pos, ok := r.log.upTo(min(m.Hint, m.LogIndex), m.HintTerm)
-	if ok && pos >= m.LogIndex { // only a faulty member hints at the position it rejected
+	if ok && pos >= m.LogIndex { // a correct member's hint is below the rejected position
 		if ok = m.LogIndex > r.log.base; ok {
 			pos = r.log.floor(m.LogIndex - 1)
 		}
 	}
 	if !ok {
-		pos = 0 // the entries it needs have been compacted
+		pos = 0 // the entries that the member needs have been compacted
 	}
 	next := max(pos, p.match) + 1
 	again := p.state == probing && next == p.next
@@ -342,7 +343,7 @@ func (r *Raft) refused(p *progress, m *Message) {
 		p.window = 1
 	}
 	p.becomeProbe(next)
-	p.probeSent = again // no progress: wait for the next heartbeat
+	p.probeSent = again // if next did not move back, wait for a heartbeat before probing again
 }
 
 func (r *Raft) handleHeartbeat(m *Message) {
@@ -426,7 +427,6 @@ func (r *Raft) announce(i Index) {
 	}
 }
 
-// commitTo advances the commit index to position i.
 func (r *Raft) commitTo(i Index) {
 	if i <= r.commit {
 		return
@@ -455,7 +455,7 @@ func (r *Raft) commitTo(i Index) {
 	}
 	r.commit = i
 	if in := &r.incoming; !in.complete && in.meta.Index <= i && !r.refetches(&in.meta) {
-		r.dropIncoming() // the log has overtaken the snapshot
+		r.dropIncoming() // the snapshot is no longer needed, since its entries are committed
 	}
 	r.regainTrust()
 }

@@ -65,19 +65,15 @@ type Config struct {
 	PromiseMs, LeaseMs uint64
 }
 
-// Fixed limits.
 const (
 	// AppendEntriesMax is the maximum number of entries in one append.
 	AppendEntriesMax = 1 << 14
 	// spanMax is the maximum number of indexes that one entry covers.
-	spanMax = 1 << 16
-	// membersMax is the maximum number of members in a configuration.
+	spanMax    = 1 << 16
 	membersMax = 128
-	// removedMax is the maximum length of Configuration.Removed.
 	removedMax = 4096
 	// nameBytesMax is the maximum length of a member's name or address.
-	nameBytesMax = 255
-	// chunkBytesMax is the maximum size of a snapshot chunk.
+	nameBytesMax  = 255
 	chunkBytesMax = 64 << 20
 	// transferTimeouts is the number of election timeouts after which a stalled snapshot
 	// transfer switches to a newer snapshot, if there is one.
@@ -92,7 +88,7 @@ const (
 	indexMax = 1 << 52
 	// readsMax limits the pending reads of one member. Further reads are reported as lost.
 	readsMax = 1 << 16
-	// maxNotes limits the notes, and the alarms, in one Output.
+	// maxNotes limits both the number of notes and the number of alarms in one Output.
 	maxNotes = 16
 	// entryOverhead is added to the size of each entry, so that byte limits also bound
 	// empty entries.
@@ -142,5 +138,4 @@ func (s *random) next() uint64 {
 	return z ^ z>>31
 }
 
-// below returns a number in [0, n).
 func (s *random) below(n int) int { return int(s.next() % uint64(n)) }

@@ -34,11 +34,10 @@ func (r *Raft) setTerm(term Term, vote ID) {
 	r.termLSN = r.lsn + 1
 }
 
-// dropLeadership clears the leader-only state.
 func (r *Raft) dropLeadership() {
 	r.loseReads()
 	r.progress = nil
-	r.uncommitted = 0 // scenario 24
+	r.uncommitted = 0 // the count restarts with each term as leader (scenario 24)
 	r.transferee = 0
 }
 
@@ -51,7 +50,7 @@ func (r *Raft) resetTimer() {
 // election timer. It returns false if the term already has a different leader.
 func (r *Raft) acceptLeader(m *Message) bool {
 	if r.state == Leader || r.leader != 0 && r.leader != m.From {
-		r.alarm(AlarmSecondLeader, m.From, "sent %v as leader of term %d, which already has a leader", m.Kind, r.term) // scenario 12
+		r.alarm(AlarmSecondLeader, m.From, "sent %v as leader of term %d, which already has a leader", m.Kind, r.term) // see scenario 12 in docs/EVIDENCE.md
 		return false
 	}
 	if r.state != Follower || r.leader == 0 {
@@ -153,7 +152,6 @@ func (r *Raft) askVoters(m Message) {
 	}
 }
 
-// vote is one voter's response in an election.
 type vote struct {
 	id      ID
 	granted bool
@@ -194,14 +192,15 @@ func (r *Raft) countVotes() {
 	}
 }
 
-// handleVote responds to a vote or pre-vote request regardless of the local configuration,
-// because the candidate's may be newer. A learner that is unaware of its promotion, or a
-// member with an empty log, must vote, or elections could fail forever (scenario 74). This
-// is safe: votes are durable, there is one per term, and a candidate counts only the voters
-// in its own configuration.
+// handleVote responds to a vote or pre-vote request.
+//
+// It ignores the local configuration, because the candidate's may be newer. Elections could
+// fail forever unless a learner that is unaware of its promotion, or a member with an empty
+// log, can vote (scenario 74). This is safe because each member casts one durable vote per
+// term, and a candidate counts only the voters in its own configuration.
 func (r *Raft) handleVote(m *Message) {
 	last, lastTerm := r.log.last(), r.log.lastTerm()
-	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.LogIndex >= last // §3.6.1
+	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.LogIndex >= last // election restriction (§3.6.1)
 	if m.Kind == MsgPreVote {
 		grant := upToDate && m.Term > r.term && !r.ignoresCandidates() && !r.Untrusted()
 		reply := Message{Kind: MsgPreVoteReply, To: m.From, Term: m.Term, Reject: !grant}
@@ -214,7 +213,7 @@ func (r *Raft) handleVote(m *Message) {
 		return
 	}
 	grant := upToDate && m.Term == r.term && (r.vote == m.From || r.vote == 0 && r.leader == 0) && !r.Untrusted() &&
-		(m.Transfer || !r.promising()) // another message may already have raised the term
+		(m.Transfer || !r.promising()) // a lease promise holds even if another message has raised the term
 	if grant {
 		if r.vote == 0 {
 			r.setTerm(r.term, m.From)
@@ -224,8 +223,8 @@ func (r *Raft) handleVote(m *Message) {
 	r.send(Message{Kind: MsgVoteReply, To: m.From, Term: r.term, Reject: !grant})
 }
 
-// handlePreVoteReply counts a pre-vote. A grant carries the requested term, and a rejection
-// the voter's own.
+// handlePreVoteReply counts a pre-vote. A granted pre-vote carries the term that the
+// candidate requested, and a rejection carries the voter's current term.
 func (r *Raft) handlePreVoteReply(m *Message) {
 	if r.state != PreCandidate || !m.Reject && m.Term != r.term+1 || !r.config().isVoter(m.From) {
 		return
@@ -309,8 +308,9 @@ func (r *Raft) alive(p *progress) bool {
 	return p.id == r.id || r.now-p.heardAt < uint64(r.ElectionTicks())
 }
 
-// quorumValue returns the highest value that a majority of each half of the configuration
-// has reached. This member's value is own; the function of supplies the others'.
+// quorumValue returns the highest value that a majority of the voters has reached (in a
+// joint configuration, a majority of each half). own is this member's value, and of returns
+// the value of another member.
 func (r *Raft) quorumValue(own uint64, of func(*progress) uint64) uint64 {
 	lowest := ^uint64(0)
 	for _, half := range r.config().halves {

@@ -18,11 +18,12 @@ package raft
 // independent of it.
 func (r *Raft) SetTime(ms uint64) { r.time = max(r.time, ms) }
 
-// promising reports whether this member is bound by a promise not to help elect a leader.
+// promising reports whether this member has promised the leader not to help elect another
+// one, and that promise has not yet expired.
 func (r *Raft) promising() bool { return r.time < r.promisedUntil }
 
-// promise makes a promise for a heartbeat with timestamp sent. It returns the timestamp to
-// echo in the reply, or 0 if no promise was made.
+// promise grants the leader a lease in response to a heartbeat with timestamp sent. It
+// returns the timestamp to echo in the reply, or 0 if no lease was granted.
 func (r *Raft) promise(sent uint64) uint64 {
 	if sent == 0 || r.cfg.PromiseMs == 0 {
 		return 0
@@ -31,7 +32,7 @@ func (r *Raft) promise(sent uint64) uint64 {
 	return sent
 }
 
-// promised records a follower's promise.
+// promised records that a follower granted a lease for the heartbeat with timestamp sent.
 func (r *Raft) promised(p *progress, sent uint64) {
 	if sent > r.time {
 		r.alarm(AlarmMessage, p.id, "echoed a lease timestamp from the future: %d ms, now %d ms", sent, r.time)

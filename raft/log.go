@@ -25,7 +25,7 @@ import "sort"
 // modified: append writes past every returned slice, and truncate clips the capacity so
 // that the next append reallocates.
 type log struct {
-	// base is the position before the first entry; everything up to it has been compacted.
+	// base is the last compacted index. The first entry starts at base+1.
 	base     Index
 	baseTerm Term
 	entries  []Entry
@@ -61,7 +61,8 @@ func (l *log) search(i Index) int {
 	return sort.Search(hi, func(k int) bool { return l.entries[k].Index >= i })
 }
 
-// term returns the term at position i, or false if i is not a position.
+// term returns the term of the entry that ends at index i, or false if i is not an entry
+// boundary.
 func (l *log) term(i Index) (Term, bool) {
 	if i == l.base {
 		return l.baseTerm, true
@@ -72,7 +73,7 @@ func (l *log) term(i Index) (Term, bool) {
 	return 0, false
 }
 
-// floor returns the highest position <= i, which must be at least base.
+// floor returns the highest entry boundary at or before i. i must be at least l.base.
 func (l *log) floor(i Index) Index {
 	if k := l.search(i + 1); k > 0 {
 		return l.entries[k-1].Index
@@ -80,7 +81,6 @@ func (l *log) floor(i Index) Index {
 	return l.base
 }
 
-// after returns the entries after position i.
 func (l *log) after(i Index) []Entry {
 	n := len(l.entries)
 	return l.entries[l.search(i+1):n:n]
@@ -114,7 +114,6 @@ func (l *log) append(e Entry) {
 	l.bytes += size(&e)
 }
 
-// truncate removes all entries after position to.
 func (l *log) truncate(to Index) {
 	k := l.search(to + 1)
 	for i := range l.entries[k:] {

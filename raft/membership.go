@@ -43,8 +43,8 @@ type configAt struct {
 	index    Index
 	config   Configuration
 	voters   []ID   // the voters in config.Members, sorted
-	halves   [][]ID // sets that each need a majority: voters and, if joint, config.Outgoing
-	electors []ID   // union of halves
+	halves   [][]ID // voter sets that each need a majority: voters and, if joint, config.Outgoing
+	electors []ID   // all IDs that appear in halves
 }
 
 func newConfigAt(i Index, c Configuration) configAt {
@@ -61,7 +61,8 @@ func newConfigAt(i Index, c Configuration) configAt {
 	return at
 }
 
-// isVoter reports whether id is a voter in either half.
+// isVoter reports whether id is a voter, counting the outgoing voters of a joint
+// configuration.
 func (c *configAt) isVoter(id ID) bool { return slices.Contains(c.electors, id) }
 
 func (c *configAt) joint() bool { return len(c.config.Outgoing) > 0 }
@@ -144,7 +145,6 @@ func (c Configuration) String() string {
 	return b.String()
 }
 
-// ids returns the IDs of the members with the given role.
 func (c *Configuration) ids(role Role) (ids []ID) {
 	for _, m := range c.Members {
 		if m.Role == role {
@@ -154,7 +154,8 @@ func (c *Configuration) ids(role Role) (ids []ID) {
 	return ids
 }
 
-// validate checks the invariants of every configuration in a log (scenario 42).
+// validate checks the invariants that every configuration in a log must satisfy (scenario
+// 42).
 func (c Configuration) validate() error {
 	voters := 0
 	for i, m := range c.Members {
@@ -282,7 +283,7 @@ func ReadMember(r *codec.Reader) Member {
 	return m
 }
 
-// validate checks the invariants of every member that is stored or sent.
+// validate checks the invariants that every stored or transmitted Member must satisfy.
 func (m *Member) validate() error {
 	switch {
 	case m.ID == 0 || m.Role < Voter || m.Role > Observer:
@@ -328,7 +329,6 @@ func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 	return r.log.last(), r.term, nil
 }
 
-// apply returns the configuration after the change.
 func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	next := Configuration{Members: slices.Clone(c.Members), Removed: slices.Clone(c.Removed)}
 	if len(change.Add)+len(change.Remove)+len(change.Expire)+len(change.Promote)+len(change.Demote) == 0 {
@@ -343,8 +343,9 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 		at, _ := slices.BinarySearch(next.Removed, id)
 		next.Removed = slices.Insert(next.Removed, at, id)
 		if n := len(next.Removed); n > removedMax {
-			// Evict the next ID, which is an arbitrary one because IDs are random. If that
-			// node returns, it is added as a learner; see Configuration.Removed.
+			// The list is full, so evict the ID that sorts next. IDs are random, so this
+			// choice is arbitrary. If that node returns, it is added as a learner; see
+			// Configuration.Removed.
 			at = (at + 1) % n
 			next.Removed = slices.Delete(next.Removed, at, at+1)
 		}
@@ -434,7 +435,7 @@ func (r *Raft) removed(id ID) bool { return r.configBefore(r.commit).config.WasR
 // pushConfig activates the configuration in a newly appended entry.
 func (r *Raft) pushConfig(e *Entry) {
 	c, err := DecodeConfiguration(e.Data)
-	if err != nil { // validated on arrival
+	if err != nil { // cannot happen: the entry was validated when it arrived
 		r.invariant("entry %d/%d: %v", e.Index, e.Term, err)
 	}
 	r.configs = append(r.configs, newConfigAt(e.Index, c))
@@ -452,8 +453,8 @@ func (r *Raft) undoConfigs(to Index) {
 	}
 }
 
-// syncProgress updates r.progress to match the configuration. New and re-added members get
-// a new stream.
+// syncProgress updates r.progress to match the configuration. New and re-added members
+// start a new replication stream.
 func (r *Raft) syncProgress() {
 	c := r.config()
 	ids := slices.Clone(c.electors)

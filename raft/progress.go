@@ -6,7 +6,7 @@ type progressState uint8
 const (
 	probing      progressState = iota + 1 // searching for the match index, one append at a time
 	replicating                           // the logs match; appends are pipelined
-	snapshotting                          // the entries it needs have been compacted
+	snapshotting                          // the entries that the follower needs have been compacted
 )
 
 func (s progressState) String() string {
@@ -16,7 +16,7 @@ func (s progressState) String() string {
 // progress is the leader's replication state for one member.
 type progress struct {
 	id    ID
-	voter bool // in either half of the configuration
+	voter bool // the member is a voter, or an outgoing voter of a joint configuration
 	state progressState
 
 	// stream identifies the current replication stream. A new one starts whenever this
@@ -39,9 +39,10 @@ type progress struct {
 	inflight      []inflight // while replicating: unacknowledged appends, oldest first
 	inflightBytes uint64
 	stalledTicks  int // ticks with appends in flight since match last advanced
-	// window, if not 0, further limits inflightBytes. After a loss it admits one append,
-	// and then grows by the bytes acknowledged. Without it, a member that discards entries
-	// because its disk is full would be sent a full window on every retry.
+	// window, if not 0, is a congestion window that further limits inflightBytes. After a
+	// loss it allows one append, and then grows by the bytes acknowledged. Without it,
+	// every retry would send the maximum amount to a member that discards entries because
+	// its disk is full.
 	window uint64
 
 	commitSent Index // highest commit index sent
@@ -53,8 +54,8 @@ type progress struct {
 
 	leasedUntil uint64 // when the lease granted by this member expires, in ms (lease.go)
 
-	// wants, if not 0, is the lowest snapshot index that would satisfy the member's
-	// Refetch. That transfer runs concurrently with appends.
+	// wants is the lowest snapshot index that would satisfy the member's Refetch request,
+	// or 0 if there is no request. The snapshot is sent concurrently with appends.
 	wants    Index
 	transfer transfer
 }
@@ -72,20 +73,19 @@ type transfer struct {
 	// rewound means that the follower may have started over, so it may request an offset
 	// below acked.
 	rewound bool
-	// asked means that the final chunk has been sent. That chunk is empty if the file is,
-	// or if the follower already has it all and the leader only awaits the installation.
+	// asked means that the final chunk has been sent. That chunk has no data if the file is
+	// empty, or if the follower already has the whole file and is installing it.
 	asked bool
 	// silentTicks counts the ticks since the transfer last advanced.
 	silentTicks int
-	// checked is the offset of the empty chunk sent to detect a loss since the transfer
-	// last advanced, or 0 if none was sent.
+	// checked is the offset of the empty chunk that checkTransfer sent to detect a loss. It
+	// is 0 if no such chunk has been sent since the transfer last advanced.
 	checked uint64
 }
 
 // streaming reports whether appends can be pipelined, given the log's base.
 func (p *progress) streaming(base Index) bool { return p.state == replicating && p.next-1 >= base }
 
-// transferring reports whether a snapshot transfer is in progress.
 func (p *progress) transferring() bool {
 	return p.state == snapshotting || p.wants != 0 && p.transfer.meta.Index >= p.wants
 }

@@ -9,7 +9,7 @@ type Raft struct {
 	cfg  Config
 	id   ID
 	rand random
-	now  uint64 // ticks
+	now  uint64 // logical time in ticks
 	time uint64 // the caller's clock in ms; see SetTime
 
 	term   Term
@@ -24,13 +24,13 @@ type Raft struct {
 	delivered Index // last index returned in Output.Committed
 	applied   Index // last index reported by Applied
 	snapshot  SnapshotMeta
-	configs   []configAt // ordered by index; the first is the snapshot's, or at or before log.base
+	configs   []configAt // ordered by index; the first is from the snapshot, or at or before log.base
 
 	// Persistence. Saves are written in order.
 	lsn       LSN        // last Save issued
 	stored    LSN        // last durable Save
 	termLSN   LSN        // the Save that holds the current term and vote
-	saved     HardState  // as of lsn
+	saved     HardState  // the hard state as of the last Save issued
 	savedTo   Index      // last index included in a Save
 	durable   Index      // the current log is on disk up to this index
 	marks     []saveMark // Saves whose entries are not yet durable
@@ -50,22 +50,21 @@ type Raft struct {
 	// Until promisedUntil, this member helps elect a leader only in a leadership transfer.
 	promisedUntil uint64
 
-	// Leader.
+	// State used only by a leader.
 	progress       []*progress // sorted by ID; includes this member
 	termStart      Index       // index of this term's no-op entry
 	uncommitted    uint64
 	streams        uint64
-	round          uint64 // current heartbeat round, for reads
+	round          uint64 // current heartbeat round, which confirms leadership for reads
 	sinceHeartbeat int
 	heartbeatDue   bool
 	newsDue        bool // send new commit indexes even without an append
 	transferee     ID
 	transferTicks  int
-	timeoutNowSent bool // in this term
+	timeoutNowSent bool // MsgTimeoutNow has been sent in this term
 	dirty          bool // there may be something to send
 	scratch        []uint64
 
-	// Reads.
 	reads    []pendingRead
 	lastRead ReadID
 	asked    ReadID // follower: last read forwarded to the leader
@@ -86,9 +85,9 @@ type Raft struct {
 	alarms       []Alarm
 }
 
-// saveMark records that the log is durable up to last once Save lsn is. A truncation lowers
-// last, so an overwritten position counts as durable only after its final write (scenario
-// 67).
+// saveMark records that the log will be durable up to index last once the Save numbered lsn
+// is durable. A truncation lowers last, so an overwritten entry counts as durable only
+// after its final write (scenario 67).
 type saveMark struct {
 	lsn  LSN
 	last Index
@@ -164,7 +163,7 @@ func New(cfg Config, initial Initial) (*Raft, error) {
 	r.lastRead = ReadID(r.rand.next() >> 2) // leave room to increment
 	r.asked = r.lastRead
 	r.resetTimer()
-	r.promisedUntil = cfg.PromiseMs // assume that a promise was made before the restart
+	r.promisedUntil = cfg.PromiseMs // assume that a lease was granted just before the restart
 	if r.config().config.OnlyVoter(r.id) && !r.Untrusted() && !r.promising() {
 		r.campaign()
 	}
@@ -292,7 +291,7 @@ func (r *Raft) admit(m *Message) bool {
 		}
 		return m.Kind == MsgPreVote || m.Kind == MsgVote || m.Kind == MsgPreVoteReply && m.Reject
 	case m.Kind == MsgPreVote, m.Kind == MsgPreVoteReply && !m.Reject:
-		return true // the term is only proposed
+		return true // a pre-vote only proposes its term, so the local term is unchanged
 	case m.Kind == MsgVote && r.ignoresCandidates() && !m.Transfer:
 		return false
 	case fromLeader:
@@ -350,7 +349,6 @@ func (r *Raft) savedBy(i Index) LSN {
 	return r.lsn
 }
 
-// unsave marks everything after position to as not durable.
 func (r *Raft) unsave(to Index) {
 	for i := range r.marks {
 		r.marks[i].last = min(r.marks[i].last, to)
@@ -411,7 +409,7 @@ func (r *Raft) Output() Output {
 		Save: r.save(), Messages: r.messages, Reads: r.answers, LostReads: r.lostReads, Chunks: r.chunks,
 		DropSnapshot: r.dropSnapshot, Compacted: r.takeCompacted(), Changed: r.changed, Notes: r.notes, Alarms: r.alarms,
 	}
-	for i := range out.Messages { // a message may depend on a Save that is no longer needed
+	for i := range out.Messages { // a message must not wait for a Save that was never issued
 		if m := &out.Messages[i]; m.After > r.lsn {
 			m.After = r.lsn
 		}

@@ -4,9 +4,9 @@ package raft
 type pendingRead struct {
 	id    ReadID
 	from  ID     // the requesting member, or 0 for a local read
-	round uint64 // leader: the heartbeat round that confirms it, or 0 if not yet begun
+	round uint64 // on a leader: the heartbeat round that confirms the read, or 0 if not yet begun
 	index Index  // leader: the commit index when the round began
-	since uint64 // tick at which it arrived
+	since uint64 // tick at which the read arrived
 	lease bool   // may be served under the leader's lease
 }
 
@@ -85,8 +85,8 @@ func (r *Raft) answerRead(m Message) {
 	r.send(m)
 	if p := r.progressOf(m.To); p != nil {
 		p.awaited, r.dirty = max(p.awaited, m.LogIndex), true
-		// A heartbeat commits only entries that the member has acknowledged, which costs a
-		// distant member another round trip. An append commits everything before it.
+		// Announce the commit index with an append if possible. A heartbeat can commit only
+		// entries that the member has already acknowledged, which costs another round trip.
 		if p.streaming(r.log.base) && max(p.match, p.commitSent) < min(m.LogIndex, p.next-1) {
 			r.sendAppend(p, nil)
 		}
@@ -108,7 +108,6 @@ func (r *Raft) askLeader() {
 	r.send(Message{Kind: MsgRead, To: r.leader, Term: r.term, Round: uint64(r.asked), Lease: lease})
 }
 
-// handleRead handles a follower's read index request.
 func (r *Raft) handleRead(m *Message) {
 	if r.state != Leader || len(r.reads) >= readsMax {
 		r.send(Message{Kind: MsgReadReply, To: m.From, Term: r.term, Round: m.Round, Reject: true})

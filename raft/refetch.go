@@ -77,7 +77,7 @@ func (r *Raft) wanted(p *progress, i Index) {
 		return
 	}
 	if (i == 0) != (p.wants == 0) && p.state != snapshotting {
-		p.transfer = transfer{} // left over from an earlier request
+		p.transfer = transfer{} // discard any transfer left over from an earlier request
 	}
 	p.wants = i
 }

@@ -2,7 +2,6 @@ package raft
 
 import "bytes"
 
-// incoming is the state of a snapshot being received.
 type incoming struct {
 	meta   SnapshotMeta // Index is 0 if there is none
 	from   ID
@@ -115,11 +114,12 @@ func (r *Raft) checkTransfer(p *progress) {
 	r.send(Message{Kind: MsgSnapshot, To: p.id, Term: r.term, Snapshot: &SnapshotChunk{Meta: t.meta, Offset: t.sent}, Stream: p.stream})
 }
 
-// rewindTransfer resends from the last acknowledged offset. It switches to the newest
-// snapshot if nothing was acknowledged, or if a partial transfer is stuck: the entries
-// after it were compacted, or it has stalled, perhaps because the caller deleted the file.
-// A fully received snapshot is never replaced, because installing it may take longer than
-// the interval between snapshots.
+// rewindTransfer resends from the last acknowledged offset.
+//
+// It switches to the newest snapshot if nothing was acknowledged, if the entries after the
+// current snapshot were compacted, or if the transfer has stalled (the caller may have
+// deleted the file). It never replaces a fully received snapshot, because installation may
+// take longer than the interval between snapshots.
 func (r *Raft) rewindTransfer(p *progress) {
 	t := &p.transfer
 	stuck := t.meta.Index < r.log.base || t.silentTicks >= transferTimeouts*r.cfg.ElectionTicks
@@ -144,7 +144,7 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 		// snapshot would be resent in a tight loop.
 		r.note("member %v could not install snapshot %d", p.id, m.LogIndex)
 		t.acked, t.sent, t.asked, t.silentTicks, t.checked = 0, t.meta.Bytes, true, 0, 0
-	case want > t.acked: // perhaps from an earlier transfer of the same file
+	case want > t.acked: // the follower may have data from an earlier transfer of the same file
 		t.acked, t.sent, t.silentTicks, t.checked = want, max(t.sent, want), 0, 0
 		r.dirty = true
 	case want < t.checked, want < t.acked && t.rewound: // a chunk was lost, or the follower started over
@@ -174,7 +174,7 @@ func (r *Raft) handleSnapshot(m *Message) {
 		r.alarm(AlarmSnapshot, m.From, "snapshot %d/%d conflicts with the local log, committed up to %d", c.Meta.Index, c.Meta.Term, r.commit)
 		return
 	}
-	if c.Meta.Index <= r.commit && !r.refetches(&c.Meta) { // scenario 47
+	if c.Meta.Index <= r.commit && !r.refetches(&c.Meta) { // the snapshot is obsolete (scenario 47)
 		r.dropIncoming()
 		r.ack(m, c.Meta.Index)
 		return
@@ -221,7 +221,6 @@ func (r *Raft) wantChunk(m *Message) {
 		LogIndex: meta.Index, LogTerm: meta.Term, Hint: Index(r.incoming.next)})
 }
 
-// dropIncoming abandons the snapshot being received.
 func (r *Raft) dropIncoming() {
 	if r.incoming.meta.Index != 0 {
 		r.dropSnapshot = true

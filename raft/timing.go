@@ -1,7 +1,7 @@
 package raft
 
-// timeoutRoundTrips is how many round trips are added to every timeout. A follower's
-// read and a leadership transfer take two, and so does TCP's recovery of a lost packet.
+// timeoutRoundTrips is how many round trips are added to every timeout. It leaves a margin
+// over the two needed for a follower's read, a leadership transfer or a TCP retransmission.
 const timeoutRoundTrips = 3
 
 // SetRoundTrip sets the round-trip time to the farthest voter, which lengthens the timeouts
@@ -20,10 +20,10 @@ func (r *Raft) ElectionTicks() int {
 // responseTicks returns the timeout for a read or a leadership transfer.
 func (r *Raft) responseTicks() int { return r.cfg.ElectionTicks + timeoutRoundTrips*r.roundTrip }
 
-// yieldTo keeps this member from competing with one whose pre-vote it has just granted.
-// Random timeouts separate candidates only if they differ by more than the network's
-// delay. Without this, members that lose a distant leader at the same moment all win
-// their pre-votes and then split the vote.
+// yieldTo delays this member's own campaign after it has granted a pre-vote. Randomised
+// timeouts prevent split votes only if they differ by more than the network delay. Without
+// this, members that lose a distant leader at the same time would all win their pre-votes
+// and then split the vote.
 func (r *Raft) yieldTo(m *Message) {
 	if r.roundTrip == 0 {
 		return

@@ -7,12 +7,13 @@ type distrust struct {
 	// term is the term in which the loss was noticed. Leaders of later terms cannot have
 	// received the lost acknowledgements.
 	term Term
-	// stream is the last stream of that term that may still carry old acknowledgements.
+	// stream is the last replication stream in that term for which the leader may still
+	// hold acknowledgements of the lost entries.
 	stream uint64
-	// renewed means that the leader has started a new stream.
+	// renewed means that the leader has started a new replication stream.
 	renewed bool
-	// goal is the leader's commit index at the start of the new stream, valid if known is
-	// set.
+	// goal is the index that this member must reach to be trusted again: the leader's
+	// commit index when the new stream started. It is valid only if known is set.
 	goal  Index
 	known bool
 	// of is the term of the leader that set goal. Each new leader sets it again, since the

@@ -129,17 +129,17 @@ type Message struct {
 	Kind     MessageKind
 	From, To ID
 	Term     Term
-	LogIndex Index // Append: index before Entries; Vote: candidate's last; AppendReply: matched or refused index; ReadReply: read index
+	LogIndex Index // an index whose meaning depends on Kind; see message.go
 	LogTerm  Term  // term at LogIndex
 	Commit   Index
 	Entries  []Entry
 	Reject   bool
-	Hint     Index  // rejecting AppendReply: where the logs may match; for other kinds see message.go
+	Hint     Index  // in a rejecting AppendReply, where the logs may match; for other kinds see message.go
 	HintTerm Term   // term at Hint
 	Stream   uint64 // replication stream; responses from older streams are ignored (scenario 66)
 	Round    uint64 // Heartbeat: read round, echoed by the reply; Read: the sender's ReadID
 	Transfer bool   // Vote: part of a leadership transfer, so it may depose a live leader (§3.10)
-	Sent     uint64 // Heartbeat: leader's clock in ms, or 0 without leases; a reply echoes it to make a promise (lease.go)
+	Sent     uint64 // in a Heartbeat, the leader's clock in ms (0 without leases); a reply echoes it to grant a lease
 	Lease    bool   // Read: a lease may be used; ReadReply: a lease was used
 	Snapshot *SnapshotChunk
 	After    LSN // send only after this Save is durable; not transmitted

@@ -21,10 +21,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 )
 
-// AppendNil appends nil.
 func AppendNil(b []byte) []byte { return append(b, msgpcode.Nil) }
 
-// AppendBool appends a boolean.
 func AppendBool(b []byte, v bool) []byte {
 	if v {
 		return append(b, msgpcode.True)
@@ -32,7 +30,6 @@ func AppendBool(b []byte, v bool) []byte {
 	return append(b, msgpcode.False)
 }
 
-// AppendUint appends a non-negative integer.
 func AppendUint(b []byte, v uint64) []byte {
 	switch {
 	case v <= math.MaxInt8:
@@ -47,7 +44,6 @@ func AppendUint(b []byte, v uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, msgpcode.Uint64), v)
 }
 
-// AppendUints appends non-negative integers.
 func AppendUints(b []byte, vs ...uint64) []byte {
 	for _, v := range vs {
 		b = AppendUint(b, v)
@@ -55,7 +51,6 @@ func AppendUints(b []byte, vs ...uint64) []byte {
 	return b
 }
 
-// AppendInt appends an integer.
 func AppendInt(b []byte, v int64) []byte {
 	switch {
 	case v >= 0:
@@ -78,7 +73,7 @@ const canonicalNaN = 0x7ff8000000000000
 // because out-of-range conversions differ between amd64 and arm64.
 const (
 	intMin = -1 << 63
-	intMax = 1 << 63 // exclusive
+	intMax = 1 << 63 // exclusive upper bound
 )
 
 // AppendNumber appends v as an integer if it is exactly an int64, and otherwise as a
@@ -197,19 +192,15 @@ type Decoder struct {
 	err error // used only by Reader
 }
 
-// NewDecoder returns a Decoder that reads from b.
 func NewDecoder(b []byte) Decoder { return Decoder{buf: b} }
 
-// Reset makes d read from the start of b.
 func (d *Decoder) Reset(b []byte) { *d = Decoder{buf: b} }
 
 // Offset returns the position of the next value.
 func (d *Decoder) Offset() int { return d.off }
 
-// Left returns the number of unread bytes.
 func (d *Decoder) Left() int { return len(d.buf) - d.off }
 
-// Rest returns the unread bytes.
 func (d *Decoder) Rest() []byte { return d.buf[d.off:] }
 
 // End returns ErrTrailing if unread bytes remain.
@@ -252,7 +243,6 @@ var kinds = func() (kinds [256]Kind) {
 	return kinds
 }()
 
-// code reads one byte.
 func (d *Decoder) code() (byte, error) {
 	if d.off >= len(d.buf) {
 		return 0, d.fail(ErrTruncated)
@@ -280,7 +270,6 @@ func (d *Decoder) number(n int) (uint64, error) {
 	return binary.BigEndian.Uint64(p), nil
 }
 
-// Nil reads nil.
 func (d *Decoder) Nil() error {
 	if d.Peek() != KindNil {
 		return d.wrong()
@@ -297,7 +286,6 @@ func (d *Decoder) wrong() error {
 	return d.fail(ErrType)
 }
 
-// Bool reads a boolean.
 func (d *Decoder) Bool() (bool, error) {
 	if d.Peek() != KindBool {
 		return false, d.wrong()
@@ -398,7 +386,7 @@ func (d *Decoder) Bytes() ([]byte, error) {
 			d.off = end
 			return p, nil
 		}
-		if p := d.buf[d.off:]; c == msgpcode.Bin8 && len(p) > 1 && 2+int(p[1]) <= len(p) { // and for short commands
+		if p := d.buf[d.off:]; c == msgpcode.Bin8 && len(p) > 1 && 2+int(p[1]) <= len(p) { // fast path for short commands
 			n := 2 + int(p[1])
 			d.off += n
 			return p[2:n:n], nil

@@ -11,7 +11,6 @@ import (
 // Values read after an error are meaningless.
 type Reader Decoder
 
-// NewReader returns a Reader that reads from b.
 func NewReader(b []byte) Reader { return Reader{buf: b} }
 
 // Reader returns a Reader that shares d's input and position.
@@ -19,7 +18,6 @@ func (d *Decoder) Reader() *Reader { return (*Reader)(d) }
 
 func (r *Reader) decoder() *Decoder { return (*Decoder)(r) }
 
-// Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
 // End returns the first error or, if there was none and unread bytes remain, ErrTrailing.
@@ -45,7 +43,6 @@ func kept[T any](r *Reader, v T, err error) T {
 	return v
 }
 
-// Uint reads a non-negative integer.
 func (r *Reader) Uint() uint64 {
 	if r.off < len(r.buf) && r.buf[r.off] <= msgpcode.PosFixedNumHigh { // fast path for small integers
 		r.off++
@@ -79,7 +76,6 @@ func (r *Reader) Number() float64 {
 	return kept(r, v, err)
 }
 
-// Bool reads a boolean.
 func (r *Reader) Bool() bool {
 	v, err := r.decoder().Bool()
 	return kept(r, v, err)
@@ -137,7 +133,6 @@ func (r *Reader) want(k Kind) {
 	}
 }
 
-// Left returns the number of unread bytes.
 func (r *Reader) Left() int { return r.decoder().Left() }
 
 // Peek returns the kind of the next value without consuming it.

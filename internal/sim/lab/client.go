@@ -27,10 +27,10 @@ const (
 type Client struct {
 	w    *World
 	name string
-	node *member // the node used last
+	node *member // the node that this client used last
 	dead bool
 
-	user       access.User // has no name for a client with a cluster member's permissions
+	user       access.User // the name is empty if the client has a cluster member's permissions
 	registered bool        // the user has been added to the cluster
 
 	session uint64 // 0 until the session is open
@@ -38,7 +38,7 @@ type Client struct {
 	serial  uint64 // last sequence number assigned
 	floor   uint64 // all calls up to this sequence number have completed
 	ended   map[uint64]bool
-	waiting []*call // calls waiting for the session, or for room in its window
+	waiting []*call // calls waiting for the session to open, or for earlier calls to complete
 	nextTry uint64
 }
 
@@ -63,7 +63,7 @@ type try struct {
 	call  *call
 	id    uint64
 	to    *member
-	taken bool // the node received it
+	taken bool // the node has received the request
 	over  bool
 }
 
@@ -72,7 +72,6 @@ func (w *World) NewClient(name string) *Client {
 	return &Client{w: w, name: name, ended: map[uint64]bool{}}
 }
 
-// Name returns the client's name.
 func (c *Client) Name() string { return c.name }
 
 // Kill stops the client. Its pending requests may still execute, but their callbacks do not
@@ -116,8 +115,8 @@ func (c *Client) Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload [
 	return res, err
 }
 
-// enter assigns a sequence number to a call that needs one, and sends it. Without a
-// session, or if the session's window is full, the call waits.
+// enter assigns a sequence number to a call that needs one, and sends it. The call waits if
+// the session is not open yet or has too many outstanding calls.
 func (c *Client) enter(a *call) {
 	if h, _, err := command.Split(a.payload); a.op != wire.OpPropose && a.op != wire.OpDeploy || err != nil || !h.CanBeIn() {
 		a.begin()
@@ -156,7 +155,7 @@ func (c *Client) open() {
 	a.begin()
 }
 
-// admit sends as many waiting calls as fit in the session's window.
+// admit sends waiting calls until the session's limit on outstanding calls is reached.
 func (c *Client) admit() {
 	for len(c.waiting) > 0 && (c.waiting[0].over || c.session != 0 && c.serial-c.floor < command.SessionWindow) {
 		a := c.waiting[0]
@@ -176,7 +175,6 @@ func (a *call) repeatable() bool {
 	return a.session != 0 || a.op == wire.OpQuery || a.op == wire.OpCheck || slices.Equal(a.payload, command.AppendOpen(nil))
 }
 
-// begin starts an attempt.
 func (a *call) begin() {
 	c, w := a.c, a.c.w
 	if a.over || c.dead {
@@ -211,7 +209,6 @@ func (a *call) begin() {
 	})
 }
 
-// request returns the wire request for this attempt.
 func (t *try) request() wire.Request {
 	a := t.call
 	req := wire.Request{ID: t.id, Op: a.op, Mode: a.mode, TimeoutMs: uint32(tryTimeout.Milliseconds()), Payload: a.payload}
@@ -261,7 +258,6 @@ func (t *try) end(maybe bool) {
 	a.again(true)
 }
 
-// answered handles a response.
 func (t *try) answered(answer []byte) {
 	if t.over || t.call.over || t.call.c.dead {
 		return
@@ -323,7 +319,6 @@ func unknown() error {
 	return &command.Error{Code: command.CodeTimeout, Message: "no response before the deadline; outcome unknown"}
 }
 
-// expire fails a call whose deadline has passed.
 func (a *call) expire() {
 	if a.maybe || a.try != nil && a.try.taken {
 		a.end(command.Result{}, unknown())
@@ -332,7 +327,6 @@ func (a *call) expire() {
 	a.end(command.Result{}, &command.Error{Code: command.CodeNoLeader, Message: "no leader was reachable before the deadline; safe to retry"})
 }
 
-// end completes a call.
 func (a *call) end(res command.Result, err error) {
 	if a.over {
 		return

@@ -110,7 +110,6 @@ func (w *World) Mend(a, b string) error {
 	return nil
 }
 
-// Heal restores all links.
 func (w *World) Heal() {
 	if len(w.apart) > 0 {
 		w.Tell("the spec heals all partitions")

@@ -18,21 +18,21 @@ const (
 	// The interval between periodic faults.
 	faultEveryMin = time.Second
 	faultEveryMax = 15 * time.Second
-	// The duration of a fault, and of the quiet period after it in which to elect a leader.
+	// The range of a fault's duration, and the pause after a fault that lets the cluster
+	// elect a leader.
 	faultMin = 20 * time.Millisecond
 	faultMax = 2 * time.Second
 	calm     = 2 * time.Second
 	// The range of the snapshot interval, in entries.
 	snapshotsMin = 5
 	snapshotsMax = 200
-	// slowSnapshots is the snapshot interval of a world with a View.
+	// slowSnapshots is the snapshot interval, in entries, when Config.View is set.
 	slowSnapshots = 20
 	// compactKeep is the number of entries kept before a snapshot. It is small so that a
 	// node returning from an outage needs a snapshot.
 	compactKeep = 4
 )
 
-// faults is the state of random fault injection.
 type faults struct {
 	on        bool
 	until     time.Duration // no new fault starts before this time

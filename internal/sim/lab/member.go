@@ -24,8 +24,8 @@ const (
 const (
 	segmentBytes = 64 << 10
 	clusterID    = "6c61626c61626c61626c61626c61626c"
-	// skewMax is the maximum clock error. Expiry follows the leader's clock, so skew shows
-	// when the leader changes.
+	// skewMax is the maximum error of a node's clock. Expiry follows the leader's clock, so
+	// objects notice the error when the leader changes.
 	skewMax = 200 * time.Millisecond
 )
 
@@ -50,7 +50,7 @@ type running struct {
 	leads     bool
 	tries     []*try // client attempts awaiting a response
 	watches   []*Watch
-	ledAt     time.Duration // when it last knew a leader
+	ledAt     time.Duration // the last time that this node had a leader
 }
 
 func newMember(w *World, id raft.ID) *member {
@@ -59,7 +59,6 @@ func newMember(w *World, id raft.ID) *member {
 
 func (m *member) String() string { return m.name }
 
-// start boots the process.
 func (m *member) start() {
 	w := m.w
 	if m.up || m.held || w.err != nil {
@@ -98,13 +97,11 @@ func (m *member) print(object, text string) {
 	}
 }
 
-// Clocks implements virtual.Host.
 func (m *member) Clocks() (wall int64, monotonic uint64) {
 	now := m.w.clock.Now
 	return start + (now + m.skew).Milliseconds(), uint64((now - m.startedAt).Milliseconds())
 }
 
-// Takes implements virtual.Host.
 func (m *member) Takes(t virtual.Task) time.Duration {
 	switch t {
 	case virtual.Tick:
@@ -117,13 +114,11 @@ func (m *member) Takes(t virtual.Task) time.Duration {
 	return m.w.between(0, 100*time.Microsecond)
 }
 
-// Send implements virtual.Host.
 func (m *member) Send(to raft.ID, msg wire.PeerMessage) bool {
 	m.w.send(m, to, msg)
 	return true
 }
 
-// Output implements virtual.Host.
 func (m *member) Output(out *replica.Output) {
 	if out.Unstored != nil {
 		m.Fails(out.Unstored)
@@ -149,7 +144,6 @@ func (m *member) Ticked() {
 	}
 }
 
-// Wrote implements virtual.Host.
 func (m *member) Wrote(s *raft.Save, err error) {
 	if m.w.conf.View != nil && err == nil {
 		m.w.conf.View.Wrote(m.name, s)

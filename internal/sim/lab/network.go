@@ -14,8 +14,8 @@ const (
 	delayMax = time.Millisecond
 	lateMin  = 20 * time.Millisecond
 	lateMax  = 400 * time.Millisecond
-	// With a View, messages are slow enough to watch, but still far below the election
-	// timeout.
+	// When Config.View is set, messages travel slowly enough to be animated, but their
+	// latency stays far below the election timeout.
 	slowMin = 30 * time.Millisecond
 	slowMax = 45 * time.Millisecond
 )
@@ -71,7 +71,6 @@ func (w *World) travel() time.Duration {
 	return w.between(delayMin, delayMax)
 }
 
-// arrive delivers a frame to a member.
 func (w *World) arrive(from raft.ID, to *member, frame []byte) {
 	if !to.up || !w.reaches(from, to.id) {
 		return
@@ -88,7 +87,6 @@ func (w *World) arrive(from raft.ID, to *member, frame []byte) {
 // link is a one-way connection between two members.
 type link struct{ from, to raft.ID }
 
-// reaches reports whether the link between two members is up.
 func (w *World) reaches(from, to raft.ID) bool {
 	return !w.cut[link{from, to}] && !w.apart[link{from, to}]
 }

@@ -14,7 +14,6 @@ import (
 // A View receives the transient events needed to visualise a world. Its methods are called
 // during a Step, or when a client sends a request.
 type View interface {
-	// Sent is called when a message is sent.
 	Sent(Message)
 	// Started is called with the state that a node recovered from its disk.
 	Started(node string, rec *persist.Recovered)
@@ -22,10 +21,8 @@ type View interface {
 	Wrote(node string, s *raft.Save)
 }
 
-// MessageKind is the category of a message.
 type MessageKind string
 
-// The kinds of messages.
 const (
 	MessageCall      MessageKind = "call"      // client requests and responses, including forwarded ones
 	MessageEntries   MessageKind = "entries"   // log entries and their acknowledgements
@@ -41,7 +38,7 @@ type Message struct {
 	Kind    MessageKind   `json:"kind"`
 	Leaves  time.Duration `json:"leaves"`
 	Arrives time.Duration `json:"arrives"`
-	Lost    bool          `json:"lost,omitempty"` // it will not arrive
+	Lost    bool          `json:"lost,omitempty"` // the message will be dropped
 }
 
 func (w *World) sent(from, to string, kind MessageKind, delay time.Duration) {
@@ -80,7 +77,6 @@ func kindOf(m *wire.PeerMessage) MessageKind {
 	return MessageHeartbeat
 }
 
-// Node is the current status of a node.
 type Node struct {
 	raft.Status
 	Name string

@@ -53,7 +53,7 @@ type Watch struct {
 	node    *member
 	handle  *luafsm.Watch
 	live    bool     // the initial value has been sent
-	early   []Update // updates held until then
+	early   []Update // updates held back until the initial value has been sent
 	arrives time.Duration
 	began   bool
 	seen    uint64 // sequence number of the last event
@@ -74,7 +74,6 @@ func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 	return w
 }
 
-// Stop ends the watch.
 func (w *Watch) Stop() {
 	w.stopped = true
 	w.leave()
@@ -124,7 +123,6 @@ func (w *Watch) again() {
 	w.c.w.After(w.c.w.between(retryMin, retryMax), w.begin)
 }
 
-// Watch implements replica.Watcher.
 func (w *Watch) Watch(m *luafsm.Machine) {
 	switch {
 	case w.stopped || w.handle != nil:
@@ -209,7 +207,6 @@ func (w *Watch) replay(v *luafsm.Version, index uint64) bool {
 	return true
 }
 
-// changed handles the changes made by one entry on the node.
 func (w *Watch) changed(changes []luafsm.Change) {
 	for len(changes) > 0 && w.handle != nil {
 		var next []luafsm.Change

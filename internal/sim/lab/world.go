@@ -43,14 +43,13 @@ import (
 const (
 	// NodesMax is the maximum cluster size.
 	NodesMax = 9
-	// eventsMax stops a world that generates events without advancing time. Five nodes
-	// generate fewer in a day.
+	// eventsMax stops a simulation that generates events without advancing time. Five nodes
+	// generate fewer events than this in a day of virtual time.
 	eventsMax = 50_000_000
 	// start is the initial wall clock time in Unix milliseconds: 2027-01-15 08:00:00 UTC.
 	start = 1_800_000_000_000
 )
 
-// Config holds the settings of a World.
 type Config struct {
 	Seed  uint64
 	Nodes int // number of voters, named n1, n2 and so on
@@ -100,7 +99,6 @@ func New(conf Config) *World {
 	return w
 }
 
-// After schedules run after a delay of virtual time.
 func (w *World) After(delay time.Duration, run func()) *virtual.Event {
 	return w.clock.After(delay, run)
 }
@@ -138,7 +136,6 @@ func (w *World) fail(err error) {
 	}
 }
 
-// Err returns the error that stopped the world, if any.
 func (w *World) Err() error { return w.err }
 
 // Elapsed returns the virtual time since the start.
@@ -153,7 +150,6 @@ func (w *World) Rand(n int) int { return w.rng.IntN(n) }
 // Float returns a random number in [0, 1).
 func (w *World) Float() float64 { return w.rng.Float64() }
 
-// Stats returns the fault counts so far.
 func (w *World) Stats() Stats { return w.stats }
 
 func (w *World) print(_, text string) {
@@ -191,7 +187,6 @@ type Stats struct {
 	Retries   int `json:"retries"`   // client retries
 }
 
-// Add adds the counts of another world.
 func (s *Stats) Add(o Stats) {
 	sum, more := reflect.ValueOf(s).Elem(), reflect.ValueOf(o)
 	for i := range sum.NumField() {

@@ -55,7 +55,6 @@ func (p *testRun) newT(l *lua.LState) *lua.LTable {
 	return t
 }
 
-// methods returns the methods of t.
 func (p *testRun) methods() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"equal": p.equal, "differ": p.differ, "truthy": p.truthy, "falsy": p.falsy, "near": p.near, "fails": p.fails,
@@ -103,7 +102,6 @@ func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
 	l.Error(lua.LString(l.Where(1)+" "+text), 0)
 }
 
-// show formats a value for a failure message.
 func show(v lua.LValue) string {
 	text := shell.Format(v)
 	if len(text) > shownMax {
@@ -367,7 +365,6 @@ func (p *testRun) user(l *lua.LState) int {
 	return shell.Return(l, p.clients[key])
 }
 
-// newProgram returns the Lua table that represents a client.
 func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
 	c := &program{p, client, p.session.NewProcess(Connection{client})}
 	t := l.NewTable()
@@ -383,7 +380,6 @@ type program struct {
 	process *shell.Process
 }
 
-// methods returns the methods of a client's Lua table.
 func (c *program) methods() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{"run": c.run, "start": c.start, "kill": c.kill,
 		"dead": func(l *lua.LState) int { return shell.Return(l, lua.LBool(c.process.Dead())) }}

@@ -17,18 +17,16 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Default settings for a Config.
 const (
 	SeedsDefault = 10
 	NodesDefault = 3
 	LimitDefault = 3 * time.Hour
 )
 
-// faultySeeds is the number of runs with faults enabled at which it becomes an error if no
-// fault was injected.
+// faultySeeds is the number of runs with faults enabled after which at least one fault must
+// have been injected. Otherwise the report fails.
 const faultySeeds = 20
 
-// Config holds the settings for running specs.
 type Config struct {
 	Seeds   uint64 // run seeds 0 to Seeds
 	Seed    uint64 // the only seed to run, if One is set
@@ -43,7 +41,6 @@ type Config struct {
 	memo luafsm.Memo // shared by all worlds
 }
 
-// seeds returns the seeds to run each test with.
 func (c *Config) seeds() []uint64 {
 	if c.One {
 		return []uint64{c.Seed}
@@ -80,7 +77,6 @@ type Result struct {
 	story []string
 }
 
-// Report is the result of Run.
 type Report struct {
 	Passed bool      `json:"passed"`
 	Tests  []Result  `json:"tests"`
@@ -131,7 +127,6 @@ func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*
 	return r, nil
 }
 
-// runFile runs the tests of one file.
 func (c *Config) runFile(ctx context.Context, r *Report, jobs []*job) ([]Result, error) {
 	seeds := c.seeds()
 	if err := c.runAll(ctx, jobs, seeds); err != nil {
@@ -320,7 +315,6 @@ func (c *Config) Lines(tests []Result) {
 	}
 }
 
-// line prints the result of one test.
 func (c *Config) line(t Result) {
 	switch {
 	case t.Skipped != "":
@@ -355,7 +349,6 @@ func (c *Config) printed(t Result) {
 	}
 }
 
-// Summary prints the final summary of a run.
 func (c *Config) Summary(r *Report) {
 	failed := 0
 	for _, t := range r.Tests {

@@ -72,7 +72,6 @@ type testRun struct {
 	out     outcome
 }
 
-// outcome is the result of a testRun.
 type outcome struct {
 	failure *failure // nil if the test passed
 	skipped string   // the reason for skipping
@@ -81,15 +80,14 @@ type outcome struct {
 	stats   lab.Stats
 }
 
-// failure describes why a test failed.
 type failure struct {
 	place   string // file:line, or empty if unknown
 	message string
 	code    string // the source line
 }
 
-// worldSeed derives a world's seed from the test's name, so that tests get different worlds
-// that do not depend on which other tests exist.
+// worldSeed derives a simulation's seed from the test's name. Each test thus sees different
+// faults, which do not change when other tests are added or removed.
 func worldSeed(name string, seed uint64) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s\x00%d", name, seed)
@@ -178,7 +176,6 @@ func (p *testRun) locate(err error) error {
 	return err
 }
 
-// failed converts an error to a failure.
 func (p *testRun) failed(err error) *failure {
 	f := &failure{place: p.place}
 	switch {

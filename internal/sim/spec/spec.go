@@ -36,7 +36,6 @@ import (
 // endings are the file name suffixes of specs. Any other file is a spec if it calls test.
 var endings = []string{"_spec.lua", "_test.lua"}
 
-// File is one spec.
 type File struct {
 	Path    string
 	Given   []string // the command-line arguments that select it: the scripts, then the spec

@@ -15,7 +15,7 @@ type Task uint8
 
 const (
 	Tick  Task = iota + 1 // the interval until the next tick
-	Turn                  // the delay until a woken loop runs
+	Turn                  // the delay between waking the event loop and running it
 	Save                  // writing and syncing Process.Saves[0]
 	Apply                 // the delay until the applier runs
 	Read                  // executing queries
@@ -52,7 +52,6 @@ type Host interface {
 	Settled()
 }
 
-// Config holds the settings for Start.
 type Config struct {
 	persist.Options
 	Identity   persist.Identity

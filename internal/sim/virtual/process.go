@@ -16,7 +16,8 @@ import (
 // DataDir is the data directory on each member's disk.
 const DataDir = "/data"
 
-// turnsMax limits the outputs handled in one turn, to detect an infinite loop.
+// turnsMax limits the outputs handled in one iteration of the event loop, to detect an
+// infinite loop.
 const turnsMax = 10_000
 
 // ErrRefused is passed, wrapped, to Host.Fails when the replica rejects a peer's message.
@@ -85,7 +86,6 @@ func Start(t *Time, host Host, c Config) (*Process, *persist.Recovered, error) {
 	return p, rec, nil
 }
 
-// End stops the process.
 func (p *Process) End() { p.ended = true }
 
 // Interrupt leaves the writes in flight in a random state: not started, flushed to the
@@ -171,7 +171,7 @@ func (p *Process) wake() {
 func (p *Process) loop() {
 	p.woken = false
 	if p.busy() {
-		return // written will wake it
+		return // the loop is woken again when the write completes
 	}
 	p.SetClocks(p.host.Clocks())
 	inputs, ticked := p.inputs, p.ticked
@@ -191,8 +191,9 @@ func (p *Process) loop() {
 	p.carryOut()
 }
 
-// carryOut executes the replica's outputs, like the node's carryOut. Instead of blocking on
-// the disk, it returns and is called again when the write completes.
+// carryOut executes the replica's outputs, like the method of the same name in
+// internal/server/node. Instead of blocking on the disk, it returns and is called again
+// when the write completes.
 func (p *Process) carryOut() {
 	for turns := 0; !p.ended && !p.busy(); turns++ {
 		if turns > turnsMax {
@@ -225,7 +226,6 @@ func (p *Process) carryOut() {
 	}
 }
 
-// write starts the next pending write.
 func (p *Process) write() {
 	if !p.writing && len(p.Saves) > 0 {
 		p.writing = true
@@ -300,7 +300,6 @@ func (p *Process) apply() {
 	p.applyLater()
 }
 
-// Work executes all work items.
 func (p *Process) Work(works []replica.Work, done *replica.Done) int {
 	for i := range works {
 		p.Applier.Do(&works[i], done)
@@ -311,7 +310,6 @@ func (p *Process) Work(works []replica.Work, done *replica.Done) int {
 // Sender is a replica.Replier whose queries run as a user.
 type Sender interface{ User() access.User }
 
-// Read implements replica.Effects.
 func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
 	p.After(p.host.Takes(Read), func() {
 		for _, q := range queries {
@@ -329,7 +327,6 @@ func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
 	})
 }
 
-// Dump implements replica.Effects.
 func (p *Process) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	p.After(p.host.Takes(Dump), func() {
 		meta, err := p.store.Dump(v, meta)
@@ -338,7 +335,6 @@ func (p *Process) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-// Install implements replica.Effects.
 func (p *Process) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return p.store.Install(meta)
 }

@@ -20,7 +20,6 @@ type Event struct {
 	run func() // nil after Stop
 }
 
-// Stop cancels the event.
 func (e *Event) Stop() { e.run = nil }
 
 // After schedules run after a delay.

@@ -11,15 +11,16 @@ import (
 // colours has one colour per pair of systems, from the colour-blind-safe Okabe-Ito palette.
 var colours = []string{"#0072b2", "#d55e00", "#009e73"}
 
-// chart draws throughput against requests in flight as SVG: one panel per workload, on a shared
-// logarithmic axis. syncsh has solid lines, and its closest peer a dashed line of the same colour.
+// chart draws throughput against requests in flight as SVG, with one panel per workload on
+// a shared logarithmic axis. Each syncsh configuration is a solid line, and the system it
+// is compared with is a dashed line of the same colour.
 func (r *report) chart() string {
 	const (
 		width, height     = 900, 440
 		left, top, bottom = 80, 60, 330
 		panel, gap, inset = 185, 20, 22
 	)
-	low, high := math.Inf(1), math.Inf(-1) // powers of ten
+	low, high := math.Inf(1), math.Inf(-1) // the axis range, as exponents of ten
 	for c := range r.samples {
 		low, high = min(low, math.Floor(math.Log10(r.rate(c)))), max(high, math.Floor(math.Log10(r.rate(c)))+1)
 	}

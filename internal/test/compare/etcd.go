@@ -88,8 +88,8 @@ func (b etcdBank) audit(ctx context.Context, first, end int) (sum int64, _ error
 	return sum, err
 }
 
-// increment counts with a key's version. etcd has no atomic add, and a compare-and-swap loop on
-// one key would measure little but its conflicts.
+// increment writes a key and uses its version as the counter. etcd has no atomic add, and a
+// compare-and-swap loop on one key would mostly measure conflicts.
 func (b etcdBank) increment(ctx context.Context) error {
 	_, err := b.c.Put(ctx, "counter", "")
 	return err

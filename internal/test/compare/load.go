@@ -34,7 +34,8 @@ const (
 	openingBalance = 1_000_000
 	// batchSize is how many accounts one request opens or audits.
 	batchSize = 2000
-	// weights keeps the checksum of a million accounts exact in a Lua number.
+	// weights is the number of distinct account weights. It is small enough that the
+	// checksum of a million accounts is exact in a Lua number.
 	weights = 1009
 )
 
@@ -57,12 +58,11 @@ type load struct {
 	Accounts int      `json:"accounts"`
 }
 
-// sample is the result of one measurement.
 type sample struct {
 	Ops     int64   `json:"ops"`
 	Seconds float64 `json:"seconds"`
-	P99     float64 `json:"p99"`   // seconds
-	Moved   int64   `json:"moved"` // change of the checksum
+	P99     float64 `json:"p99"`   // 99th percentile latency in seconds
+	Moved   int64   `json:"moved"` // change in the checksum of the balances
 }
 
 func (s sample) rate() float64 { return float64(s.Ops) / s.Seconds }
@@ -92,7 +92,7 @@ type bank interface {
 // cluster is a running system, and the writes that it has acknowledged.
 type cluster struct {
 	name, version string
-	addr          string // of the leader
+	addr          string // the leader's address
 	ledger        ledger
 	drivers       []driver
 

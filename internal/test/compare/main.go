@@ -36,7 +36,7 @@ const (
 )
 
 type options struct {
-	syncsh, etcd string // binaries
+	syncsh, etcd string // paths of the binaries
 	dir, page    string
 	accounts     int
 	rounds       int
@@ -132,8 +132,8 @@ func run(o options) (err error) {
 	return r.write(o.page)
 }
 
-// measureRound measures every cell once. The systems take turns, in the opposite order every
-// other round, so that a drift in the host's speed affects all alike.
+// measureRound runs every benchmark once. The order of the systems is reversed every other
+// round, so that a drift in the host's speed affects them equally.
 func measureRound(ctx context.Context, r *report, clusters []*cluster) error {
 	order := slices.Clone(clusters)
 	if r.completed%2 == 1 {

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// system is the heading of a column.
+// system is the name of a benchmarked system, as shown in a column heading.
 type system string
 
 const (
@@ -27,7 +27,7 @@ const (
 	pySyncObj3   system = "PySyncObj, 3 nodes"
 )
 
-// systems lists each configuration of syncsh before its closest peer.
+// systems lists each syncsh configuration, followed by the most similar other system.
 var systems = []system{syncsh3, etcd3, syncsh1, redis1, syncshPython, pySyncObj3}
 
 // matchups are the pairs whose ratio is reported.
@@ -51,12 +51,13 @@ type report struct {
 	host      string
 	versions  []string
 	skipped   []string
-	completed int                    // rounds
-	samples   map[cell][]sample      // one per round
+	completed int                    // number of completed rounds
+	samples   map[cell][]sample      // one sample per round
 	lua       map[string][]luaSample // by method, one per round
 }
 
-// skip reports whether err is about a missing peer, and notes it if so.
+// skip reports whether err means that a system is not installed, and records that in the
+// report.
 func (r *report) skip(err error) bool {
 	if !errors.Is(err, errMissing) {
 		return false

@@ -82,7 +82,6 @@ func syncshLeader(ctx context.Context, addrs []string, object string) (string, e
 	return "", errors.New("no leader")
 }
 
-// syncshBank calls workloads/bank.lua.
 type syncshBank struct{ c *client.Client }
 
 func (b syncshBank) call(ctx context.Context, method string, args ...any) error {

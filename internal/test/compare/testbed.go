@@ -24,7 +24,7 @@ type testbed struct {
 	ctx      context.Context
 	dir      string
 	children []*exec.Cmd
-	addrs    map[string]bool // already allocated
+	addrs    map[string]bool // addresses that have already been allocated
 }
 
 func newTestbed(ctx context.Context, o options) (*testbed, error) {

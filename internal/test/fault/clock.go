@@ -10,5 +10,4 @@ type Clock struct{ offset atomic.Int64 }
 
 func (c *Clock) Now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
-// Set sets the clock's offset from the real time.
 func (c *Clock) Set(ahead time.Duration) { c.offset.Store(int64(ahead)) }

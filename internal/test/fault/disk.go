@@ -29,7 +29,7 @@ type Disk struct {
 // unsynced records what a file could lose in a power cut.
 type unsynced struct {
 	writes []write
-	size   int64 // at the last sync
+	size   int64 // file size at the last sync
 }
 
 // write records an unsynced write, so that it can be undone.
@@ -44,7 +44,6 @@ func NewDisk(under persist.FS, seed uint64) *Disk {
 	return &Disk{FS: under, rng: rand.New(rand.NewPCG(seed, 0)), files: map[string]*unsynced{}}
 }
 
-// Heal clears all faults.
 func (d *Disk) Heal() { d.set(0, 0, false, false) }
 
 // Slow delays each sync by a random duration between min and max.
@@ -62,8 +61,8 @@ func (d *Disk) set(min, max time.Duration, failing, full bool) {
 	d.min, d.max, d.failing, d.full = min, max, failing, full
 }
 
-// PowerCut randomly discards unsynced writes and then calls then. It leaves the Disk
-// locked, so nothing can be written or reported durable afterwards.
+// PowerCut randomly discards unsynced writes and calls the given function. It leaves the
+// Disk locked, so nothing can be written or reported durable afterwards.
 func (d *Disk) PowerCut(then func()) {
 	d.mu.Lock()
 	names := make([]string, 0, len(d.files))
@@ -100,7 +99,7 @@ func (d *Disk) lose(f persist.File, u *unsynced) error {
 		switch d.rng.IntN(3) {
 		case 0:
 			continue
-		case 1: // torn
+		case 1: // tear the write at a sector boundary
 			kept = d.rng.Int64N(w.bytes+1) / sectorBytes * sectorBytes
 		}
 		old := make([]byte, w.bytes)
@@ -184,7 +183,6 @@ func (d *Disk) SyncDir(path string) error {
 	return d.FS.SyncDir(path)
 }
 
-// file is an open file of a Disk.
 type file struct {
 	persist.File
 	disk *Disk

@@ -12,7 +12,6 @@ import (
 // ExitCode is the exit code after a simulated power cut or the end of the command input.
 const ExitCode = 86
 
-// ErrCommand is returned by Obey for an invalid command.
 var ErrCommand = errors.New("not a fault command")
 
 // Obey executes fault commands from r, one per line, until EOF:

@@ -34,7 +34,6 @@ func On(bug string) bool { return planted == bug }
 // use.
 func Plant(bug string) { planted = bug }
 
-// Names returns the names of all mutants.
 func Names() []string {
 	files, err := bugs.ReadDir("bugs")
 	if err != nil {
@@ -47,12 +46,10 @@ func Names() []string {
 	return names
 }
 
-// An edit replaces lines of a source file.
 type edit struct {
 	bug, file, old, text string
 }
 
-// edits parses the edits of a mutant.
 func edits(bug string) ([]edit, error) {
 	b, err := bugs.ReadFile("bugs/" + bug + ".txt")
 	if err != nil {

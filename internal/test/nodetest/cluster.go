@@ -16,7 +16,8 @@ import (
 
 const poll = 20 * time.Millisecond
 
-// Build compiles the syncsh command to a file, with cgo only if flags begins with -race.
+// Build compiles the syncsh command to file. It enables cgo only if the first flag is
+// -race.
 func Build(file string, flags ...string) error {
 	args := append([]string{"build", "-buildvcs=false", "-o", file}, flags...)
 	build := exec.Command("go", append(args, "github.com/syncsh/syncsh/cmd/syncsh")...)
@@ -55,8 +56,9 @@ func Status(cmd *exec.Cmd) *client.Status {
 	return &s
 }
 
-// Await polls done until it reports true. It fails the test if one of the nodes crashes or
-// the wait takes too long; the message then includes what and the cluster's status.
+// Await polls done until it reports true. It fails the test if a node crashes or the wait
+// takes too long. The failure message includes the description what and the cluster's
+// status.
 func Await[P interface{ Crash() error }](t testing.TB, nodes []P, status func() *client.Status, what string, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(wiretest.Patience); !done(); time.Sleep(poll) {

@@ -83,7 +83,6 @@ func (p *Process) Start(env ...string) error {
 	return nil
 }
 
-// Starts returns the number of times the node has been started.
 func (p *Process) Starts() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -229,7 +228,6 @@ func (p *Process) nextLine(text string) (string, bool) {
 	return "", false
 }
 
-// Tail returns the last lines of s.
 func Tail(s string, lines int) string {
 	all := strings.Split(strings.TrimSuffix(s, "\n"), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")

@@ -16,7 +16,6 @@ import (
 //go:embed ledger.lua
 var ledgerSource string
 
-// opKind is the type of a client request.
 type opKind uint8
 
 const (
@@ -24,7 +23,7 @@ const (
 	opAdd                        // ledger:add(id)
 	opCounter                    // counter:get()
 	opLedger                     // ledger:get()
-	opCount                      // ledger:count(id of an earlier call)
+	opCount                      // ledger:count(id), where id identifies an earlier call
 	opDeploy                     // deploy counter.lua and ledger.lua
 	opSnapshot                   // take a snapshot
 	opTransfer                   // transfer leadership
@@ -66,20 +65,20 @@ type op struct {
 	about   *op       // opCount: the op whose id is looked up
 	to      *member
 	life    int
-	took    bool // the member received it
+	took    bool // the member has received the request
 	answers int  // number of responses from the member
 	outcome outcome
-	floor   raft.Index // highest index that any client had seen when it began
+	floor   raft.Index // highest index that any client had seen when the request began
 	by      *client
 
 	began, ended time.Duration // first attempt only: when the call began, and when it first got a result
 	known        bool          // first attempt only: value holds the call's result
 	value        int64
-	revision     int64    // opDeploy
-	setting      *setting // opSetting
-	user, right  string   // opUser; an empty right removes the user
+	revision     int64    // for opDeploy: the revision of ledger.lua
+	setting      *setting // for opSetting: the setting to change
+	user, right  string   // for opUser: the user and the new permission; an empty permission removes the user
 	padding      int      // opAdd: size of an extra, ignored argument
-	payload      []byte   // opTransfer, opMember
+	payload      []byte   // the encoded request of an opTransfer or opMember
 
 	session, serial, acked uint64
 	first                  *op  // for a retry, the first attempt
@@ -106,7 +105,6 @@ func (o *op) call() *op {
 // laterMax is the maximum timer delay, in units of 100 ms.
 const laterMax = 15
 
-// newDeploy returns an op that deploys a new revision of ledger.lua.
 func (w *world) newDeploy() *op {
 	w.revision++
 	return &op{kind: opDeploy, revision: w.revision}
@@ -125,7 +123,7 @@ type client struct {
 	open     int
 	user     string // the logged-in user, or empty for a cluster member's permissions
 	once     bool   // sends only the requests passed to ask
-	sessions bool   // uses sessions
+	sessions bool   // the client makes its calls in a session
 	session  uint64 // 0 if none is open
 	calls    []*op  // the session's calls, indexed by sequence number minus 1
 }
@@ -205,7 +203,6 @@ func (c *client) draw() *op {
 	return &op{kind: opCount, about: w.history.anyAdd(), stale: w.rng.IntN(4) == 0}
 }
 
-// request returns the wire request for o.
 func (o *op) request(timeoutMs uint32) wire.Request {
 	req := wire.Request{ID: o.id, Login: loginOf(o.by.user), Op: wire.OpPropose, Mode: o.mode, TimeoutMs: timeoutMs, Payload: o.payload}
 	if o.stale {
@@ -244,7 +241,6 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 	return req
 }
 
-// args returns the encoded arguments of the method call.
 func (o *op) args() []byte {
 	var n uint64
 	switch o.kind {
@@ -320,7 +316,6 @@ func (c *client) idle() {
 	}
 }
 
-// ask sends a request to a member.
 func (c *client) ask(o *op, to *member) {
 	w := c.w
 	c.enter(o)

@@ -12,7 +12,7 @@ import (
 )
 
 // mayBreak reports whether m can safely be lost permanently: a majority of voters would
-// remain, and no other member is at risk.
+// remain, and no other member may have lost data (see world.atRisk).
 func (w *world) mayBreak(m *member) bool {
 	l := w.leader()
 	if w.atRisk != nil || l == nil || len(w.members) < 2 || m.broken || m.flipped {
@@ -84,7 +84,7 @@ func (m *member) flipWithin(path string, from, to int64) int64 {
 
 // flipBit flips a bit on the disk of a stopped member and checks that loading either
 // detects it or is unaffected. It favours the last record, where corruption could be
-// mistaken for a torn write and drop an acknowledged call from its majority.
+// mistaken for a torn write, which would silently discard an acknowledged entry.
 func (m *member) flipBit() {
 	w := m.w
 	names, err := m.disk.List(virtual.DataDir)
@@ -134,7 +134,7 @@ func (m *member) lastRecord() (file string, from, to int64) {
 	if err != nil {
 		return "", 0, 0
 	}
-	const firstRecord = 64 // see docs/FORMATS.md
+	const firstRecord = 64 // offset of a segment's first record; see docs/FORMATS.md
 	err = c.Records(func(r *persist.Record) error {
 		file, from, to = r.Segment, r.Offset, r.Offset+r.Bytes
 		return nil

@@ -11,7 +11,6 @@ import (
 // member is down by the end of the event.
 var errPower = errors.New("power failure")
 
-// errDisk is the error injected by a faulty disk.
 var errDisk = errors.New("input/output error")
 
 // disk is a member's file system. It can lose power between any two operations or during a
@@ -23,13 +22,12 @@ type disk struct {
 	dead bool // the power has failed
 
 	other persist.Fault
-	ops   int // number of operations passed to other
+	ops   int // number of operations passed to the fault set by SetFault
 }
 
 // powerGoesAfter schedules a power failure after n more mutating operations.
 func (d *disk) powerGoesAfter(n int) { d.arm, d.left = true, n }
 
-// powerBack restores power for the next start.
 func (d *disk) powerBack() {
 	d.arm, d.left, d.dead = false, 0, false
 	d.MemFS.SetFault(d.fault)

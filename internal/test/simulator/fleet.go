@@ -91,7 +91,7 @@ func (m *member) breaks(why string) {
 func (m *member) forget(how string) {
 	w := m.w
 	w.stats.Forgot++
-	if !w.profile.durability().Forgets() { // only with a mutant
+	if !w.profile.durability().Forgets() { // reached only when a mutant is active
 		w.log("%v forgets everything: %s", m, how)
 		m.disk = &disk{MemFS: persist.NewMemFS()}
 		m.down()
@@ -133,10 +133,10 @@ func (w *world) operate() {
 		removed := slices.Contains(config.Removed, m.id)
 		_, in := config.Member(m.id)
 		if slices.Contains(config.Outgoing, m.id) {
-			continue // its vote still counts (§4.3)
+			continue // the member's vote still counts in the joint configuration (§4.3)
 		}
 		if (removed || m.broken && !in) && (!w.faults || m.broken || w.rng.IntN(2) == 0) {
-			m.retire() // until then, the removed member must not disrupt the cluster
+			m.retire() // retirement is delayed to check that a removed member cannot disrupt the cluster
 		}
 	}
 	l := w.leader()

@@ -12,13 +12,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// history is the reference model of a run: the applied entries and who applied each first,
-// the expected state at every index, and the responses that clients received.
+// history is the reference model of a run. It records the applied entries, the member that
+// applied each first, the expected state at every index, and the responses to clients.
 //
 // Checking linearizability needs no search, because every response includes its log index
-// and the indexes order the calls. It suffices to check that each response has the value
-// expected at its index, and that this index is not below any that a client had seen before
-// the request began.
+// and the indexes order the calls. Two checks suffice: a response has the value expected at
+// its index, and that index is at least as high as any that a client had seen before the
+// request began.
 type history struct {
 	version   int    // the machine version, once the log has raised it
 	deadAfter int64  // the dead_after setting; 0 means the default
@@ -29,10 +29,10 @@ type history struct {
 	deployedAt raft.Index // index of the first deploy
 
 	logs    logs
-	entries map[raft.Index]appliedEntry // by last index
+	entries map[raft.Index]appliedEntry // keyed by each entry's last index
 	configs []configAt                  // committed configurations, in log order
-	states  []modelState                // by index
-	clock   int64                       // log clock of the last entry
+	states  []modelState                // expected state after each index
+	clock   int64                       // timestamp of the last entry
 	effects map[uint64]raft.Index       // log index of each call, by op id
 
 	sessions sessions
@@ -41,7 +41,7 @@ type history struct {
 	users    map[string]string   // each user's current permission
 	denied   map[raft.Index]bool // indexes of commands that lacked permission
 
-	ops             []*op // by id-1
+	ops             []*op // the op with id n is at ops[n-1]
 	adds            []*op
 	highestAnswered raft.Index // the highest index in any response
 	answeredAt      []answerTime
@@ -77,7 +77,6 @@ type modelState struct {
 	later           int64 // number of ledger:later calls applied
 }
 
-// configAt is a committed configuration and its index.
 type configAt struct {
 	index  raft.Index
 	config raft.Configuration
@@ -94,7 +93,6 @@ func (h *history) init(w *world) {
 // top returns the highest index that any member has applied.
 func (h *history) top() raft.Index { return raft.Index(len(h.states) - 1) }
 
-// begin registers a request and assigns its id.
 func (h *history) begin(o *op) {
 	h.ops = append(h.ops, o)
 	o.id, o.floor, o.began = uint64(len(h.ops)), h.highestAnswered, h.w.Now
@@ -138,7 +136,7 @@ func (h *history) applied(m *member, e raft.Entry, s replica.Applied) {
 	}
 }
 
-// stamp is the log clock that a leader assigned to a batch.
+// stamp records the timestamp that a leader assigned to a batch of calls.
 type stamp struct {
 	term  raft.Term
 	clock int64
@@ -147,15 +145,15 @@ type stamp struct {
 	settled bool // the log clock will not jump again in this term
 }
 
-// after returns the range in which the log clock must be now, if m has remained leader. The
-// log clock may run up to 5% fast or slow to track the leader's wall clock.
+// after returns the range in which the log's clock must be now, if m has remained leader
+// since s. That clock may run up to 5% fast or slow to track the leader's wall clock.
 func (s stamp) after(m *member) (least, most int64) {
 	passed := int64(m.mono - s.mono)
 	return s.clock + passed - passed/20 - 1, s.clock + passed + passed/20 + 1
 }
 
-// stamps checks that the clocks in a leader's batches advance with elapsed time, whatever
-// its wall clock does. They may also jump to a later clock applied from the previous
+// stamps checks that the timestamps of a leader's batches advance with elapsed time, even
+// if its wall clock jumps. They may also jump forward to a timestamp of the previous
 // leader.
 func (h *history) stamps(m *member, s *raft.Save) {
 	for _, e := range s.Entries {
@@ -320,12 +318,12 @@ func (h *history) answered(o *op, res command.Result) outcome {
 		if !h.refused[raft.Index(res.Index)] {
 			h.w.fail(exactlyOnce, "%v is told at index %d that session %016x has expired, and it has not", o, res.Index, o.session)
 		}
-		return never // applies only to this attempt
+		return never // this attempt had no effect, but another may have
 	case command.CodeDenied:
 		if !h.denied[raft.Index(res.Index)] {
 			h.w.fail(answersRight, "%v of user %q is denied at index %d, where it was allowed", o, o.by.user, res.Index)
 		}
-		return never // applies only to this attempt
+		return never // this attempt had no effect, but another may have
 	case command.CodeNotFound:
 		if o.kind == opUser {
 			return never // the user did not exist
@@ -346,7 +344,6 @@ func (h *history) answered(o *op, res command.Result) outcome {
 	return unknown
 }
 
-// ok checks a successful response.
 func (h *history) ok(o *op, res command.Result) {
 	w, index := h.w, raft.Index(res.Index)
 	switch o.kind {
@@ -449,7 +446,6 @@ func (h *history) read(o *op, index raft.Index) bool {
 	return true
 }
 
-// values checks the values in a response.
 func (h *history) values(o *op, res command.Result, want []int64) {
 	b := codec.AppendArrayLen(nil, len(want))
 	for _, v := range want {
@@ -501,7 +497,6 @@ func (h *history) check(m *member) {
 	h.elected(m, term)
 }
 
-// configured records a committed configuration.
 func (h *history) configured(i raft.Index, c raft.Configuration) {
 	s := &h.w.stats
 	was := h.config()

@@ -7,18 +7,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A trap tries to make a leader serve reads under an expired lease. A partition or a pause
-// hides its successor from it, while clients read from it and write through other members.
-// Random faults almost never produce this combination.
+// A trap is a scenario that tries to make a leader serve reads under an expired lease. The
+// leader is partitioned or paused while another is elected, and clients read from the old
+// leader and write through other members. Random faults almost never produce this
+// combination.
 
 const (
 	trapTime      = 3 * time.Second // maximum duration of a trap
 	trapReadEvery = 30 * time.Millisecond
-	// trapPromise is roughly when the promises for the last heartbeat expire.
+	// trapPromise is roughly how long after its last heartbeat the leader's lease promises
+	// expire.
 	trapPromise = 600 * time.Millisecond
 )
 
-// trapLease sets a trap for the leader.
+// trapLease tries to make the leader serve a stale read under an expired lease.
 func (w *world) trapLease() {
 	l := w.leader()
 	if l == nil || len(w.members) < 2 || !w.history.deployed {
@@ -31,16 +33,16 @@ func (w *world) trapLease() {
 	}
 	w.log("a trap of kind %d for the lease of %v", kind, l)
 	switch kind {
-	case 0: // it transfers leadership but never learns that the transfer succeeded
+	case 0: // the leader transfers leadership but never learns that the transfer succeeded
 		w.clients[0].ask(&op{kind: opTransfer, payload: wire.AppendTransfer(nil, w.otherVoter(l))}, l)
 		w.After(w.between(0, 20*time.Millisecond), func() { w.net.deafen(l) })
-	case 1: // its outgoing messages are dropped first, and later its incoming ones
+	case 1: // the leader's outgoing messages are dropped first, and later its incoming ones
 		w.net.silence(l)
 		w.After(w.between(trapPromise/4, trapPromise), func() { w.net.deafen(l) })
-	case 3: // it is partitioned together with one follower, through which clients read
+	case 3: // the leader is partitioned together with one follower, through which clients read
 		reader = w.anyMember()
 		w.net.isolate([]*member{l, reader})
-	default: // it is paused, and resumes isolated
+	default: // the leader is paused, and is isolated when it resumes
 		w.net.isolate([]*member{l})
 		l.PausedTo = w.Now + w.between(trapPromise, trapTime)
 		w.stats.Pauses++
@@ -61,7 +63,7 @@ func (w *world) otherVoter(l *member) raft.ID {
 	return 0
 }
 
-// bait sends lease reads to l, and writes to other members, until the trap ends.
+// bait sends lease reads to l, and writes to other members, until the time end.
 func (w *world) bait(l *member, end time.Duration) {
 	if !w.faults || w.Now >= end {
 		return

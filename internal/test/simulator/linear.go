@@ -91,7 +91,7 @@ func (h *history) linearObject(name string, ops []*op) {
 	for i, o := range ops {
 		out := tally{value: o.value}
 		returned := int64(o.ended)
-		if !o.known || returned >= end { // without a result inside the history, only its effect matters
+		if !o.known || returned >= end { // the result is missing or too late to check, so only the call's effect matters
 			if _, took := h.effects[o.id]; !o.kind.writes() || !took {
 				continue
 			}

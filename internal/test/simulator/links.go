@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// Every wideEvery-th seed creates a wide-area world. Its links have high latency and
-	// limited bandwidth, and deliver messages in order, like TCP connections.
+	// wideEvery makes one seed in this many simulate a wide-area network. Its links have
+	// high latency and limited bandwidth, and deliver messages in order, like TCP
+	// connections.
 	wideEvery = 8
-	// routerQueue is how long a saturated link delays the control lane.
+	// routerQueue is how long control messages, such as heartbeats, are delayed on a
+	// saturated link.
 	routerQueue = 50 * time.Millisecond
 )
 
-// geography holds the profile's wide-area settings. It is zero in other worlds.
+// geography holds the profile's wide-area settings. It is zero for a local network.
 type geography struct {
 	RoundTrip time.Duration // the longest round trip between two members
 	Unequal   bool          // members are in three regions, two of them close to each other
@@ -28,8 +30,9 @@ type geography struct {
 
 func (g *geography) wide() bool { return g.Bandwidth > 0 }
 
-// widen turns a profile into a wide-area one. It uses a real node's in-flight limits,
-// because with the tiny ones every few hundred bytes would cost a round trip.
+// widen makes a profile simulate a wide-area network. It uses a real node's in-flight
+// limits, because with the simulator's usual limits every few hundred bytes would cost a
+// round trip.
 func (p *profile) widen(r *rand.Rand) {
 	p.geography = geography{
 		RoundTrip: pick[time.Duration](r, 4, 4, 80, 150, 300, 500) * time.Millisecond,
@@ -49,7 +52,6 @@ func (p *profile) widen(r *rand.Rand) {
 	p.Drop, p.Double = min(p.Drop, 0.005), 0
 }
 
-// roundTrip returns the round-trip time between two members.
 func (g *geography) roundTrip(a, b raft.ID) time.Duration {
 	if !g.Unequal {
 		return g.RoundTrip
@@ -58,8 +60,8 @@ func (g *geography) roundTrip(a, b raft.ID) time.Duration {
 	return g.RoundTrip * parts[a%3][b%3] / 25
 }
 
-// patience scales a time limit for a local network by the factor that election timeouts
-// grow in this world.
+// patience scales a time limit meant for a local network in proportion to the longer
+// election timeouts of this network.
 func (g *geography) patience(near time.Duration) time.Duration {
 	base := replica.ElectionTicks * tickInterval
 	longest := base + 3*g.RoundTrip
@@ -95,8 +97,8 @@ func (m *member) measure() {
 	m.SetRoundTrip(farthest.Milliseconds())
 }
 
-// route is a one-way link in a wide-area world. Like the connections of
-// internal/server/node, it has a bulk lane and a control lane.
+// route is a one-way link in a wide-area network. As in internal/server/node, it has two
+// lanes: a bulk lane for entries and snapshots, and a control lane for other messages.
 type route struct {
 	bulkFree, controlFree time.Duration // when each lane finishes sending its queue
 

@@ -44,7 +44,6 @@ func (d *onDisk) last() raft.Index {
 	return d.base
 }
 
-// save records a durable Save.
 func (d *onDisk) save(s *raft.Save) {
 	if s.Reset != nil {
 		d.base, d.tail = s.Reset.Index, nil
@@ -70,7 +69,7 @@ type logs struct {
 
 	began     map[raft.Term]bool // terms in which an entry of that term was committed
 	committed position
-	// committedIn is the term of the leader that committed it.
+	// committedIn is the term of the leader that committed the highest committed entry.
 	committedIn raft.Term
 }
 
@@ -137,10 +136,10 @@ func (h *history) saves(m *member, s *raft.Save) {
 	h.taken(m, s.Entries, prev)
 }
 
-// commits checks a leader's new commit. It must be on the disks of a majority, or a crash
-// could undo it. With async durability, data flushed to the operating system counts, and so
-// does a member that lost such data and has not yet caught up. The entry must also be of
-// the leader's own term; older entries commit only along with one (§3.6.2).
+// commits checks that a leader's newly committed entry is of its own term (§3.6.2) and on
+// the disks of a majority, so that no crash can undo it. With async durability, an entry
+// counts as on disk once it is flushed to the operating system, even if the member has
+// since lost it and not yet caught up.
 func (h *history) commits(m *member, out *replica.Output) {
 	at := position{}
 	for i := range out.Work {
@@ -148,7 +147,7 @@ func (h *history) commits(m *member, out *replica.Output) {
 			at = position{w.Entry.Index, w.Entry.Term}
 		}
 	}
-	if m.State() == raft.Leader && at.term == m.Term() { // even if a newer leader has since committed more
+	if m.State() == raft.Leader && at.term == m.Term() { // check this leader even if a newer one has since committed more
 		h.logs.began[at.term] = true
 	}
 	if at.index <= h.logs.committed.index || m.State() != raft.Leader {
@@ -211,8 +210,8 @@ func votersMoved(a, b raft.Configuration) (n int) {
 	return n
 }
 
-// onMajority reports whether a majority of each half of a configuration has a position on
-// disk.
+// onMajority reports whether an entry is on the disks of a majority of the voters (in a
+// joint configuration, a majority of each half).
 func (h *history) onMajority(c raft.Configuration, at position) bool {
 	voters := c.Voters()
 	for _, half := range [][]raft.ID{voters, c.Outgoing} {

@@ -67,7 +67,6 @@ func main() {
 	}
 }
 
-// play runs the world of one seed.
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }
 
 // tell is like play but records a trace.

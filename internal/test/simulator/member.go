@@ -18,9 +18,9 @@ const (
 	tickInterval = replica.TickMs * time.Millisecond
 	// wallStart is the initial wall clock time in Unix milliseconds.
 	wallStart = 1_800_000_000_000
-	// clusterID is the cluster ID of every world.
 	clusterID = "00112233445566778899aabbccddeeff"
-	// flushMs is long enough that a power failure loses data under async durability.
+	// flushMs is the sync interval under async durability. It is long enough for a power
+	// failure to lose data.
 	flushMs = 1000
 )
 
@@ -30,8 +30,8 @@ type member struct {
 	w        *world
 	id       raft.ID
 	name     string
-	host     string    // the name it joins under, which the successor of a memory-only member inherits
-	role     raft.Role // the role it joins with; a Learner is later promoted
+	host     string    // the name that the member joins under; a memory-only member passes it to its replacement
+	role     raft.Role // the role that the member joins with; a Learner is later promoted
 	founder  bool
 	priority int
 	disk     *disk
@@ -64,10 +64,10 @@ type running struct {
 
 	votedIn raft.Term // the last term in which it began to save a vote
 
-	mono    uint64 // last monotonic clock reading, which the process may still use for stamps after a save
-	stamped stamp  // the last stamp it issued as leader
+	mono    uint64 // last monotonic clock reading, which may still be used to timestamp batches after a save
+	stamped stamp  // the last batch timestamp that the member issued as leader
 
-	commit raft.Index // as last seen by history.check
+	commit raft.Index // the commit index as last seen by history.check
 	agreed raft.Index
 	state  raft.State
 	term   raft.Term
@@ -77,7 +77,6 @@ type running struct {
 
 func (m *member) String() string { return m.name }
 
-// Clocks implements virtual.Host.
 func (m *member) Clocks() (wall int64, monotonic uint64) {
 	passes := func(d time.Duration) time.Duration { return time.Duration(float64(d) * (1 + m.drift)) }
 	m.mono = uint64(passes(m.w.Now - m.startedAt).Milliseconds())
@@ -111,7 +110,6 @@ func (m *member) start() {
 	}
 }
 
-// boot starts a process from the data on disk.
 func (m *member) boot() error {
 	w := m.w
 	if !w.profile.Memory && w.chance(0.05) && m.mayLosePower() {
@@ -214,7 +212,6 @@ func (m *member) Takes(t virtual.Task) time.Duration {
 	return w.between(0, 300*time.Microsecond)
 }
 
-// Fails implements virtual.Host.
 func (m *member) Fails(err error) {
 	switch {
 	case errors.Is(err, virtual.ErrRefused):
@@ -250,7 +247,6 @@ func (w *world) saveTime() time.Duration {
 	return w.between(50*time.Microsecond, w.profile.SaveMax)
 }
 
-// Send implements virtual.Host.
 func (m *member) Send(to raft.ID, msg wire.PeerMessage) bool {
 	s := &m.w.stats
 	switch {
@@ -272,7 +268,8 @@ func (m *member) Ticked() {
 	}
 }
 
-// askToJoin mirrors the node's askToJoin, assuming that gossip has found all other members.
+// askToJoin mirrors the method of the same name in internal/server/node, assuming that
+// gossip has found all other members.
 func (m *member) askToJoin() {
 	me := m.JoinRequest()
 	if me == nil || m.w.history.config().WasRemoved(m.id) { // a real node learns of its removal when it connects
@@ -355,9 +352,9 @@ func (m *member) kill() {
 }
 
 // mayLosePower reports whether m can lose power without the cluster losing acknowledged
-// data, and marks it as at risk if necessary. With async durability, this requires at least
-// three voters and no other member at risk. With memory durability, the same applies even
-// to killing the process.
+// data, and sets w.atRisk if m itself may lose some. With async durability, this requires
+// at least three voters and no other member at risk. With memory durability, the same
+// conditions apply to killing the process.
 func (m *member) mayLosePower() bool {
 	w := m.w
 	switch {
@@ -497,7 +494,6 @@ func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return machine, nil
 }
 
-// noSpace reports whether err indicates a full disk.
 func noSpace(err error) bool {
 	return errors.Is(err, persist.ErrNoSpace) || errors.Is(err, syscall.ENOSPC)
 }

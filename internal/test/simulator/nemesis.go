@@ -126,7 +126,7 @@ func (w *world) cut() {
 	case x == 2:
 		w.net.isolate([]*member{a})
 		w.log("network: %v is alone", a)
-		if w.rng.IntN(2) == 0 { // the others notice immediately, while it may still hold a lease
+		if w.rng.IntN(2) == 0 { // the others notice immediately, while the leader may still hold a lease
 			w.allLose(a)
 		}
 	case x == 3:
@@ -155,7 +155,7 @@ func (w *world) cut() {
 func (w *world) pause() {
 	m := w.anyMember()
 	if l := w.leader(); l != nil && w.rng.IntN(2) == 0 {
-		m = l // it may resume as a deposed leader
+		m = l // pause the leader, so that it may resume after being deposed
 	}
 	if m.up {
 		d := w.between(20*time.Millisecond, 3*time.Second)
@@ -218,7 +218,7 @@ func (w *world) transfer() {
 
 const (
 	// leaderTime is the time allowed after the last fault to elect a leader that a majority
-	// follows: ten of the longest election timeouts.
+	// follows. It is ten times the longest election timeout.
 	leaderTime = 12 * time.Second
 	// effectsMin and faultsMin are the minimum numbers of applied calls and injected faults
 	// for a run to be meaningful.
@@ -259,7 +259,7 @@ func (w *world) heal() {
 	if w.profile.wide() {
 		effects := w.stats.Effects
 		w.underLoad()
-		w.stats.Effects = effects // these calls met no faults, so they do not count towards effectsMin
+		w.stats.Effects = effects // exclude the calls made after the faults ended from effectsMin
 	}
 	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
 	w.converge()
@@ -286,8 +286,8 @@ func (w *world) serves(m *member) {
 	}
 }
 
-// timersRang checks that each timer that is due by the log clock has fired exactly once.
-// Some may not be due yet if a leader's clock was slow.
+// timersRang checks that each timer that is due according to the log's timestamps has fired
+// exactly once. Some timers may not be due yet if a leader's clock was slow.
 func (w *world) timersRang() {
 	l := w.leader()
 	next, later := l.Applier.State().NextTimer, w.history.states[w.history.top()].later
@@ -335,7 +335,6 @@ func (w *world) enough() {
 	}
 }
 
-// converge runs until the members agree.
 func (w *world) converge() {
 	why := ""
 	for end := w.Now + healTime; w.Now < end; {

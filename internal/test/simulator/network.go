@@ -80,7 +80,6 @@ func (n *network) delay() time.Duration {
 	return w.between(50*time.Microsecond, w.profile.DelayMax)
 }
 
-// arrive delivers a frame to a member.
 func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 	w := n.w
 	if !to.up || n.cut[[2]raft.ID{from, to.id}] {

@@ -14,19 +14,19 @@ import (
 
 // policies is the part of a profile that exercises the leader's policies.
 type policies struct {
-	CallTime   time.Duration // the longest time that the applier's stopwatch reports for a run of calls
+	CallTime   time.Duration // the longest simulated execution time reported for a group of calls
 	Priorities int           // number of distinct leader priorities
 	Expect     int           // the Expect setting of joining members
 	DeadAfter  int64         // the dead_after setting in seconds; 0 means the default, which no run reaches
-	// Unattended makes the operator leave same-name replacements to the autopilot, and keep
-	// learners as spares during the fault phase.
+	// Unattended makes the simulated operator do less. The autopilot must replace a member
+	// that returns under the same name, and learners stay unpromoted during the fault
+	// phase.
 	Unattended bool
 	WrongClock time.Duration // clock error of one initial member
 }
 
 const year = 365 * 24 * time.Hour
 
-// drawPolicies chooses the profile's policies at random.
 func (p *profile) drawPolicies(r *rand.Rand) {
 	p.policies = policies{
 		CallTime:   pick[time.Duration](r, 0, 0, 1, 40) * time.Millisecond,
@@ -43,11 +43,10 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 	}
 }
 
-// placementTime is how long leadership may take to reach the preferred voter: twice the
-// longest backoff, as a transfer that began under faults may fail.
+// placementTime is how long leadership may take to reach the preferred voter. It is twice
+// the longest backoff, because a transfer that began under faults may fail.
 const placementTime = 10 * time.Minute
 
-// configurePolicies applies the profile's policies to a starting member.
 func (m *member) configurePolicies(c *replica.Config) {
 	w := m.w
 	c.Priority = m.priority
@@ -110,8 +109,8 @@ func (w *world) leftToAutopilot(config raft.Configuration, c raft.Member) bool {
 	return false
 }
 
-// vouchedFor checks that a leader's timestamp is not far in the future. All clocks but one
-// are within minutes of the true time, so no majority can confirm a later one.
+// vouchedFor checks that a leader's timestamp is not far in the future. At most one clock
+// is off by more than a few minutes, so a majority can never confirm such a timestamp.
 func (w *world) vouchedFor(l *member, clock int64) {
 	if l.skew > year/2 {
 		w.stats.WrongLeaders++

@@ -20,7 +20,8 @@ type profile struct {
 	Joiners int  // members that join later
 	Clients int
 
-	// Network fault probabilities per message, and the longest normal latency.
+	// The per-message probabilities of loss, duplication and delay, and the longest normal
+	// latency.
 	Drop, Double, Slow float64
 	DelayMax           time.Duration
 
@@ -50,7 +51,6 @@ type profile struct {
 	geography
 }
 
-// pick returns one of the values at random.
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 func drawProfile(r *rand.Rand) profile {

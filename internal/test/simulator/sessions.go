@@ -6,9 +6,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// sessions models the state machine's open sessions. A session expires after session_ttl
-// seconds of log clock without use. When a new session would exceed the sessions setting,
-// the least recently used one is evicted, preferring one of the same user.
+// sessions models the state machine's open sessions. A session expires when the log's
+// timestamps show that it has been idle for session_ttl seconds. When the limit on sessions
+// is reached, the least recently used one is evicted, preferably one of the same user.
 type sessions struct {
 	floors map[uint64]uint64 // acknowledged sequence number of every session ever opened
 	used   map[uint64]int64  // last use of each open session
@@ -18,7 +18,8 @@ type sessions struct {
 	most   int               // the sessions setting; 0 means the default
 }
 
-// sessionTTLDefault is reached only when a log clock that was far behind jumps forward.
+// sessionTTLDefault is the default session_ttl in seconds. A run exceeds it only when a
+// leader's clock that was far behind jumps forward.
 const sessionTTLDefault = 3600
 
 // sessionsOpenMax is the number of sessions that luafsm expires at once (sessionsDropMax).
@@ -64,13 +65,11 @@ func (s *sessions) open(id uint64, user string, now int64) (pushed int) {
 	return pushed
 }
 
-// setting is a cluster setting and its value.
 type setting struct {
 	name  string
 	value int64
 }
 
-// set applies a setting to the model.
 func (s *sessions) set(x *setting) {
 	if x.name == "session_ttl" {
 		s.ttl = x.value
@@ -93,7 +92,6 @@ func (w *world) unset() *setting {
 	return nil
 }
 
-// opened records a new session.
 func (h *history) opened(id uint64, user string) {
 	s := &h.w.stats
 	s.Sessions++

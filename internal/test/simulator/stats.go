@@ -129,7 +129,6 @@ func (s *stats) rows() (rows []row) {
 	return rows
 }
 
-// add adds the counts of one world.
 func (s *stats) add(o *stats) {
 	mine, theirs := s.rows(), o.rows()
 	for i := range mine {
@@ -151,7 +150,7 @@ func (s *stats) missing() []string {
 	return out
 }
 
-// rare returns the fault classes with a count below than.
+// rare returns the fault classes whose count is below the given number.
 func (s *stats) rare(than int) []string {
 	var out []string
 	for _, r := range s.rows() {
@@ -162,7 +161,6 @@ func (s *stats) rare(than int) []string {
 	return out
 }
 
-// faults returns the number of injected faults.
 func (s *stats) faults() (n int) {
 	for _, r := range s.rows() {
 		if r.kind == "injected" {

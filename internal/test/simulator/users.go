@@ -7,9 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Some clients log in as a user. The first client, which has a member's permissions, lets
-// users call all objects or only the counter, and removes them. Simulated nodes do not
-// check permissions, so forbidden commands reach the log, where they must have no effect.
+// Some clients log in as a user. The first client acts as administrator: it grants users
+// access to all objects or only the counter, and removes users. Simulated nodes do not check
+// permissions, so forbidden commands reach the log, where they must have no effect.
 
 func (w *world) anyUser() string { return pick(w.rng, "anna", "ben") }
 
@@ -49,7 +49,6 @@ func (h *history) deny() *op {
 	return nil
 }
 
-// setUser applies a user change to the model.
 func (h *history) setUser(o *op) {
 	if o.right == "" {
 		h.w.stats.RemovedUsers++

@@ -6,8 +6,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Only safety can be checked during faults. So once a wide-area world has healed, it is put
-// under loads that a healthy cluster must handle without an election or a resent entry.
+// Only safety can be checked during faults. Once the faults on a wide-area network have
+// ended, the cluster is therefore given loads that it must handle without an election or a
+// resent entry.
 
 const (
 	// saturatedTime is how long a load saturates the leader's links: several election

@@ -15,10 +15,11 @@ const (
 	// faultTime is the length of the fault phase.
 	faultTime = 20 * time.Second
 	// calmerTimes is how many times the fault phase may be extended if too few calls took
-	// effect or too few faults occurred. In the first case, faults also become rarer.
+	// effect or too few faults occurred. If too few calls took effect, faults also become
+	// rarer.
 	calmerTimes = 2
-	// healTime is the time allowed for the members to converge after the last fault: ten of
-	// the longest election timeouts, plus a snapshot transfer in small chunks.
+	// healTime is the time allowed for the members to converge after the last fault: ten
+	// times the longest election timeout, plus a snapshot transfer in small chunks.
 	healTime = 30 * time.Second
 	// storyLines is the number of trace lines shown for a failure.
 	storyLines = 120
@@ -36,9 +37,9 @@ type world struct {
 	faults  bool          // true during the fault phase
 	calm    time.Duration // multiplier for the intervals between faults
 	// atRisk is the member whose disk may lack acknowledged data, until it is trusted again
-	// or removed. It has lost power (or is about to) under async durability, stopped under
-	// memory durability, or has a corrupt disk. Only one member may be at risk at a time,
-	// since no cluster survives the loss of a majority.
+	// or removed. The cause is a corrupt disk, a power failure (past or scheduled) under
+	// async durability, or a stop under memory durability. Only one member may be at risk
+	// at a time, since no cluster survives the loss of a majority.
 	atRisk *member
 
 	members  []*member           // members in service
@@ -104,7 +105,6 @@ func (w *world) run() (err error) {
 	return nil
 }
 
-// runUntil runs all events that are due by t.
 func (w *world) runUntil(t time.Duration) {
 	over := false
 	w.After(t-w.Now, func() { over = true })
@@ -142,7 +142,6 @@ func (w *world) log(format string, args ...any) {
 	}
 }
 
-// lastEvents returns the end of the trace.
 func (w *world) lastEvents() string {
 	return strings.Join(w.story[max(len(w.story)-storyLines, 0):], "\n")
 }
