@@ -202,7 +202,6 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 	table(w, rows)
 }
 
-// usageShown is the maximum number of objects that UsageText lists.
 const usageShown = 5
 
 // UsageText describes the size of a state and its largest objects on one line.

@@ -59,7 +59,7 @@ var foreign = []struct {
 // adviseForeign prints advice if input is a command of another shell, and reports whether
 // it did.
 func (c *Console) adviseForeign(ctx context.Context, input string) bool {
-	if assignment.MatchString(input) { // such as ttl = 5
+	if assignment.MatchString(input) { // an assignment, such as ttl = 5, is valid Lua
 		return false
 	}
 	word := shellWord.FindString(input)
@@ -95,7 +95,7 @@ func (c *Console) advice(err error) string {
 		return ""
 	}
 	if words := strings.Fields(c.source); len(words) > 1 {
-		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // the syntax of syncsh call
+		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // the input is written as for the syncsh call command
 			args := words[2:]
 			for i, a := range args {
 				if v, err := shell.ParseArg(a); err == nil {
@@ -124,7 +124,6 @@ func (c *Console) advice(err error) string {
 	}
 }
 
-// hasDot reports whether a dot-command with this name exists.
 func (c *Console) hasDot(name string) bool {
 	_, ok := dotNamed(c.dots, "."+name)
 	return ok

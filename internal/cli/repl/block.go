@@ -27,7 +27,7 @@ func indentation(lines []string) int {
 		case err != nil:
 			return 0
 		case t.Type == parse.EOF:
-			return indentStep * len(slices.Compact(open)) // f(function() opens one level
+			return indentStep * len(slices.Compact(open)) // blocks opened on the same line count as one level
 		}
 		switch t.Type {
 		case parse.TFunction, parse.TDo, parse.TIf, parse.TRepeat, '{', '(':
@@ -38,8 +38,9 @@ func indentation(lines []string) int {
 	}
 }
 
-// reindent unindents a line by one level once it closes a block, and indents it again when
-// "end" turns into "endpoint". It leaves manually indented lines alone.
+// reindent unindents a line by one level if it closes a block. It undoes this if further
+// typing changes the keyword, as from "end" to "endpoint". It ignores manually indented
+// lines.
 func reindent(line string, indent int) (string, bool) {
 	code := strings.TrimLeft(line, " ")
 	switch spaces := len(line) - len(code); {

@@ -13,12 +13,13 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// cells encodes the input in a form that readline can edit. readline supports only one line
-// and assumes that each character is one column wide. Line breaks, tabs and wide characters
-// are therefore stored as a placeholder rune (a stand-in), followed by filler runes up to
-// their display width; a line break fills the rest of the terminal row. A long paste is
-// also a single placeholder and is shown abbreviated, because readline redraws the whole
-// line on every key.
+// cells encodes the input for readline, which supports only a single line of characters
+// that are one column wide. Each line break, tab or wide character is stored as a
+// placeholder rune, followed by enough filler runes to reach its display width. A line
+// break is padded to the end of the terminal row.
+//
+// A long paste is stored as one placeholder and shown abbreviated, because readline redraws
+// the whole line on every key.
 type cells struct {
 	mu    sync.Mutex
 	texts []string // texts[i] is the text of the placeholder firstStandIn+i
@@ -114,7 +115,7 @@ func look(text string) string {
 	case tty.Width(text) == 1 || tty.Width(text) == 2:
 		return text
 	}
-	return " " // a paste that layOut has not expanded yet
+	return " " // a placeholder for pasted text that layOut has not expanded yet
 }
 
 // shown returns the display form of readline's line.
@@ -129,7 +130,7 @@ func (c *cells) shown(line []rune) string {
 			b.WriteRune(r)
 		case text == "\n" && filled:
 			b.WriteString(" \n")
-		case isLong(text) && !filled: // layOut has not padded it yet
+		case isLong(text) && !filled: // layOut has not added the placeholder's fillers yet
 			b.WriteByte(' ')
 		default:
 			b.WriteString(look(text))
@@ -148,7 +149,7 @@ func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []
 	add := func(s string) {
 		first, size := utf8.DecodeRuneInString(s)
 		width := tty.Width(s)
-		if first < ' ' && s != "\n" && s != "\t" { // an unbound control key
+		if first < ' ' && s != "\n" && s != "\t" { // drop a control key that has no binding
 			return
 		}
 		if s != "\n" && len(out) > part && text != "\n" && (width == 0 || tty.Joins(text, s)) { // an accent or emoji modifier joins the previous character
@@ -161,7 +162,7 @@ func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []
 		at := prompt + len(out)
 		if s == "\n" && columns > 0 {
 			width = columns - at%columns
-		} else if width == 2 && columns > 0 && at%columns == columns-1 { // does not fit on this row
+		} else if width == 2 && columns > 0 && at%columns == columns-1 { // a wide character that does not fit moves to the next row
 			out = append(out, filler)
 		}
 		if part, text = len(out), s; here {
@@ -246,7 +247,7 @@ func (c *cells) changed(line []rune, pos int, key rune, prompt, columns int) (ne
 	c.last, c.at = line, pos
 	deleting := c.deleting && pos < len(line)
 	c.deleting = false
-	if deleting { // layOut drops its fillers
+	if deleting { // layOut will drop the deleted character's fillers
 		line = slices.Concat(line[:pos], line[pos+1:])
 	} else if !slices.ContainsFunc(line, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return nil, 0, false

@@ -9,10 +9,10 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// completeMax bounds the candidates that Tab offers.
+// completeMax bounds the number of completions that the Tab key offers.
 const completeMax = 200
 
-// complete returns the suffixes that can complete the last word of before, and that word.
+// complete returns the possible endings of the word before the cursor, and the word itself.
 func (c *Console) complete(before string) (out [][]rune, word string) {
 	word, candidates := c.candidates(before)
 	slices.Sort(candidates)

@@ -43,15 +43,15 @@ type Console struct {
 	confirm func(question string) bool
 
 	pending []string // lines of the current, incomplete input
-	line    int      // lines read before pending
+	line    int      // number of lines read before those in pending
 	source  string   // the last input, which error messages quote
 	left    int      // lines remaining in the current paste
 
-	ahead    *script // the lines after the current one; nil if they are passed one by one
+	ahead    *script // the upcoming lines; nil if the caller supplies one line at a time
 	ranUntil int     // number of the last line of the last Lua input
-	returned bool    // the current line returned from its script
+	returned bool    // the current line executed a return that ends the script
 
-	script bool              // pending is a script that defines objects: .deploy ends it
+	script bool              // pending holds a script that defines objects; a .deploy line ends it
 	drafts map[string]draft  // edits that could not be deployed, by script name
 	files  map[string]string // source file paths, by script name
 }
@@ -85,7 +85,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		case strings.HasPrefix(trimmed, "?"):
 			c.line++
 			return false, c.Session.Help(ctx, strings.TrimSpace(trimmed[1:]))
-		case helpBehind.MatchString(trimmed): // as in IPython
+		case helpBehind.MatchString(trimmed): // accept name? as well as ?name, like IPython
 			name := strings.TrimRight(trimmed, "?")
 			return c.Line(ctx, trimmed[len(name):]+name)
 		case strings.HasPrefix(trimmed, "#!") && c.line == 0:
@@ -127,7 +127,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 }
 
 // goesOn handles a line that leaves the input incomplete. On a terminal, it rejects a
-// Python-style block immediately, and explains at the first blank line how to cancel.
+// Python-style block immediately, and prints how to cancel when a blank line is entered.
 func (c *Console) goesOn(line string) (more bool, err error) {
 	if c.pretty == nil || c.left > 0 {
 		return true, nil

@@ -27,7 +27,7 @@ type DotCommand struct {
 
 var dotCommands []DotCommand
 
-func init() { // avoids an initialisation cycle through .help
+func init() { // a direct initialiser would form a cycle, because dotHelp lists the commands
 	dotCommands = []DotCommand{
 		{".help", "", "show this help", dotHelp},
 		{".objects", "", "list objects and their methods", dotObjects},
@@ -165,13 +165,13 @@ func dotPage(ctx context.Context, c *Console, _ string) error {
 	}
 	pager := "less -R"
 	if strings.Count(text, "\n") > 1 {
-		pager += "S" // wrapped rows would break up the columns
+		pager += "S" // truncate long lines, since wrapping would misalign the columns
 	}
 	return runTool("PAGER", pager, strings.NewReader(text))
 }
 
-// runTool runs, on this terminal, the program named by an environment variable, or usual if
-// the variable is empty.
+// runTool runs an editor or pager on this terminal. It takes the command from the named
+// environment variable, or uses the command usual if the variable is empty.
 func runTool(variable, usual string, in io.Reader, args ...string) error {
 	words := strings.Fields(os.Getenv(variable))
 	if len(words) == 0 {
@@ -216,7 +216,7 @@ func onOff(name string, flag func(*shell.Session) *atomic.Bool) func(context.Con
 }
 
 func dotExplain(ctx context.Context, c *Console, arg string) error {
-	c.source = arg // quoted in error messages
+	c.source = arg // error messages quote the source
 	if c.numbers {
 		arg = strings.Repeat("\n", c.line-1) + arg
 	}

@@ -13,7 +13,7 @@ import (
 // it. readline erases the previous hint before it draws the result.
 func (t *terminal) Paint(line []rune, pos int) []rune {
 	if t.console == nil || t.rl == nil {
-		return line // not ready yet
+		return line // the terminal is still being set up
 	}
 	end := len(line) > 0 && line[len(line)-1] == '\n'
 	if end {
@@ -30,7 +30,8 @@ func (t *terminal) Paint(line []rune, pos int) []rune {
 	hint := hintFor(t.console.Session.Description(), t.console.dots, t.cells.text(line[:pos]))
 	width := screenWidth()
 	column := tty.Width(t.promptText()) + len(line)
-	// Terminals disagree on which row the cursor is on after writing to the last column.
+	// Omit the hint if the line ends in the last column, because terminals disagree on
+	// which row the cursor is then on.
 	if hint == "" || column%width == 0 {
 		return []rune(out)
 	}

@@ -37,8 +37,8 @@ type history struct {
 	inputs   []string // oldest first
 	browsing bool     // the last key was Up or Down
 	prefix   string   // the search prefix; empty while readline steps through all inputs
-	at       int      // index of the input shown; len(inputs) for the prefix itself
-	moved    bool     // at has changed since the last call to found
+	at       int      // index of the input shown, or len(inputs) while the prefix is shown
+	moved    bool     // the field at has changed since the last call to found
 }
 
 // newHistory loads the history file into readline, and trims it to historyLinesMax.
@@ -77,7 +77,7 @@ func (h *history) save(input string) {
 func (h *history) add(input string) {
 	// Save an empty line first. Otherwise, readline would overwrite a recalled entry with
 	// its edited version.
-	h.save("") // stores nothing
+	h.save("") // an empty line is not added to the history
 	h.save(input)
 	if h.file != nil && strings.TrimSpace(input) != "" && !secret.MatchString(input) {
 		line := strings.ReplaceAll(input, "\n", historyBreak) + "\n"
@@ -123,7 +123,6 @@ func (h *history) found() (line string, ok bool) {
 	return line, ok
 }
 
-// historyShown is how many inputs .history lists by default.
 const historyShown = 20
 
 // dotHistory lists the last N inputs, or all that contain a string.
@@ -131,7 +130,7 @@ func dotHistory(_ context.Context, c *Console, arg string) error {
 	if c.history == nil {
 		return &shell.UsageError{Text: ".history requires a terminal"}
 	}
-	inputs := c.history.inputs // only this goroutine changes them
+	inputs := c.history.inputs // no lock is needed: only this goroutine modifies the inputs
 	if n, err := strconv.Atoi(cmp.Or(arg, strconv.Itoa(historyShown))); err == nil && n > 0 {
 		inputs, arg = inputs[max(len(inputs)-n, 0):], ""
 	}

@@ -21,11 +21,12 @@ import (
 const (
 	// inputBytesMax bounds the length of a piped line and how far a script is read ahead.
 	inputBytesMax = 16 << 20
-	// A read of whole pages suggests that the writer has more to send.
+	// If a read returns a multiple of pageBytes, the writer probably has more to send.
 	pageBytes = 4096
-	// A complete statement waits statementWait for a line that might continue it, or
-	// bulkWait if the last read appears to have stopped mid-stream. Otherwise, an
-	// expression runs immediately, because a program may be waiting for its value.
+	// statementWait is how long a complete statement waits for a line that might continue
+	// it. A complete expression does not wait, because a program may be waiting for its
+	// value. Both wait for bulkWait instead if the last read appears to have stopped
+	// mid-stream.
 	statementWait = 50 * time.Millisecond
 	bulkWait      = time.Second
 )
@@ -87,8 +88,8 @@ func (s *script) next(ctx context.Context) (line string, ok bool) {
 	return line, true
 }
 
-// peek returns the upcoming lines through the first that contains code, or "" if none
-// arrives within the duration returned by wait.
+// peek returns the upcoming lines, up to and including the first that contains code. It
+// returns "" if no such line arrives within the duration returned by wait.
 func (s *script) peek(ctx context.Context, wait func() time.Duration) string {
 	var text strings.Builder
 	for i := 0; text.Len() < inputBytesMax; i++ {
@@ -129,8 +130,8 @@ func (c *Console) continued(ctx context.Context) bool {
 	return !isCommand && shell.Continues(c.source, next)
 }
 
-// Lines runs text that was typed or pasted as a unit. A script that defines objects is
-// deployed whole; anything else runs until it fails or returns.
+// Lines runs text that was typed or pasted as a unit. If the text defines objects, it is
+// deployed as a script. Otherwise, its lines run until one fails or executes a return.
 func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
 	lines := strings.Split(text, "\n")
 	c.left = 0
@@ -185,8 +186,8 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	return c.Session.Drain(ctx, false)
 }
 
-// late reports whether an indented line continues the previous input, which has already run
-// because the line arrived too late. An unindented line counts as a new expression.
+// late reports whether an indented line continues a statement that has already run because
+// the line did not arrive in time. An unindented line counts as a new expression.
 func (c *Console) late(line string) bool {
 	trimmed := strings.TrimLeft(line, " \t")
 	return len(c.pending) == 0 && trimmed != line && !isDot(trimmed) && c.ranUntil == c.line && shell.Continues(c.source, "\n"+line)

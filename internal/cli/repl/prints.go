@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// prints forwards the print output of replicated code from in-process nodes. The zero value
-// discards it, because a starting node replays its log.
+// prints forwards the output of print calls in replicated code from in-process nodes. The
+// zero value discards the output, so that a node is silent while it replays its log at
+// startup.
 type prints struct{ to atomic.Pointer[io.Writer] }
 
 func (p *prints) redirect(w io.Writer) { p.to.Store(&w) }

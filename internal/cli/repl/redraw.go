@@ -68,7 +68,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 	})
 }
 
-// repeatEvery calls f every period until it fails, ctx is done or over is closed.
+// repeatEvery calls f every period until f fails, ctx is done or the channel is closed.
 func repeatEvery(ctx context.Context, over <-chan struct{}, period time.Duration, f func() error) error {
 	for {
 		if err := f(); err != nil {
@@ -97,8 +97,9 @@ func (p *redrawn) draw(lines []string) error {
 	return err
 }
 
-// overdraw returns the output that replaces the drawn lines above the cursor with lines. It
-// omits lines that do not fit, which would scroll the terminal.
+// overdraw returns the terminal output that erases the last drawn lines and prints new
+// lines in their place. It omits lines that do not fit, so that the terminal does not
+// scroll.
 func overdraw(lines []string, drawn, width, height int) string {
 	var b strings.Builder
 	if drawn > 0 {
@@ -117,10 +118,9 @@ func overdraw(lines []string, drawn, width, height int) string {
 // cutShort is the last line of output that is too tall for the terminal.
 const cutShort = "..."
 
-// Repeat writes the output of f to standard output: once or, if more is set, every second
-// until ctx is done. If inPlace is set and standard output is a terminal, each output
-// replaces the previous one. An error from the first call is returned; later ones are
-// printed.
+// Repeat calls f to write to standard output. If more is set, it repeats the call every
+// second until ctx is done. If inPlace is also set, each output replaces the previous one
+// on a terminal. An error from the first call is returned; later errors are printed.
 func Repeat(ctx context.Context, more, inPlace bool, f func(w io.Writer) error) error {
 	if !more {
 		return f(tty.Stdout)

@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// reloadPeriod is how often files are read. A change is deployed once two reads agree, so
-// that a file is not caught half written.
+// reloadPeriod is how often script files are checked for changes. A change is deployed only
+// after two consecutive reads agree, to avoid deploying a partially written file.
 const reloadPeriod = 200 * time.Millisecond
 
 // reloader redeploys scripts and their modules when their files change. It polls: a project
@@ -65,7 +65,7 @@ func (r *reloader) run(ctx context.Context) {
 			err = r.reload(ctx, scripts)
 		}
 		if code := client.CodeOf(err); ctx.Err() != nil || code == client.CodeNoLeader || code == client.CodeTimeout {
-			return nil // retried once the cluster is back
+			return nil // the next poll retries the reload
 		}
 		if handled = state; err != nil {
 			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", shell.ErrorText(err, false), shell.DeployPlace(err))
@@ -74,8 +74,8 @@ func (r *reloader) run(ctx context.Context) {
 	})
 }
 
-// reload deploys only the scripts whose files have changed, so it does not undo what was
-// typed at the prompt for the others.
+// reload deploys only the scripts whose files have changed, so that it does not overwrite
+// other scripts that the user has edited in the REPL.
 func (r *reloader) reload(ctx context.Context, scripts []command.Script) error {
 	d, err := r.console.node.Describe(ctx)
 	if err != nil {

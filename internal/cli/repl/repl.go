@@ -83,9 +83,9 @@ type terminal struct {
 	out, err io.Writer
 }
 
-// screen writes above the line being edited, or directly to the terminal while an input
-// runs. readline notices the end of editing only some time after Enter, and would otherwise
-// redraw its prompt in the middle of the output.
+// screen writes above the line being edited, or directly to the terminal while code runs.
+// The direct path is needed because readline remains in editing mode briefly after Enter,
+// and would redraw its prompt in the middle of the output.
 type screen struct {
 	reading      *atomic.Bool
 	above, plain io.Writer
@@ -117,7 +117,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 	defer t.history.file.Close()
 	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
 		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours}})
-	defer func() { // a timer may be stuck in a command that only a second signal ends
+	defer func() { // Close can block on a timer's external command; let a second signal force an exit
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
@@ -143,7 +143,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		signal.Notify(signaled, signals...)
 	}
 	defer signal.Stop(signaled)
-	go func() { // exit() in a timer, or a signal, must not wait for the next key
+	go func() { // close readline when the session ends, instead of waiting for the next key
 		select {
 		case <-s.Done():
 			rl.Close()
@@ -174,7 +174,7 @@ func screenWidth() int {
 func heightOf(tty *os.File) int {
 	const (
 		usual = 24
-		least = 3 // the expression, one line of its value, and the cursor's line
+		least = 3 // rows for .watch: its heading, one line of the value, and the cursor
 	)
 	if _, height, err := term.GetSize(int(tty.Fd())); err == nil && height >= least {
 		return height
@@ -189,7 +189,7 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 	}
 	rest, word := t.console.complete(t.cells.text(line[:pos]))
 	if strings.ContainsFunc(word, func(r rune) bool { return r > '~' }) {
-		return rest, 0 // readline would display the word's placeholders
+		return rest, 0 // a length of 0 stops readline from displaying the word's placeholder runes
 	}
 	return rest, len(word)
 }
@@ -197,7 +197,7 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 // OnChange implements readline.Listener: it is called after each key.
 func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, newPos int, ok bool) {
 	if t.rl.Operation.IsSearchMode() && (key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH) {
-		return nil, 0, false // the search needs the line as stored in the history
+		return nil, 0, false // leave the line unchanged during a history search
 	}
 	text, replaced := t.history.found()
 	if !replaced && pos == len(line) && key > ' ' && key <= '~' {
@@ -231,7 +231,7 @@ func (t *terminal) filter(key rune) (rune, bool) {
 	}
 	if key == deleteKey {
 		t.cells.deleting = true
-		return readline.CharBell, true // closes any search or list; OnChange does the deletion
+		return readline.CharBell, true // the bell key only closes a search or list; OnChange deletes the character
 	}
 	if t.console == nil || t.rl.Operation.IsSearchMode() || t.rl.Operation.IsInCompleteMode() {
 		return key, true
@@ -249,9 +249,9 @@ func (t *terminal) filter(key rune) (rune, bool) {
 }
 
 func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
-	// At the prompt, Ctrl-C is a key. Between the prompt and a running input it is a
-	// signal, which would kill the process. The handler is never removed, so that a signal
-	// in flight at exit cannot leave the terminal in raw mode.
+	// readline receives Ctrl-C as a key, but between its calls Ctrl-C raises SIGINT, which
+	// would kill the process. Catch the signal, and never remove the handler, so that a
+	// signal arriving during exit cannot leave the terminal in raw mode.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	for {
@@ -313,7 +313,7 @@ func (t *terminal) readInput(indent int) (string, error) {
 		fmt.Fprint(tty.Stdout, tty.Reset)
 	}
 	if os.Getenv("TERM") != "dumb" {
-		io.WriteString(os.Stdout, pasteOn) // readline reports a broken terminal
+		io.WriteString(os.Stdout, pasteOn) // readline will report the error if the terminal is unusable
 		defer io.WriteString(os.Stdout, pasteOff)
 	}
 	t.reading.Store(true)
@@ -431,7 +431,7 @@ func (t *terminal) promptText() string {
 	return text
 }
 
-// prompt returns the prompt for the connected node. st is nil if there is none.
+// prompt returns the prompt for a node's status, which is nil while disconnected.
 func prompt(st *client.NodeStatus) string {
 	if st == nil {
 		return "syncsh (no node)> "

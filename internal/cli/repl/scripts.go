@@ -24,8 +24,7 @@ const (
 	deployLine = ".deploy"
 	// newScript is the argument of .edit that creates a script.
 	newScript = "new"
-	// template is the initial text for .edit new.
-	template = `--- A stock of items. ?stock shows this comment.
+	template  = `--- A stock of items. ?stock shows this comment.
 local Stock = object "stock"
 
 -- Sets the initial state when the object is created.
@@ -49,8 +48,9 @@ end
 // definition finds the name of the first object that a script defines.
 var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']([A-Za-z0-9_]+)["']`)
 
-// scriptName names a script that has no file. It uses the deployed script that currently
-// defines the first object in source, or else that object's name.
+// scriptName chooses a name for a script that has no file. If the first object in source
+// already exists, it uses the name of that object's script, and otherwise the object's
+// name.
 func (c *Console) scriptName(source string) string {
 	m := definition.FindStringSubmatch(source)
 	if m == nil {
@@ -62,8 +62,8 @@ func (c *Console) scriptName(source string) string {
 	return m[1] + ".lua"
 }
 
-// deployTyped deploys a script that was typed or pasted. It replaces the whole script of
-// the same name, so at a terminal it asks first if that removes methods or objects.
+// deployTyped deploys a script that was typed or pasted, replacing any script of the same
+// name. On a terminal, it asks for confirmation if this would remove methods or objects.
 func (c *Console) deployTyped(ctx context.Context, source string) error {
 	if err := c.Session.Refresh(ctx); err != nil {
 		return err
@@ -84,7 +84,8 @@ func (c *Console) deployTyped(ctx context.Context, source string) error {
 	return c.deploy(ctx, to, scripts)
 }
 
-// over returns a Deployer that fails if a script to be replaced has changed since read.
+// over returns a Deployer that refuses to replace a script that has been redeployed since
+// the given description was fetched.
 func (c *Console) over(read *command.Description) deploy.Deployer {
 	if cl, ok := c.node.(*client.Client); ok {
 		return deploy.Over{Client: cl, Read: read}
@@ -212,8 +213,8 @@ func writeTemp(name string, text []byte) (file string, err error) {
 	return file, err
 }
 
-// edit opens text in the editor, as a file with the given name. If the editor fails, what
-// it wrote is left in place, along with its swap files.
+// edit opens text in the user's editor, as a temporary file with the given name. If the
+// editor fails, any changes that it saved and its swap files are left on disk.
 func edit(name string, text []byte) (edited []byte, err error) {
 	file, err := writeTemp(name, text)
 	if err != nil {
@@ -266,12 +267,11 @@ func dotDrop(ctx context.Context, c *Console, name string) error {
 	return c.Session.Refresh(ctx)
 }
 
-// fieldsShown is the maximum number of fields that confirmDrop lists.
 const fieldsShown = 8
 
 func (c *Console) confirmDrop(ctx context.Context, name string) bool {
 	state := "its state"
-	if fields, _ := shell.KeysAt(ctx, c.node, []string{name}, ""); len(fields) > 0 { // the field names are optional
+	if fields, _ := shell.KeysAt(ctx, c.node, []string{name}, ""); len(fields) > 0 { // on error, omit the field names
 		if slices.Sort(fields); len(fields) > fieldsShown {
 			fields = append(fields[:fieldsShown], "...")
 		}

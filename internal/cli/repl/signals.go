@@ -23,8 +23,7 @@ const exitSignalled = 128
 // the terminal in raw mode and a development cluster's directories on disk.
 func endSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, syscall.SIGHUP}
-	// Keep ignored signals ignored: nohup ignores SIGHUP so a command outlives its
-	// terminal.
+	// Do not handle signals that are being ignored, such as SIGHUP under nohup.
 	return slices.DeleteFunc(signals, signal.Ignored)
 }
 
@@ -32,7 +31,7 @@ func endSignals() []os.Signal {
 // come in pairs: timeout(1) sends two, and so does a closing terminal.
 const forceDelay = 300 * time.Millisecond
 
-// toolRuns is set while an editor or pager owns the terminal, and with it Ctrl-C.
+// toolRuns is set while an editor or pager is running. Ctrl-C is then left to that program.
 var toolRuns atomic.Bool
 
 // temporary holds the directories that a forced exit must delete.

@@ -11,14 +11,13 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typeahead filters terminal input for readline. While code runs, the terminal is in cooked
-// mode, and a Ctrl-D typed then reaches readline as a zero byte; typeahead turns it back
-// into Ctrl-D. It drops other zero bytes, which come from keys such as Ctrl-Space and which
-// readline would treat as EOF.
+// typeahead filters terminal input for readline. A Ctrl-D typed while code is running
+// arrives as a zero byte, which typeahead converts back to Ctrl-D. It drops other zero
+// bytes, such as that of Ctrl-Space, because readline would treat them as EOF.
 //
-// It also turns a paste, or any long text that arrives in one read, into a single
-// placeholder key. readline redraws the whole line per character, which takes 12 s for a 10
-// KB line.
+// It also replaces pasted text with a single placeholder key (see cells). Otherwise
+// readline would redraw the whole line for each character, which takes 12 s for a 10 KB
+// line.
 type typeahead struct {
 	in    io.Reader
 	cells *cells
@@ -26,29 +25,30 @@ type typeahead struct {
 	read  []byte      // unprocessed input, such as an incomplete escape sequence
 	keys  []byte      // processed input, ready for readline
 
-	cooked atomic.Pointer[readline.State] // what exitRaw restores
+	cooked atomic.Pointer[readline.State] // the terminal mode that exitRaw restores
 }
 
 const (
 	// Escape sequences that enable bracketed paste mode and delimit a paste.
 	pasteOn, pasteOff     = "\x1b[?2004h", "\x1b[?2004l"
 	pasteBegin, pasteEnds = "\x1b[200~", "\x1b[201~"
-	// pasteMin is the length at which an unbracketed burst of text counts as a paste.
+	// pasteMin is the length at which text received in one read is treated as a paste.
 	pasteMin = 16
 
-	// readline can't tell the Delete key from Ctrl-D, which exits on an empty line, so
-	// it receives deleteKey, a noncharacter, instead.
+	// readline treats the Delete key like Ctrl-D, which exits on an empty line. To avoid
+	// this, the key's escape sequence is replaced with deleteKey, a Unicode noncharacter.
 	deleteSequence = "\x1b[3~"
 	deleteKey      = '\uffff'
 
-	// Ctrl-O opens the input in the editor. It becomes editKey and Enter, after which readline
-	// stops reading the terminal.
+	// Ctrl-O opens the input in the editor. It is translated to editKey followed by Enter,
+	// so that readline stops reading the terminal before the editor starts.
 	ctrlO   = 0x0f
 	editKey = '\ufffe'
 )
 
-// otherKeys translates Home, End, Ctrl-Left and Ctrl-Right as sent by tmux, screen, PuTTY
-// and rxvt, which readline would insert as text, to Ctrl-A, Ctrl-E, Alt-B and Alt-F.
+// otherKeys maps Home, End, Ctrl-Left and Ctrl-Right to their readline equivalents.
+// readline would insert the sequences that tmux, screen, PuTTY and rxvt send for these keys
+// as text.
 var otherKeys = strings.NewReplacer(
 	"\x1b[1~", "\x01", "\x1b[7~", "\x01", "\x1b[4~", "\x05", "\x1b[8~", "\x05",
 	"\x1b[1;5D", "\x1bb", "\x1bOd", "\x1bb", "\x1b[1;5C", "\x1bf", "\x1bOc", "\x1bf",
@@ -102,7 +102,8 @@ func (t *typeahead) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// take converts t.read into keys. It holds back incomplete sequences unless over is set.
+// take converts t.read into keys. It keeps an incomplete escape sequence or paste for the
+// next call, unless over is set because the input has ended.
 func (t *typeahead) take(over bool) {
 	for len(t.read) > 0 {
 		typed, rest, pasted := bytes.Cut(t.read, []byte(pasteBegin))
@@ -147,8 +148,8 @@ func pastedText(text string) string {
 // fold replaces each long run of printable text with a single placeholder key.
 func (t *typeahead) fold(keys []byte) []byte {
 	keys = bytes.ReplaceAll(keys, []byte{ctrlO}, []byte(string(editKey)+"\r"))
-	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // an escape sequence
-		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter
+	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // the input contains an escape sequence
+		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter inserts a line break
 		return []byte(otherKeys.Replace(text))
 	}
 	if len(keys) < pasteMin {

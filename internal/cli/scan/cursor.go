@@ -22,13 +22,13 @@ import (
 // stops early, large enough that round trips don't matter.
 const PageBytes = 256 << 10
 
-// restartsMax bounds how often a read starts over because its version is gone.
+// restartsMax bounds the attempts at a read that keeps failing with ErrLost.
 const restartsMax = 5
 
 var (
 	// ErrUnsupported is returned when the node rejects Page queries.
 	ErrUnsupported = errors.New("the node does not support paginated reads")
-	// ErrLost is returned when the version that was being read is gone.
+	// ErrLost is returned when the node no longer retains the state version being read.
 	ErrLost = errors.New("the version being read is no longer available: the connection to its node was lost, or the read was idle for 10 minutes")
 )
 
@@ -41,7 +41,7 @@ type Source struct {
 	Post func(query []byte)
 }
 
-// lastCursor numbers the cursors of this process.
+// lastCursor is the most recent cursor id allocated in this process.
 var lastCursor atomic.Uint64
 
 // A Cursor reads one version of an object's state, which is fixed by the first page. It
@@ -52,7 +52,7 @@ type Cursor struct {
 	object string
 	id     uint64
 	index  uint64 // 0 before the first page
-	open   bool   // the node is retaining the version
+	open   bool   // the node is retaining the state version for this cursor
 
 	usedAt    time.Time
 	usedAfter uint64 // the value of lastCursor at usedAt
@@ -63,15 +63,16 @@ func (s Source) Open(object string) *Cursor {
 	return &Cursor{Source: s, object: object, id: lastCursor.Add(1)}
 }
 
-// Index returns the log index of the version being read.
+// Index returns the log index of the state version that the cursor reads.
 func (c *Cursor) Index() uint64 { return c.index }
 
-// Close releases the version. A later call to Page reads from a new version.
+// Close releases the state version on the node. A later call to Page reads the latest
+// state.
 func (c *Cursor) Close() {
 	if c.open {
 		c.Source.Post(command.AppendCloseCursor(nil, c.id))
 	}
-	c.id, c.index, c.open = lastCursor.Add(1), 0, false // a new id, as the next page query may overtake the close
+	c.id, c.index, c.open = lastCursor.Add(1), 0, false // use a new id, since the next query may arrive before the close request
 }
 
 // All returns the query for all entries at path, in the iteration order of pairs.
@@ -79,7 +80,7 @@ func All(path command.Path) command.PageQuery {
 	return command.PageQuery{Path: path, Entries: command.AllEntries, Bytes: PageBytes}
 }
 
-// Page reads one page. It sets the object, the cursor and the index of q.
+// Page reads one page. It fills in the Object, Cursor and Index fields of q.
 func (c *Cursor) Page(q command.PageQuery) (command.TablePage, error) {
 	q.Object, q.Index = c.object, c.index
 	if q.Entries > 0 || c.index != 0 {

@@ -9,22 +9,23 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A node closes its least recently used cursors. An iterator refreshes its cursor after
-// keepAliveAfter, or once keepAliveCursors others have been opened, as by an inner loop.
+// A node closes its least recently used cursors. To keep its cursor open, an iterator sends
+// an empty query after keepAliveAfter, or once keepAliveCursors other cursors have been
+// opened.
 const (
 	keepAliveAfter   = time.Minute
 	keepAliveCursors = 32
 )
 
-// Iterator returns the entries of a table one by one, with whole values. It holds one
-// page at a time.
+// An Iterator returns the entries of a table one at a time, including any nested tables in
+// full. It keeps one page in memory.
 type Iterator struct {
 	cursor *Cursor
 	first  command.PageQuery
 	query  command.PageQuery // the query for the next page
-	page   command.TablePage // Entries holds those not yet returned
+	page   command.TablePage // the current page, without the entries already returned
 
-	index uint64       // log index of the version it resumed on; 0 if it never resumed
+	index uint64       // see Index
 	count int          // number of entries returned
 	sum   maphash.Hash // hash of the entries returned
 }
@@ -75,8 +76,9 @@ func (it *Iterator) step() (e command.Entry, err error) {
 	return e, nil
 }
 
-// resume switches to the current version if the table there starts with the entries
-// returned so far, so that the whole iteration is consistent with that version.
+// resume continues the iteration on the latest state after ErrLost. It fails unless the
+// table still starts with the entries already returned, so the results never mix two
+// versions.
 func (it *Iterator) resume() error {
 	it.cursor.Close()
 	page, err := it.cursor.Page(it.first)
@@ -97,8 +99,10 @@ func (it *Iterator) resume() error {
 	return nil
 }
 
-// Index returns the log index of the version that the iterator has resumed on, or 0.
+// Index returns the log index of the newer state that the iterator switched to after losing
+// its cursor, or 0 if it never switched.
 func (it *Iterator) Index() uint64 { return it.index }
 
-// ErrChanged is returned when an iteration can't resume on a newer version.
+// ErrChanged is returned when an iterator loses its cursor and the entries that it has
+// already returned have changed.
 var ErrChanged = errors.New("the entries already read have changed since")

@@ -7,7 +7,8 @@ var habits = []struct {
 	message *regexp.Regexp
 	advice  string
 }{
-	// If a + precedes the % or *, as in "total: " + price * 2, the + is what failed.
+	// Do not match if a + comes first, as in "total: " + price * 2, where the + is the
+	// error.
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*%\s`), `("%d"):format(n) formats values into a string`},
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*\*`), `("a"):rep(3) repeats a string; tonumber(s) converts a string to a number`},
 	{regexp.MustCompile(`arithmetic on a string value`), `strings are concatenated with .., not +: "a" .. "b"; tonumber(s) converts a string to a number`},

@@ -24,8 +24,8 @@ func (b builtin) name() string {
 	return name
 }
 
-// builtinHelp returns the documentation of a built-in function or of a whole library such
-// as string. For other names it returns the result of primerFor.
+// builtinHelp returns the documentation of a built-in function or of a library such as
+// string. For other names, it falls back to the Lua primer (see primerFor).
 func builtinHelp(there []builtin, name string, width int) string {
 	var rows [][]string
 	for _, b := range there {

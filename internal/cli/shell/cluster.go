@@ -20,9 +20,9 @@ type Cluster interface {
 	Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (command.Result, error)
 }
 
-// send is like c.Do, but retries failures that are known to have had no effect, as during
-// an election. A World's cluster retries by itself. The first attempt is sent before send
-// returns, so consecutive requests arrive in order while there is a leader.
+// send is like c.Do, but retries failures that had no effect, such as those during an
+// election. (A simulated cluster does its own retries.) The first attempt is sent before
+// send returns, so consecutive requests arrive in order while there is a leader.
 func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if s.conf.World != nil {
 		c.Do(op, mode, timeout, payload, done)

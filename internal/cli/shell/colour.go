@@ -82,7 +82,6 @@ func quoted(s string) int {
 	return len(s)
 }
 
-// colourOf returns the colour of a scalar value.
 func colourOf(v lua.LValue) string {
 	switch v.Type() {
 	case lua.LTString:

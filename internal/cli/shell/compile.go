@@ -28,12 +28,12 @@ func UnfinishedHint(source string) string {
 // BlockHint returns the Lua syntax for a line that opens a Python-style block, or "".
 func BlockHint(line string) string { return luacode.BlockHint(line, 1) }
 
-// compileInput compiles a REPL input, either as an expression whose values the chunk
-// returns or as statements. line is the number of its first line within the whole input.
+// compileInput compiles a REPL input as an expression if possible, and otherwise as
+// statements. line is the line number at which the input starts, for error messages.
 func (s *Session) compileInput(src, name string, line int) (*lua.FunctionProto, error) {
 	lead := strings.Repeat("\n", max(line-1, 0))
 	const ret = "return "
-	tokens := luacode.Tokens(lead + src) // without ret, so that columns match the input
+	tokens := luacode.Tokens(lead + src) // omit the "return " prefix, so that columns match the input
 	proto, asExpr := s.compileTyped(lead+ret+src, name, tokens, true)
 	if asExpr == nil {
 		return proto, nil
@@ -152,7 +152,7 @@ func textAt(src string, line, column int) string {
 
 var (
 	longComment = regexp.MustCompile(`^--\[(=*)\[`)
-	// continuation matches code that cannot begin a statement, except for a parenthesis.
+	// continuation matches a line that may continue the previous statement, such as "+ 1".
 	continuation = regexp.MustCompile(`^(?:[-+*/%^<>=~.,;\[{("']|:[^:]|and\b|or\b)`)
 )
 
@@ -180,10 +180,9 @@ func IsExpression(text string) bool {
 	return err == nil
 }
 
-// Continues reports whether next, which starts with a line break, continues the last
-// statement of input as it would in a file. As an exception for programs that send one
-// expression per line, an unindented expression after an expression, such as "a" after f(),
-// stands alone.
+// Continues reports whether next, which starts with a line break, would continue the last
+// statement of input in a Lua file. There is one exception, for programs that send one
+// expression per line: an unindented expression never continues another expression.
 func Continues(input, next string) bool {
 	code := skipComments(next)
 	if code == "" || !continuation.MatchString(code) && !strings.HasSuffix(strings.TrimSpace(input), "return") {

@@ -28,7 +28,7 @@ type Completer struct {
 	Cluster Cluster
 }
 
-// Candidates returns the last word of before and its possible completions.
+// Candidates returns the last word of the text before the cursor and its completions.
 func (c Completer) Candidates(before string) (word string, out []string) {
 	if word, ok := openString(before); ok {
 		return word, c.keys(before[:len(before)-len(word)-1], word, before[len(before)-len(word)-1:][:1])
@@ -79,7 +79,8 @@ func (c Completer) Candidates(before string) (word string, out []string) {
 	return word, out
 }
 
-// openString returns the contents of an unterminated string literal at the end of before.
+// openString returns the contents of an unterminated string literal that ends at the
+// cursor.
 func openString(before string) (word string, ok bool) {
 	for rest := before; rest != ""; {
 		n, colour := Token(rest, nil)
@@ -92,9 +93,9 @@ func openString(before string) (word string, ok bool) {
 	return "", false
 }
 
-// keys returns state keys, with their closing quote, that can complete a string literal
-// after before. They come from the table being indexed, or from the tables of the object
-// whose method is being called.
+// keys completes a string literal with keys from the state, and appends the closing quote.
+// The keys come from the table being indexed or, in a method call, from the object's
+// tables.
 func (c Completer) keys(before, word, quote string) (out []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
@@ -150,8 +151,8 @@ func Hint(d *command.Description, before string) string {
 // nameBytesMax bounds how far OpenCall looks back for an object:method name.
 const nameBytesMax = 200
 
-// OpenCall finds the innermost call whose parenthesis is still open at the end of before.
-// ok is false unless it calls a method of a cluster object.
+// OpenCall finds the innermost unclosed call in the text before the cursor. ok is false
+// unless it calls a method of a cluster object.
 func OpenCall(d *command.Description, before string) (object string, m command.Method, ok bool) {
 	var stack []string // the name before each open bracket, if any
 	for rest := before; rest != ""; {

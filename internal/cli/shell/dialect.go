@@ -37,7 +37,8 @@ func hostOf(l *lua.LState) luastd.Host { return host{l} }
 
 var basics = luastd.Basics(hostOf)
 
-// Steps also lets an interrupt end a library function, such as a slow pattern match.
+// Steps charges n instructions. It also checks for an interrupt, so that Ctrl-C can stop a
+// slow library function such as a pattern match.
 func (h host) Steps(n int) error {
 	ctx := h.Context()
 	if m, ok := ctx.(metered); ok && m.spend(n) {
@@ -81,7 +82,7 @@ func (h host) Show(v lua.LValue) string         { return v.String() }
 func (h host) Index(t, k lua.LValue) lua.LValue { return h.GetTable(t, k) }
 
 func (h host) Metamethod(v lua.LValue, event string) lua.LValue {
-	if v.Type() == lua.LTString { // string metamethods call the operators, so this would recurse
+	if v.Type() == lua.LTString { // the string metamethods call these operators, which would recurse forever
 		return lua.LNil
 	}
 	return h.GetMetaField(v, event)
@@ -106,7 +107,7 @@ func openBasics(l *lua.LState) {
 	set("package", nil).RawGetString("loaders").(*lua.LTable).RawSetInt(2, l.NewFunction(loadPackage))
 	text := l.GetMetatable(lua.LString("")).(*lua.LTable)
 	text.RawSetString("__index", set("string", luastd.Strings(hostOf)))
-	for _, op := range []string{"add", "sub", "mul", "div", "unm"} { // arithmetic on numeric strings
+	for _, op := range []string{"add", "sub", "mul", "div", "unm"} { // allow arithmetic on numeric strings
 		text.RawSetString("__"+op, l.NewFunction(basics[op]))
 	}
 	openYield(l)
@@ -125,8 +126,8 @@ func openYield(l *lua.LState) {
 	l.Pop(1)
 }
 
-// checkYield rejects a yield across a Go function, such as pcall or one that calls an
-// iterator or metamethod, because the coroutine could not be resumed there.
+// checkYield raises an error if a coroutine yields from inside a Go function such as pcall,
+// because gopher-lua could not resume it there.
 func checkYield(l *lua.LState) int {
 	const levelsMax = 1000 // GetStack takes time proportional to the level
 	for level := 1; level < levelsMax; level++ {
@@ -141,15 +142,16 @@ func checkYield(l *lua.LState) int {
 	return 0
 }
 
-// makeTable implements a table constructor. Its arguments are the field layout and values.
+// makeTable implements a table constructor. Its Lua arguments are a string that gives the
+// kind of each field (luacode.Pair, Item or Rest), followed by the keys and values.
 func makeTable(l *lua.LState) int {
 	t := &lua.LTable{Metatable: lua.LNil}
 	fillTable(l, t, 0, 1)
 	return Return(l, t)
 }
 
-// growTable adds the next fields of a long constructor. Its arguments are the table, the
-// number of list items so far, the layout and the values.
+// growTable adds more fields to a table whose constructor is long. Its Lua arguments are
+// the table and its number of list items so far, followed by the arguments of makeTable.
 func growTable(l *lua.LState) int {
 	fillTable(l, l.Get(1).(*lua.LTable), int(l.Get(2).(lua.LNumber)), 3)
 	return 0
@@ -175,8 +177,9 @@ func fillTable(l *lua.LState, t *lua.LTable, items, layout int) {
 	}
 }
 
-// items returns the length of t. For a table with holes, Lua allows any border. Replicated
-// code uses the first, and so does items if that hole is within the first 64 elements.
+// items returns the length of t. Lua leaves the length of a list with nil holes
+// unspecified. To match replicated code, items stops at the first hole if it is among the
+// first 64 elements.
 func items(t *lua.LTable) int {
 	const exact = 64
 	n := t.Len()
@@ -199,7 +202,6 @@ func items(t *lua.LTable) int {
 	return first
 }
 
-// length implements #v.
 func length(l *lua.LState) int {
 	switch v := l.Get(1).(type) {
 	case lua.LString:
@@ -215,7 +217,6 @@ func length(l *lua.LState) int {
 	}
 }
 
-// tableInsert implements table.insert(t, [position,] v).
 func tableInsert(l *lua.LState) int {
 	t := l.CheckTable(1)
 	at := items(t) + 1
@@ -237,7 +238,6 @@ func tableInsert(l *lua.LState) int {
 	return 0
 }
 
-// tableRemove implements table.remove(t [, position]).
 func tableRemove(l *lua.LState) int {
 	t := l.CheckTable(1)
 	n := items(t)
@@ -246,7 +246,7 @@ func tableRemove(l *lua.LState) int {
 		return Return(l, lua.LNil)
 	}
 	if n == t.Len() {
-		return Return(l, t.Remove(at)) // shrinks the array, which t.Len scans from the end
+		return Return(l, t.Remove(at)) // Remove shrinks the array, which keeps t.Len fast
 	}
 	v := item(t, at)
 	for ; at < n; at++ {
@@ -256,7 +256,6 @@ func tableRemove(l *lua.LState) int {
 	return Return(l, v)
 }
 
-// luaIpairs implements ipairs(t).
 func luaIpairs(l *lua.LState) int {
 	return Return(l, nextItem, l.CheckTable(1), lua.LNumber(0))
 }
@@ -280,7 +279,6 @@ func tableMaxn(l *lua.LState) int {
 	return Return(l, most)
 }
 
-// luaUnpack implements unpack(t [, i [, j]]).
 func luaUnpack(l *lua.LState) int {
 	h, t := hostOf(l), l.CheckTable(1)
 	i, j := luastd.OptInt(h, l, 2, 1), luastd.OptInt(h, l, 3, int64(items(t)))
@@ -297,7 +295,6 @@ func luaUnpack(l *lua.LState) int {
 	return int(j - i + 1)
 }
 
-// tableConcat implements table.concat(t [, separator [, i [, j]]]).
 func tableConcat(l *lua.LState) int {
 	h, t := hostOf(l), l.CheckTable(1)
 	separator := ""
@@ -320,22 +317,20 @@ func tableConcat(l *lua.LState) int {
 	return Return(l, lua.LString(b.String()))
 }
 
-// luaPCall implements pcall(f, ...).
 func luaPCall(l *lua.LState) int {
 	l.CheckAny(1)
 	return protected(l, l.GetTop()-1, nil)
 }
 
-// luaXPCall implements xpcall(f, handler).
 func luaXPCall(l *lua.LState) int {
 	handler := lua.LValue(l.CheckFunction(2))
 	l.SetTop(1)
 	return protected(l, 0, handler)
 }
 
-// guard returns a function that calls its first argument and rewrites its errors with
-// named. PCall builds a traceback for any error without one; a non-empty traceback avoids
-// that cost.
+// guard returns a Lua function that calls its first argument and rewords any operator error
+// (see named). If traceback is not empty, it is attached to errors, which saves PCall the
+// cost of building a real one.
 func guard(traceback string) *lua.LFunction {
 	return goFunction(func(l *lua.LState) int {
 		l.Panic = func(l *lua.LState) {
@@ -352,8 +347,8 @@ var traced, untraced = guard(""), guard("none")
 var machineError = regexp.MustCompile(`(?s)^(\S+:\d+:) (?:attempt to index a non-table object\((\w+)\) with key .*|cannot perform \w+ operation between (\w+) and (\w+)|` +
 	`attempt to (call) a non-function object|__unm (undefined)|(attempt to compare \w+ with \w+))$`)
 
-// named rewrites a gopher-lua operator error in the wording of replicated code, which names
-// the offending operand and its position.
+// named rewords a gopher-lua operator error to match the error in replicated code, which
+// names the offending operand and its position.
 func named(l *lua.LState, v lua.LValue) lua.LValue {
 	text, _ := v.(lua.LString)
 	m := machineError.FindStringSubmatch(string(text))
@@ -378,7 +373,7 @@ func named(l *lua.LState, v lua.LValue) lua.LValue {
 		}
 	}
 	at, what := luacode.Operand(l, operand)
-	if name := luacode.NameIn(what); operand == luacode.Called && strings.HasPrefix(name, "table.") { // may belong to another Lua version
+	if name := luacode.NameIn(what); operand == luacode.Called && strings.HasPrefix(name, "table.") { // suggest a replacement for a function from another Lua version
 		if _, use, ok := strings.Cut(luafsm.Missing(name), "; "); ok {
 			what += "; " + use
 		}
@@ -388,10 +383,11 @@ func named(l *lua.LState, v lua.LValue) lua.LValue {
 
 var nothing = goFunction(func(*lua.LState) int { return 0 })
 
-// protected calls the function below the top nargs stack values, with the results of pcall.
+// protected implements pcall and xpcall. The Lua stack holds a function and nargs
+// arguments.
 func protected(l *lua.LState, nargs int, handler lua.LValue) int {
 	l.Push(nothing)
-	l.Call(0, 0) // fail now if the stack is full, since PCall would lose frames
+	l.Call(0, 0) // raise a stack overflow here, because PCall would lose stack frames
 	l.Insert(untraced, l.GetTop()-nargs)
 	err := luacode.PCall(l, nargs+1, lua.MultRet, handler)
 	if err == nil {

@@ -82,9 +82,8 @@ func raisedText(e *command.Error) string {
 	return text
 }
 
-// errorObject returns the Lua value for a failed call: a table with the fields code,
-// message, value, index and traceback, which converts to the error's text. If the raised
-// value is a table, its fields are accessible too.
+// errorObject converts a failed call's error to a Lua table with the fields code, message,
+// value, index and traceback. If the script raised a table, its fields are accessible too.
 func (s *Session) errorObject(e *command.Error) lua.LValue {
 	t := &lua.LTable{Metatable: s.errorMeta}
 	t.RawSetString("code", lua.LString(e.Code.String()))
@@ -104,8 +103,8 @@ func (s *Session) errorObject(e *command.Error) lua.LValue {
 	return t
 }
 
-// CallError converts an error object back to a *command.Error, and reports whether v is
-// one.
+// CallError converts a table created by errorObject back to a *command.Error. It returns
+// false for any other value.
 func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 	t, ok := v.(*lua.LTable)
 	if !ok || t.Metatable != s.errorMeta {
@@ -118,7 +117,6 @@ func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 	}, true
 }
 
-// errorMetatable returns the metatable for error objects.
 func errorMetatable(l *lua.LState) *lua.LTable {
 	text := func(l *lua.LState, v lua.LValue) string {
 		if t, ok := v.(*lua.LTable); ok {
@@ -152,7 +150,6 @@ func (s *Session) Raise(l *lua.LState, err error) {
 	l.Error(lua.LString(err.Error()), 1)
 }
 
-// must raises err if it is not nil.
 func (s *Session) must(l *lua.LState, err error) {
 	if err != nil {
 		s.Raise(l, err)
@@ -200,7 +197,6 @@ func (s *Session) failure(ctx context.Context, err error) error {
 	return traced
 }
 
-// notFound returns the error for a missing object or method.
 func notFound(format string, args ...any) error {
 	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
 }

@@ -19,12 +19,13 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// nameExplain is the function that .explain calls in place of the method.
+// nameExplain is the name of the hidden Lua global that a compiled .explain command calls.
 const nameExplain = "\x00explain"
 
 var errNoCall = &UsageError{".explain requires a single method call, such as .explain counter:inc(5)"}
 
-// asUser matches "as USER call". Leading newlines give piped input its line numbers.
+// asUser matches "as USER call", after the blank lines that dotExplain adds for line
+// numbering.
 var asUser = regexp.MustCompile(`(?s)^(\n*)as\s+([\w.-]+)\s+(.*)`)
 
 // explainTextMax bounds the length of a value in .explain output; JSON is not truncated.
@@ -64,7 +65,7 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 		n.SetLine(call.Line())
 		n.SetLastLine(call.LastLine())
 	}
-	tokens := append([]ast.Token{{Type: parse.TIdent, Str: nameExplain}}, luacode.Tokens(src)...) // match the rewritten call
+	tokens := append([]ast.Token{{Type: parse.TIdent, Str: nameExplain}}, luacode.Tokens(src)...) // add a token for the inserted function name
 	return s.compileInScope([]ast.Stmt{ret}, tokens, name, true)
 }
 
@@ -197,7 +198,6 @@ func explained(r command.Result) (*explanation, error) {
 	return x, nil
 }
 
-// result adds the call's encoded result to x.
 func (x *explanation) result(b []byte) error {
 	d := codec.NewDecoder(b)
 	r, err := command.DecodeResult(&d)
@@ -220,7 +220,6 @@ func (x *explanation) result(b []byte) error {
 	return err
 }
 
-// changed adds the call's state changes to x.
 func (x *explanation) changed(changes []command.Changed) (err error) {
 	if len(changes) == 0 {
 		x.line("changes", "none")
@@ -274,8 +273,9 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 	return places, nil
 }
 
-// PlaceValue decodes the value found at path, a msgpack array of keys below place. It
-// returns the full path, the value as possibly truncated text, and the value for JSON.
+// PlaceValue decodes a state value for display. path is a msgpack array of keys, relative
+// to the path text in place. It returns the full path, and the value both as (possibly
+// truncated) text and in a form suitable for JSON.
 func PlaceValue(place string, path, value []byte) (where, text string, plain any, err error) {
 	keys, err := decodeValues(path)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A field is a lazily read path in an object's state. It represents inv.rows while
-// inv.rows[5].who, #inv.rows or pairs(inv.rows) is evaluated. Lua code never sees a field:
-// any value that the code keeps is copied into a real table.
+// A field is a path in an object's state whose value has not necessarily been read yet. It
+// lets an expression such as inv.rows[5].who or #inv.rows avoid fetching all of inv.rows.
+// Lua code never sees a field: any value that the code keeps is copied into a real table.
 type field struct {
 	object string
 	keys   []lua.LValue
@@ -29,7 +29,7 @@ type field struct {
 	depth int
 	err   error
 
-	// If an input returns a large table, its first page is kept here for printField.
+	// If a REPL input evaluates to a large table, these hold its first page for printField.
 	cursor *scan.Cursor
 	page   command.TablePage
 }
@@ -38,7 +38,6 @@ type field struct {
 // errors.
 type site struct{ at, what string }
 
-// fieldIn returns the field that v wraps, or nil.
 func fieldIn(v lua.LValue) *field {
 	if u, ok := v.(*lua.LUserData); ok {
 		f, _ := u.Value.(*field)
@@ -77,8 +76,8 @@ func (s *Session) indexField(l *lua.LState, f *field, key lua.LValue) int {
 	return Return(l, s.fieldValue(l, f))
 }
 
-// readFields reads the current task's pending fields. It is called before a write to
-// preserve evaluation order: in q.items[q:pop()], items is read first.
+// readFields reads the current task's unread fields. It is called before a replicated call
+// to preserve evaluation order: in q.items[q:pop()], q.items is read before pop runs.
 func (s *Session) readFields(l *lua.LState) {
 	for t := s.sched.current; len(t.unread) > 0; {
 		s.readField(l, t.unread[0])
@@ -179,7 +178,6 @@ func encodeKey(k lua.LValue) []byte {
 	return b
 }
 
-// decodeOne decodes one value of a response.
 func decodeOne(b []byte) (lua.LValue, error) {
 	d := codec.NewDecoder(b)
 	v, err := decodeValue(&d, 0)

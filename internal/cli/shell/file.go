@@ -22,14 +22,14 @@ const readBufferBytes = 32 << 10
 
 // file is a Lua file handle. Its reads and writes yield to other tasks.
 type file struct {
-	r      *bufio.Reader // nil if it is not readable
-	w      io.Writer     // nil if it is not writable
-	buffer *bufio.Writer // wraps w after setvbuf
-	seeker io.Seeker     // nil unless it is a regular file
+	r      *bufio.Reader // nil if the file is not readable
+	w      io.Writer     // nil if the file is not writable
+	buffer *bufio.Writer // buffers w; set by file:setvbuf
+	seeker io.Seeker     // nil unless this is a regular file
 	closer io.Closer     // nil for the standard streams, which stay open
 	cmd    *exec.Cmd     // set by io.popen
 	closed bool
-	busy   chan struct{} // non-nil while a task uses the file; closed when it is done
+	busy   chan struct{} // non-nil while a task uses the file; closed when that task releases it
 }
 
 type readerFunc func([]byte) (int, error)
@@ -96,7 +96,8 @@ func (f *file) acquire(t *task) (release func(), err error) {
 	return func() { close(f.busy); f.busy = nil }, nil
 }
 
-// read reads one value for a format of file:read. At the end of the file it returns io.EOF.
+// read reads one value in a format accepted by Lua's file:read. It returns io.EOF at the
+// end.
 func (f *file) read(format lua.LValue) (lua.LValue, error) {
 	if err := f.flush(); err != nil {
 		return nil, err
@@ -164,7 +165,6 @@ func (f *file) seek(offset int64, whence int) (int64, error) {
 	return at, err
 }
 
-// shellCommand returns the command that runs a command line in the system's shell.
 func shellCommand(line string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", line)
 	if runtime.GOOS == "windows" {
@@ -193,9 +193,9 @@ func (s *Session) popen(line string, write bool) (*file, error) {
 	return f, nil
 }
 
-// awaitCommand waits for a command while other tasks run, and returns its exit code. If
-// the task is interrupted, it terminates the command and keeps waiting: the command may
-// be doing work that one of the script's locks protects.
+// awaitCommand waits for a command while other tasks run, and returns its exit code. If the
+// task is interrupted, it signals the command but still waits for it to exit, so that the
+// script does not release a lock while the command is still working.
 func (t *task) awaitCommand(cmd *exec.Cmd) int {
 	defer context.AfterFunc(t.ctx, func() {
 		if cmd.Process.Signal(syscall.SIGTERM) != nil { // Windows has no such signal

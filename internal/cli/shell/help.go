@@ -28,7 +28,7 @@ const helpText = `Enter Lua code. The cluster's objects are global variables:
   json.encode(v)  json.decode(s)  await(call)
 `
 
-// machineHelp covers the features that are unavailable in a browser.
+// machineHelp is the help text for features that are unavailable in a browser.
 const machineHelp = `  exit([code])  http.get(url)  http.post(url, body)
                                         responses are {status, ok, body, headers}
   .help                                 list the dot-commands
@@ -100,7 +100,6 @@ func (s *Session) helpFor(d *command.Description, name string, width int) (strin
 	return strings.TrimRight(text+tty.Columns(rows, "  ", width), "\n"), nil
 }
 
-// sentence returns the first sentence of doc.
 func sentence(doc string) string {
 	text := strings.Join(strings.Fields(doc), " ")
 	if i := strings.Index(text, ". "); i >= 0 {

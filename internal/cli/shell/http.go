@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	// httpTimeout is the default request timeout.
 	httpTimeout = 10 * time.Second
 	// httpBytesMax bounds a response body, which is held in memory as one string.
 	httpBytesMax = 16 << 20
@@ -86,7 +85,6 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 // maxSeconds is the maximum request timeout.
 const maxSeconds = 24 * 60 * 60
 
-// fetch sends a request and reads the response body.
 func fetch(req *http.Request) (*http.Response, []byte, error) {
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

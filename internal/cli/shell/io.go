@@ -25,7 +25,7 @@ type ioLibrary struct {
 	temporary     []string       // removed when the session closes
 }
 
-// A fileMethod implements a method of f. The Lua stack holds only the other arguments.
+// A fileMethod implements a Lua file method. The file has been removed from the Lua stack.
 type fileMethod func(l *lua.LState, f *file) int
 
 var openModes = map[string]int{
@@ -57,7 +57,7 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	stdin := s.newFile(os.Stdin, tty.Stdin, true, false)
 	stdin.closer = nil
 	stdout, stderr := s.conf.Out, s.conf.Err
-	if s.conf.World != nil { // a spec's print is captured, its io.write is not
+	if s.conf.World != nil { // a test spec captures the output of print, but not of io.write
 		stdout, stderr = tty.Stdout, tty.Stderr
 	}
 	b.input, b.output = b.value(stdin), b.value(b.standard(stdout))
@@ -68,8 +68,8 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	return b
 }
 
-// standard wraps the session's stdout or stderr in a file. Unlike print, writes to it may
-// move the cursor.
+// standard wraps the session's stdout or stderr in a Lua file. Unlike print, the file
+// passes cursor movement sequences through to the terminal.
 func (b *ioLibrary) standard(w io.Writer) *file {
 	if g, ok := w.(tty.Guard); ok {
 		w = &tty.Canvas{Terminal: g.Terminal}
@@ -81,7 +81,7 @@ func (b *ioLibrary) standard(w io.Writer) *file {
 	}))}
 }
 
-// cleanUp runs after the last task has ended.
+// cleanUp flushes open files and deletes temporary ones after the last task has ended.
 func (b *ioLibrary) cleanUp() {
 	for f := range b.buffered {
 		if err := f.flush(); err != nil {
@@ -142,7 +142,7 @@ func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 func (b *ioLibrary) openFile(name, mode string) (*file, error) {
 	var f *os.File
 	var err error
-	b.sched.current.mayBlock(func() { f, err = os.OpenFile(name, openModes[mode], 0o600) }) // a FIFO waits for its peer
+	b.sched.current.mayBlock(func() { f, err = os.OpenFile(name, openModes[mode], 0o600) }) // opening a FIFO blocks until its other end is opened
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +229,6 @@ func (b *ioLibrary) read(l *lua.LState, f *file) int {
 	return top
 }
 
-// lines implements io.lines.
 func (b *ioLibrary) lines(l *lua.LState) int {
 	if l.Get(1) == lua.LNil {
 		return b.iterate(l, fileIn(b.input), false)

@@ -85,7 +85,6 @@ func plainList(values []lua.LValue) []any {
 	return list
 }
 
-// luaEncode implements json.encode.
 func luaEncode(l *lua.LState) int {
 	text, err := JSON(l.Get(1))
 	if err != nil {
@@ -109,7 +108,7 @@ func luaDecode(l *lua.LState) int {
 	return Return(l, v)
 }
 
-// jsonTree is a lualib.Handler that builds Go values. The outermost level receives the result.
+// jsonTree is a lualib.Handler that builds Go values. The result is stored in open[0].
 type jsonTree struct{ open []jsonLevel }
 
 // jsonLevel is an open array or object.

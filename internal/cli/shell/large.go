@@ -18,7 +18,7 @@ func (s *Session) printField(f *field) error {
 	c, page, path := f.cursor, f.page, encodePath(f.keys)
 	defer c.Close()
 	switch {
-	case s.JSON.Load(): // a table's JSON form depends on all of its keys
+	case s.JSON.Load(): // read the whole table first: its keys determine whether it is an array or an object
 		b, err := c.AppendFrom(nil, path, page)
 		if err == nil {
 			b, err = jsonvalue.Append(nil, b)
@@ -35,7 +35,7 @@ func (s *Session) printField(f *field) error {
 		}
 		return err
 	}
-	// Stop yielding to other tasks, which could print in the middle of the line.
+	// Read the remaining pages without yielding, so that no other task prints in mid-line.
 	t := s.sched.current
 	c.Source.Query = func(query []byte, _ bool) (command.Result, error) {
 		return t.proc.cluster.Exec(t.ctx, wire.OpQuery, wire.Stale, query)

@@ -25,7 +25,6 @@ const openCallsMax = 1 << 16
 // timerMin is the shortest period of a repeating timer.
 const timerMin = time.Millisecond
 
-// openLibraries defines the session's globals.
 func (s *Session) openLibraries() {
 	l := s.lua
 	openBasics(l)
@@ -47,7 +46,6 @@ func (s *Session) openLibraries() {
 	l.G.Global.Metatable = functions(l, luastd.Library{"__index": s.globalIndex, "__newindex": s.globalNewIndex})
 }
 
-// functions returns a new table that contains the functions in list.
 func functions(l *lua.LState, list luastd.Library) *lua.LTable {
 	return setFunctions(l, l.NewTable(), list)
 }
@@ -59,8 +57,8 @@ func setFunctions(l *lua.LState, t *lua.LTable, list luastd.Library) *lua.LTable
 	return t
 }
 
-// openCoroutines makes a coroutine use the context of the task that resumes it, not the one
-// that created it, so that it can outlive an input and Ctrl-C still interrupts it.
+// openCoroutines makes a coroutine use the context of the task that resumes it, rather than
+// that of its creator. A coroutine can then be resumed, and interrupted, in a later input.
 func openCoroutines(s *Session, l *lua.LState) {
 	lib := l.GetGlobal("coroutine").(*lua.LTable)
 	create, resume := lib.RawGetString("create"), lib.RawGetString("resume")
@@ -114,7 +112,8 @@ func (s *Session) globalIndex(l *lua.LState) int {
 	return Return(l, s.proxyOf(string(name)))
 }
 
-// lastResult returns the value of _. A large table that was only printed is read again.
+// lastResult returns the value of the REPL variable _. If the last result was a large
+// table, which is printed without being stored, it reads the table again.
 func (s *Session) lastResult(l *lua.LState) lua.LValue {
 	if f := fieldIn(s.last); f != nil {
 		v, err := s.read(l, f.object, f.keys...)
@@ -193,7 +192,6 @@ func Seconds(l *lua.LState, n int) time.Duration {
 	return time.Duration(f * float64(time.Second))
 }
 
-// luaSleep implements sleep(seconds). Other tasks run in the meantime.
 func (s *Session) luaSleep(l *lua.LState) int {
 	d := Seconds(l, 1)
 	s.must(l, s.Sleep(d))
@@ -255,8 +253,7 @@ func (s *Session) newTimer(name string, d time.Duration, repeat bool, run func(*
 	return t
 }
 
-// PrintEvery prints the value of an expression now and after each period, until
-// StopTimers.
+// PrintEvery prints an expression's value now and every period until StopTimers is called.
 func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr string) error {
 	proto, err := s.compileInput(expr, "watch", 1)
 	if err != nil {
@@ -280,8 +277,7 @@ func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr str
 
 func (t *timer) set(d time.Duration) { t.unset = t.s.after(d, func() { t.s.sched.post(t.fire) }) }
 
-// fire runs the timer's function, or skips this period if the last run is still in
-// progress.
+// fire runs the timer's function, unless the previous run is still in progress.
 func (t *timer) fire() {
 	if t.ended {
 		return
@@ -298,15 +294,14 @@ func (t *timer) fire() {
 	t.s.background(t.proc, t.name, func(k *task) error {
 		defer func() { t.running = false }()
 		err := t.run(k)
-		if errors.Is(k.ctx.Err(), ErrInstructions) { // it would fail again each time
+		if errors.Is(k.ctx.Err(), ErrInstructions) { // the budget is exhausted, so every later run would fail too
 			t.stop()
 		}
 		return err
 	})
 }
 
-// background starts a task without waiting for it. It must be called from a scheduler
-// event.
+// background starts a task without waiting for it. Only scheduler events may call it.
 func (s *Session) background(p *Process, where string, f func(*task) error) {
 	ok := s.sched.start(p, p.ctx, func(k *task) { s.uncaught(k.ctx, where, f(k)) })
 	if !ok {
@@ -384,7 +379,6 @@ func (s *Session) handleIndex(l *lua.LState) int {
 	return 1
 }
 
-// luaStop implements h:stop() for a timer or a watch.
 func luaStop(l *lua.LState) int {
 	switch h := checkHandle(l); {
 	case h.timer != nil:
@@ -505,7 +499,6 @@ func (s *Session) callbackArgs(h *handle) []lua.LValue {
 	return args
 }
 
-// luaExit implements exit(code).
 func (s *Session) luaExit(l *lua.LState) int {
 	code := l.OptInt(1, 0)
 	if err := s.unawaited.err(); code == 0 && err != nil {
@@ -514,7 +507,7 @@ func (s *Session) luaExit(l *lua.LState) int {
 		s.exit.CompareAndSwap(nil, &ExitError{code})
 	}
 	s.cancel()
-	<-s.sched.current.ctx.Done() // so that an enclosing pcall cannot continue
+	<-s.sched.current.ctx.Done() // wait for the cancellation, so that an enclosing pcall cannot continue
 	l.RaiseError("exit")
 	return 0
 }

@@ -39,8 +39,7 @@ func ParseArg(arg string) (lua.LValue, error) {
 	return lua.LString(arg), nil
 }
 
-// parseExpression parses text as a return statement with a single expression, or returns
-// nil.
+// parseExpression parses "return " + text. It returns nil unless text is one expression.
 func parseExpression(text string) *ast.ReturnStmt {
 	stmts, err := parse.Parse(strings.NewReader("return "+text+"\n"), "expression")
 	if err != nil || len(stmts) != 1 {
@@ -106,9 +105,9 @@ func (s *Session) Call(ctx context.Context, name, method string, args []lua.LVal
 	return s.CallParsed(ctx, nil, name, method, args, nil)
 }
 
-// CallParsed is like Call, for args that ParseArg parsed from words. A parameter declared
-// as a string receives the original word, so 12345 needs no quotes there. If known is not
-// nil, it is used instead of fetching the description.
+// CallParsed is like Call, for args that ParseArg parsed from the command-line words. A
+// parameter declared as a string receives the original word, even if it looks like a
+// number. If known is not nil, it is used instead of fetching the objects' description.
 func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
 	return s.do(ctx, func(t *task) error {
 		if known != nil {

@@ -96,11 +96,11 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 	mt.RawSetString("__index", l.G.Global)
 	env.Metatable = mt
 	env.RawSetString("object", l.NewFunction(func(l *lua.LState) int {
-		if p := proxyIn(l.Get(1)); p != nil { // object(self)
+		if p := proxyIn(l.Get(1)); p != nil { // object(self) returns the object's name
 			return Return(l, lua.LString(p.name))
 		}
 		name := l.CheckString(1)
-		if _, ok := l.Get(2).(lua.LString); ok { // an instance of a prototype has nothing to load
+		if _, ok := l.Get(2).(lua.LString); ok { // object(name, prototype) declares an instance, which has no methods of its own
 			return Return(l, definition(l))
 		}
 		t := out.objects[name]
@@ -151,7 +151,7 @@ func (s *Session) deployedModule(l *lua.LState, by *localScript, env *lua.LTable
 	return luastd.Pop(l)
 }
 
-// definition returns the table that object "name" yields in a script loaded by the client.
+// definition returns the table on which a script defines an object's methods.
 func definition(l *lua.LState) *lua.LTable {
 	t := l.NewTable()
 	t.RawSetString("replicated", l.NewTable())

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A LogCommand is a log command, decoded for text and JSON output.
+// A LogCommand is a command from the replicated log, decoded for text and JSON output.
 type LogCommand struct {
 	Kind    string `json:"kind"`           // call, deploy, create, drop, setting, user, tick, ...
 	User    string `json:"user,omitempty"` // the sender; empty for a member or a holder of the cluster key

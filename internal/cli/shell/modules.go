@@ -24,8 +24,8 @@ func builtinModule(l *lua.LState, name string) *lua.LTable {
 	return t
 }
 
-// openModules lets require find the built-in modules. It tries them last, so that a
-// program keeps its own utf8.lua.
+// openModules lets require find the built-in modules. They are searched last, so that a
+// program's own module, such as utf8.lua, takes precedence.
 func openModules(l *lua.LState) {
 	loaders := l.GetField(l.GetGlobal("package"), "loaders").(*lua.LTable)
 	loaders.Append(l.NewFunction(func(l *lua.LState) int {

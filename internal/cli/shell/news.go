@@ -29,7 +29,7 @@ type news struct {
 	waiting []waiter      // woken in FIFO order
 	blind   bool          // the watch has failed and delivers no more changes
 	over    bool          // client code has stopped the watch
-	pause   time.Duration // the current polling delay, while blind
+	pause   time.Duration // the current polling delay, used after the watch has failed
 }
 
 // A waiter is a waiting task and the function that wakes it.
@@ -54,9 +54,8 @@ func (n *news) wake() {
 	}
 }
 
-// luaWait implements w:wait(seconds). It returns once there has been an event since the
-// last wait, or on timeout. It may also return spuriously, so callers must recheck the
-// state.
+// luaWait implements w:wait(seconds). It returns on timeout or once there has been an event
+// since the last wait. It may also return spuriously, so callers must recheck the state.
 func (s *Session) luaWait(l *lua.LState) int {
 	w := checkHandle(l).watch
 	if w == nil || w.fn != nil {

@@ -93,7 +93,6 @@ func (s *Session) methodName(f *lua.LFunction) string {
 	return ""
 }
 
-// proxyIn returns the proxy that v wraps, or nil.
 func proxyIn(v lua.LValue) *proxy {
 	if u, ok := v.(*lua.LUserData); ok {
 		p, _ := u.Value.(*proxy)
@@ -110,7 +109,7 @@ func checkProxy(l *lua.LState) *proxy {
 	return p
 }
 
-// proxyIndex evaluates object.name, which is either a method or a remote field.
+// proxyIndex evaluates object.name, which is either a method or a field of the state.
 func (s *Session) proxyIndex(l *lua.LState) int {
 	p, key := checkProxy(l), l.Get(2)
 	if name, ok := key.(lua.LString); ok {
@@ -303,6 +302,6 @@ func (s *Session) createObject(l *lua.LState) int {
 	return Return(l, s.proxyOf(name))
 }
 
-// refreshedMax is the largest number of objects for which createObject reloads the
-// description, so that completion offers the new name.
+// refreshedMax limits when createObject reloads the description to make the new name
+// available for completion. With more objects than this, it only updates the cache.
 const refreshedMax = 64

@@ -13,8 +13,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// openOrdered defines next, table.range, table.size and table.equal to match replicated
-// code.
+// openOrdered defines next, table.range, table.size and table.equal as in replicated code.
 func (s *Session) openOrdered(l *lua.LState) {
 	setFunctions(l, l.G.Global, luastd.Library{"next": s.luaNext})
 	setFunctions(l, l.GetGlobal("table").(*lua.LTable), luastd.Tables(hostOf, func(l *lua.LState, v lua.LValue) (luastd.Table, bool) {
@@ -34,7 +33,6 @@ func (s *Session) tableIn(l *lua.LState, v lua.LValue) (*lua.LTable, bool) {
 	return t, ok
 }
 
-// luaNext implements next(t [, k]).
 func (s *Session) luaNext(l *lua.LState) int {
 	t, ok := s.tableIn(l, l.Get(1))
 	if !ok {
@@ -73,8 +71,9 @@ func (s sorted) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok 
 	}
 }
 
-// neighbor returns the nearest ordered key after k, or before k if reverse is set. LNil, as
-// argument or result, represents the position beyond either end.
+// neighbor returns the next boolean, number or string key after k, or before k if reverse
+// is set. If k is LNil, it starts at the first or last key. It returns LNil if there is
+// none.
 func (s sorted) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	index := indexOf(s.t)
 	for {
@@ -118,8 +117,8 @@ func (s sorted) inArray(from, to lua.LValue, reverse bool) lua.LValue {
 	return lua.LNil
 }
 
-// next returns the key after k. The sequence comes first, then the other ordered keys, and
-// then keys such as tables, in insertion order.
+// next returns the key after k. The order is: the sequence 1..n, the other boolean, number
+// and string keys in sorted order, and then any remaining keys in insertion order.
 func (s sorted) next(k lua.LValue) (lua.LValue, error) {
 	index := indexOf(s.t)
 	if k == lua.LNil || luastd.Ordered(k) {
@@ -149,18 +148,18 @@ func (s sorted) next(k lua.LValue) (lua.LValue, error) {
 type keyIndex struct {
 	keys  *state.Table
 	count int  // number of entries of gopher-lua's key list already indexed
-	early bool // a key may sort before the end of the sequence
+	early bool // the table has had a boolean key, or a number key that is not a positive integer
 
-	// length caches the sequence length as of when last was returned, so that a loop over
-	// next counts the sequence only once.
+	// last is the key that sequenceFirst last returned, and length is the sequence length
+	// at that time. They save a loop that calls next from recounting the sequence at every
+	// step.
 	last   lua.LValue
 	length int
 }
 
 func newKeyIndex() *keyIndex { return &keyIndex{keys: state.NewStore().NewTable(0, 0)} }
 
-// indexes maps a weak.Pointer to a table to its *keyIndex, for as long as the
-// table lives.
+// indexes holds the *keyIndex of each live table, keyed by a weak.Pointer to the table.
 var indexes sync.Map
 
 // indexOf returns the up-to-date index of t, or nil if t has never had a hash part.
@@ -198,12 +197,11 @@ func (x *keyIndex) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	return found
 }
 
-// sequenceFirst returns the ordered key after k, placing the sequence before all other
-// keys.
+// sequenceFirst returns the key after k, ordering the sequence 1..n before all other keys.
 func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 	i := listIndex(k)
 	switch {
-	case k == lua.LNil && item(s.t, 1) != lua.LNil: // next(t) == nil must not count the sequence
+	case k == lua.LNil && item(s.t, 1) != lua.LNil: // keep the emptiness test next(t) == nil from scanning the sequence
 		x.last = nil
 		return lua.LNumber(1)
 	case k != x.last || k == lua.LNil:

@@ -11,15 +11,15 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// rangeBytes is the first page size for table.range, which usually reads only a few
-// entries.
+// rangeBytes is the first page size for table.range, which usually reads few entries.
 const rangeBytes = 8 << 10
 
-// A pagedFunction implements a library function when its first argument is a field. If ok
-// is false, the regular function is called with a copy of the value.
+// A pagedFunction implements a library function, such as pairs, for a table in the
+// cluster's state. If it returns false, the regular function is called with a copy of the
+// table.
 type pagedFunction func(l *lua.LState, f *field) (results int, ok bool)
 
-// openPaging makes the functions that iterate over a table accept fields and objects.
+// openPaging wraps pairs, ipairs, next, table.size and table.range to read state in pages.
 func (s *Session) openPaging(l *lua.LState) {
 	s.paging = map[lua.LValue]bool{}
 	wrap := func(library *lua.LTable, name string, paged pagedFunction) {
@@ -70,13 +70,13 @@ func (s *Session) firstPage(l *lua.LState, f *field, q *command.PageQuery) (*sca
 	if page.Scalar == nil && !whole {
 		return c, page
 	}
-	b, _ := c.AppendFrom(nil, q.Path, page) // needs no further page
+	b, _ := c.AppendFrom(nil, q.Path, page) // the page is complete, so this sends no query and cannot fail
 	f.depth = len(f.keys)
 	f.value, f.err = decodeOne(b)
 	return nil, page
 }
 
-// fieldLen implements #f.
+// fieldLen implements the # operator for a value in an object's state.
 func (s *Session) fieldLen(l *lua.LState, f *field) int {
 	if c, page := s.firstPage(l, f, &command.PageQuery{}); c != nil {
 		return Return(l, lua.LNumber(page.Length))
@@ -152,8 +152,7 @@ func (s *Session) pagedPairs(l *lua.LState, f *field, sequence bool) (int, bool)
 	})), true
 }
 
-// pagedRange implements table.range(f, options) by running the shared implementation on a
-// remoteTable.
+// pagedRange implements table.range for a table in an object's state, using a remoteTable.
 func (s *Session) pagedRange(l *lua.LState, f *field) (int, bool) {
 	remote := &remoteTable{session: s, l: l, field: f}
 	luastd.Tables(hostOf, func(l *lua.LState, v lua.LValue) (luastd.Table, bool) {
@@ -177,11 +176,11 @@ func (s *Session) pagedRange(l *lua.LState, f *field) (int, bool) {
 	})), true
 }
 
-// remoteTable adapts a field for table.range, which only calls Walk.
+// remoteTable adapts a field to luastd.Table. It implements only Walk, for table.range.
 type remoteTable struct {
 	luastd.Table
 	session *Session
-	l       *lua.LState // where errors are raised
+	l       *lua.LState // the Lua thread in which errors are raised
 	field   *field
 	cursor  *scan.Cursor // the cursor returned by firstPage
 }

@@ -32,7 +32,8 @@ func DeployPlace(err error) string {
 }
 
 // PlaceOf returns the source line that err refers to, with a caret under the column, or ""
-// if it is not found. It searches input, the scripts of a failed deploy and those in d.
+// if it is not found. It looks in input, in the scripts of a failed deploy, and in
+// d.Scripts.
 func PlaceOf(err error, input string, d *command.Description) string {
 	text := err.Error()
 	var failed *command.Error
@@ -82,8 +83,8 @@ func PlaceOf(err error, input string, d *command.Description) string {
 // quotedName matches a quoted name or number in a message.
 var quotedName = regexp.MustCompile(`'([A-Za-z0-9_]+)'`)
 
-// columnOf guesses the column of a run-time error, which only has a line number. It uses
-// the name quoted in the message if that occurs once in line, or else the first non-blank.
+// columnOf guesses the column of a run-time error. If the message quotes a name that occurs
+// once in line, it returns that name's column, and otherwise the first non-blank column.
 func columnOf(line, message string) int {
 	if m := quotedName.FindStringSubmatch(message); m != nil {
 		word := regexp.MustCompile(`\b` + m[1] + `\b`)

@@ -26,9 +26,10 @@ const (
 	objectLinesMax = 15
 	// prettyTextMax bounds the bytes shown of one string.
 	prettyTextMax = 2000
-	// columnsValuesMin is the number of short values from which a table uses columns.
+	// columnsValuesMin is the minimum number of values for printing a table in columns.
 	columnsValuesMin = 10
-	// recordColumnsMax bounds the columns in a table of records. Wider tables are nested.
+	// recordColumnsMax bounds the columns in a table of records. Wider records print as
+	// Lua.
 	recordColumnsMax = 12
 )
 
@@ -45,8 +46,9 @@ type printer struct {
 	lines   []string
 	cut     bool                // the output was truncated
 	sizes   map[*lua.LTable]int // full sizes of partially read tables
-	// columned records the tables that the truncated output showed in columns. The full
-	// output keeps that layout even if later entries are too wide for it.
+	// columned records which tables were printed in columns. When truncated output is
+	// printed again in full, those tables keep their layout even if later entries are too
+	// wide.
 	columned map[*lua.LTable]bool
 }
 
@@ -334,8 +336,8 @@ func (w *printer) cell(v lua.LValue) tty.Cell {
 	return tty.Cell{Text: w.scalar(v), Colour: colourOf(v), Right: v.Type() == lua.LTNumber}
 }
 
-// columns writes aligned rows, the first as a heading, unless they are wider
-// than the terminal and force is false.
+// columns prints aligned rows, the first as a heading. If they are wider than the terminal,
+// it prints nothing and returns false, unless force is set.
 func (w *printer) columns(rows [][]tty.Cell, force bool) bool {
 	for i := range rows[0] {
 		rows[0][i].Colour = tty.Bold

@@ -18,7 +18,7 @@ import (
 // Only the inner function runs. callProto binds its upvalue a to the earlier variable, and
 // keep stores b for later inputs. An input that ends without calling keep has returned.
 
-// nameKeep is the variable keep. Lua code cannot spell it.
+// nameKeep is the name of the hidden keep function. It is not a valid Lua identifier.
 const nameKeep = "(keep)"
 
 // compileInScope compiles statements with the locals of earlier inputs in scope. Unless
@@ -33,7 +33,7 @@ func (s *Session) compileInScope(stmts []ast.Stmt, tokens []ast.Token, name stri
 			outer, prefix = append(outer, t.Str), append(prefix, t)
 		}
 	}
-	if !expression && !slices.ContainsFunc(stmts, isLabel) { // a goto may skip locals only if nothing follows its label
+	if !expression && !slices.ContainsFunc(stmts, isLabel) { // appending a statement after a final label could make a goto invalid
 		inner.Stmts = withKeep(stmts)
 	}
 	wrapped := []ast.Stmt{&ast.LocalAssignStmt{Names: outer}, &ast.ReturnStmt{Exprs: []ast.Expr{inner}}}
@@ -49,8 +49,8 @@ func isLabel(s ast.Stmt) bool {
 	return ok
 }
 
-// withKeep adds the call of keep. A final return with values only prints them, since
-// programs send such lines as expressions; one without values ends the script.
+// withKeep adds a call to keep (see above) to stmts. A final return without values ends the
+// script. A return with values only prints them, since programs use it to send expressions.
 func withKeep(stmts []ast.Stmt) []ast.Stmt {
 	declared, end := &ast.ReturnStmt{}, len(stmts)
 	call := &ast.FuncCallExpr{Func: &ast.IdentExpr{Value: nameKeep}, Args: []ast.Expr{&ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{declared}}}}
@@ -84,7 +84,8 @@ func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
 	return fn
 }
 
-// luaKeep implements keep(closure, returned).
+// luaKeep saves an input's top-level locals for later inputs. Its Lua arguments are a
+// closure that captures the locals, and whether the input ends the script.
 func (s *Session) luaKeep(l *lua.LState) int {
 	closure := l.CheckFunction(1)
 	for i, name := range closure.Proto.DbgUpvalues {

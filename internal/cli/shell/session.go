@@ -30,7 +30,7 @@ type Config struct {
 	JSON    bool          // results are printed as JSON
 	Out     io.Writer     // receives results and print output
 	Err     io.Writer     // receives warnings, and errors from timers and callbacks at the REPL
-	// KeepGoing makes errors in timers and callbacks print instead of ending the session.
+	// KeepGoing prints errors from timers and callbacks instead of ending the session.
 	KeepGoing bool
 	// Pretty formats results for a terminal. If nil, each value is printed on one line.
 	Pretty *Pretty
@@ -38,7 +38,7 @@ type Config struct {
 	World World
 	// Instructions bounds the total Lua instructions of the session. 0 means no limit.
 	Instructions int
-	// Open, if set, adds to the globals before any code runs.
+	// Open, if set, is called before any code runs, to define additional globals.
 	Open func(s *Session, l *lua.LState)
 }
 
@@ -55,10 +55,10 @@ type Session struct {
 	main   *Process
 	done   chan struct{} // closed when the scheduler exits
 	exit   atomic.Pointer[ExitError]
-	failed atomic.Pointer[error] // the error that ended the session, such as a timer's unless KeepGoing
+	failed atomic.Pointer[error] // the uncaught error that ended the session, if any
 
 	// These options may be changed at any time.
-	Stale  atomic.Bool // use stale reads; otherwise Config.Mode, or linearizable if that was stale
+	Stale  atomic.Bool // use stale reads instead of the configured read mode
 	JSON   atomic.Bool // print results as JSON
 	Timing atomic.Bool // print how long each input took
 
@@ -76,7 +76,7 @@ type Session struct {
 	// Only the running task or scheduler event may access the fields below.
 	proxies   map[string]*lua.LUserData
 	scripts   map[string]*localScript // by name
-	declared  map[string]bool         // globals ever assigned; reading one that is nil is not an error
+	declared  map[string]bool         // names of all globals ever assigned; reading them is not an error
 	timers    map[*timer]bool
 	watches   map[*subscription]bool
 	results   []lua.LValue // the most recent results, for .all; kept only with Pretty
@@ -84,7 +84,7 @@ type Session struct {
 	open      int          // asynchronous calls in flight plus pending one-shot timers
 	unawaited unawaited
 	idle      []idleWaiter
-	paging    map[lua.LValue]bool // the functions that accept a field as their argument
+	paging    map[lua.LValue]bool // the functions that can read a state table in pages; see openPaging
 	noPages   bool                // the node predates Page queries, as of the last refresh
 }
 
@@ -141,7 +141,7 @@ func (s *Session) Close() {
 // Config returns the session's configuration.
 func (s *Session) Config() Config { return s.conf }
 
-// Done returns a channel that is closed when the session ends, by Close or as Err reports.
+// Done returns a channel that is closed when the session ends. See also Err.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
 // Err returns an *ExitError if client code called exit, the error from a timer or callback
@@ -203,8 +203,8 @@ func (s *Session) Input(ctx context.Context, name string, line int, src string) 
 	return err
 }
 
-// Statement is like Input, for part of a script. It also reports whether the script
-// returned.
+// Statement is like Input, but also reports whether src executed a return that ends the
+// script.
 func (s *Session) Statement(ctx context.Context, name string, line int, src string) (returned bool, err error) {
 	proto, err := s.compileInput(src, name, line)
 	if err != nil {
@@ -276,7 +276,6 @@ func (s *Session) Run(ctx context.Context, name, src string, args []string) erro
 	})
 }
 
-// callProto calls a compiled chunk in t and returns its values.
 func (s *Session) callProto(t *task, proto *lua.FunctionProto, args ...lua.LValue) ([]lua.LValue, error) {
 	values, err := Call(t.thread, s.bind(t, proto), args...)
 	if err == nil && t.ctx.Err() != nil {
@@ -335,7 +334,7 @@ func (s *Session) printResults(values []lua.LValue) error {
 	return s.printLine(strings.Join(lines, "\n")) // a single write, since readline redraws after each one
 }
 
-// printLine writes a line for the current task.
+// printLine writes a line, letting other tasks run if the write blocks.
 func (s *Session) printLine(line string) error {
 	_, err := io.WriteString(s.stdout, line+"\n")
 	return err
@@ -377,9 +376,9 @@ func (s *Session) Write(p []byte) (int, error) {
 	return s.conf.Out.Write(p)
 }
 
-// Drain waits until no asynchronous call or one-shot timer is pending and, if timers is
-// set, no repeating timer or watch is active. It returns the error that ended the session,
-// if any, or else that of a failed asynchronous call that was never awaited.
+// Drain waits for all asynchronous calls and one-shot timers to finish. If timers is set,
+// it also waits for repeating timers and watches to stop. It returns the error that ended
+// the session or, failing that, the error from an asynchronous call that was never awaited.
 func (s *Session) Drain(ctx context.Context, timers bool) error {
 	w := idleWaiter{timers, make(chan error, 1)}
 	s.sched.post(func() { s.idle = append(s.idle, w) })
@@ -412,8 +411,8 @@ func (s *Session) checkIdle() {
 	s.idle = keep
 }
 
-// uncaught reports an error from a timer or callback, and ends the session unless
-// KeepGoing.
+// uncaught handles an error from a timer or callback. It prints the error if
+// Config.KeepGoing is set, and ends the session otherwise.
 func (s *Session) uncaught(ctx context.Context, where string, err error) {
 	err = s.failure(ctx, err)
 	if err == nil || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrClosed) || s.exit.Load() != nil {
@@ -434,7 +433,7 @@ func (s *Session) uncaught(ctx context.Context, where string, err error) {
 func (s *Session) afterChanges() error {
 	changing := s.sched.current.proc.changing
 	inOrder := func(a, b *handle) int { return cmp.Compare(changing[a], changing[b]) }
-	for _, h := range slices.SortedFunc(maps.Keys(changing), inOrder) { // a snapshot, which excludes later calls
+	for _, h := range slices.SortedFunc(maps.Keys(changing), inOrder) { // iterate over a copy, to exclude calls started while waiting
 		if h.done {
 			continue
 		}
@@ -556,7 +555,7 @@ func (s *Session) Refresh(ctx context.Context, names ...string) error {
 // Description returns the cached description of the objects.
 func (s *Session) Description() *command.Description { return &s.catalog.Load().Description }
 
-// Partial reports whether the Description omits instances.
+// Partial reports whether the cached description omits some instances of prototypes.
 func (s *Session) Partial() bool { return s.catalog.Load().Partial }
 
 // StopTimers stops all timers and watches and interrupts their running callbacks. It

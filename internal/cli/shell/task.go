@@ -12,8 +12,8 @@ import (
 // tasksMax bounds the number of concurrent tasks, each of which has its own Lua stack.
 const tasksMax = 4096
 
-// writePatience is how long a task may spend in writes before the others get a turn.
-// Writes that don't block thus keep a task's output together.
+// writePatience is how long a task may spend in blocking writes before other tasks run. Not
+// yielding on every write keeps a task's output from being interleaved with theirs.
 const writePatience = 100 * time.Millisecond
 
 // A scheduler runs tasks cooperatively on one Lua state. Events run sequentially on its
@@ -47,20 +47,20 @@ type task struct {
 	waits   uint64 // number of waits so far
 	resume  func() // ends the current wait
 	ended   bool
-	renewal bool      // its calls renew a lease; see wire.Renewal
-	times   callTimes // timings of its calls, when Session.Timing is set
+	renewal bool      // the task's calls renew a lease; see wire.Renewal
+	times   callTimes // timings of the task's calls, when Session.Timing is set
 	// looked is the time spent fetching the catalog, which counts against the timeout of
 	// the call that needed it.
 	looked time.Duration
 
-	patience time.Duration // what is left of writePatience in this turn
-	watchdog *time.Timer   // ends the turn on the task's behalf during mayBlock
-	// unconfirmed is set when the task was interrupted while waiting for the response to a write.
+	patience time.Duration // the remainder of writePatience since the task last resumed
+	watchdog *time.Timer   // lets other tasks run if mayBlock takes too long
+	// unconfirmed is set if the task was interrupted while a replicated call was in flight.
 	unconfirmed bool
 
 	unread   []*field           // unread fields in the expressions being evaluated
-	printed  *lua.FunctionProto // the input being run, which may return a field
-	returned bool               // that input executed a return that ends its script
+	printed  *lua.FunctionProto // the REPL input being run, whose result may be printed in pages
+	returned bool               // the input executed a return that ends the script
 }
 
 func newScheduler(l *lua.LState) *scheduler {
@@ -188,15 +188,15 @@ func (t *task) wait(begin func(wake func())) error {
 	return nil
 }
 
-// block calls f, which blocks in the operating system, while other tasks run. f must not
-// touch the Lua state or the session. In a simulation no time passes and nothing else runs.
+// block runs other tasks while it calls f, which may block in the operating system. f must
+// not touch the Lua state or the session. In a simulation, block simply calls f.
 func (t *task) block(f func()) {
 	t.patience = 0
 	t.mayBlock(f)
 }
 
-// mayBlock is like block for an f that usually returns at once: other tasks run only
-// once the task's patience is used up.
+// mayBlock is like block, for a function that usually returns immediately. Other tasks run
+// only after the task has spent writePatience in such calls.
 func (t *task) mayBlock(f func()) {
 	s := t.sched
 	if s.step != nil {

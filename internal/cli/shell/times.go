@@ -20,7 +20,7 @@ func (c *callTimes) add(t *command.Times) {
 	}
 }
 
-// text formats the output of .time for an input whose total duration was took.
+// text formats the timings for the .time command. took is the input's total duration.
 func (c *callTimes) text(took time.Duration) string {
 	text := took.Round(time.Microsecond).String()
 	if c.calls == 0 {

@@ -30,7 +30,7 @@ func luaTrace(stack string) string {
 	var out []string
 	for _, line := range strings.Split(stack, "\n") {
 		m := traceLine.FindStringSubmatch(line)
-		if m != nil && m[3] == "function <"+m[1]+":0>" { // called by traced
+		if m != nil && m[3] == "function <"+m[1]+":0>" { // gopher-lua reports a chunk called from Go as a function at line 0
 			m[3] = "main chunk"
 		}
 		if m == nil || m[3] == "main chunk" && typed[m[1]] {
@@ -64,9 +64,9 @@ func traceback(err error) string {
 	return t.Traceback
 }
 
-// CallLines is like TracebackLines, for a process that exits with an error. If a method
-// failed in the cluster, it adds the log index. An error raised without a position, as by
-// error(text, 0), is meant to be shown as is, and gets neither unless all is set.
+// CallLines is like TracebackLines, but adds the log index of a call that failed in the
+// cluster. Unless all is set, it returns "" for an error raised without a source position,
+// as by error(text, 0), because such a message is meant to be shown by itself.
 func CallLines(err error, all bool) string {
 	var call *command.Error
 	lines := TracebackLines(err)

@@ -16,8 +16,8 @@ const (
 	unawaitedDelay = 10 * time.Second
 )
 
-// unawaited tracks the asynchronous calls that failed with no callback or await to see it.
-// A script that ends with any left has failed.
+// unawaited tracks failed asynchronous calls that have no callback and have not been
+// awaited. If any remain when a script ends, the script fails.
 type unawaited struct {
 	count  int
 	first  []*handle
@@ -30,7 +30,7 @@ func (s *Session) noteUnawaited(h *handle, err error) {
 	case s.conf.KeepGoing:
 		s.uncaught(h.proc.ctx, h.name, err)
 		return
-	case s.conf.World != nil || h.proc.ctx.Err() != nil: // specs inject failures on purpose
+	case s.conf.World != nil || h.proc.ctx.Err() != nil: // test specs inject failures on purpose
 		return
 	}
 	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {

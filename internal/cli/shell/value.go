@@ -37,7 +37,6 @@ func (e *notData) Error() string {
 
 func (e *notData) Unwrap() error { return ErrNotData }
 
-// encoder writes Lua values in msgpack.
 type encoder struct {
 	anyTable bool // also accept tables with a metatable, which the cluster does not
 }
@@ -119,7 +118,6 @@ func GoValues(values []lua.LValue) ([]any, error) {
 	return client.DecodeValues(b)
 }
 
-// decodeValue decodes one msgpack value into a Lua value.
 func decodeValue(d *codec.Decoder, depth int) (lua.LValue, error) {
 	if depth > depthMax {
 		return lua.LNil, codec.ErrDepth
@@ -185,9 +183,9 @@ func sizedTable(items, fields int) *lua.LTable {
 	return (*lua.LState)(nil).CreateTable(min(items, lua.MaxArrayIndex), fields)
 }
 
-// gopher-lua grows a table's array part to fit any integer key below MaxArrayIndex. With
-// the default, a single large key, such as a customer number, can allocate a gigabyte.
-// Larger keys go to the hash part, where RawGetInt misses them; use item instead.
+// gopher-lua grows a table's array part to fit any integer key below MaxArrayIndex. Lower
+// the limit, because by default a single large key can allocate a gigabyte. RawGetInt does
+// not find keys above the limit, so use item instead.
 func init() { lua.MaxArrayIndex = 1 << 18 }
 
 // item returns t[i], whether it is in the array part or the hash part.
@@ -370,7 +368,7 @@ func formatNumber(f float64) string {
 		return "-math.huge"
 	case f == math.Trunc(f) && math.Abs(f) < 1<<53:
 		return strconv.FormatInt(int64(f), 10)
-	case math.Abs(f) > 1e-5 && math.Abs(f) < 1<<53: // no exponent for values such as timestamps
+	case math.Abs(f) > 1e-5 && math.Abs(f) < 1<<53: // avoid an exponent for values such as timestamps
 		return strconv.FormatFloat(f, 'f', -1, 64)
 	}
 	return strconv.FormatFloat(f, 'g', -1, 64)
@@ -401,8 +399,8 @@ func quote(s string) string {
 	return b.String()
 }
 
-// formatResults formats results one per line. A single string is printed unquoted for
-// programs, but quoted if person is set, so that a user can tell "5" from 5.
+// formatResults formats results one per line. A single string is printed unquoted, for use
+// by programs. If person is set, it is quoted, so that a reader can distinguish "5" from 5.
 func formatResults(values []lua.LValue, person bool) []string {
 	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
 		return []string{string(text)}
@@ -423,7 +421,6 @@ func formatList(values []lua.LValue) string {
 	return strings.Join(texts, ", ")
 }
 
-// typeName returns the name of v's type for error messages.
 func typeName(v lua.LValue) string {
 	if proxyIn(v) != nil {
 		return "object"
@@ -431,8 +428,8 @@ func typeName(v lua.LValue) string {
 	return v.Type().String()
 }
 
-// StateText formats the result of reading an object's state on one line, such as "value =
-// 0", truncated to bytesMax bytes.
+// StateText formats an object's state, read into r, as one line truncated to bytesMax
+// bytes.
 func StateText(r command.Result, bytesMax int) string {
 	list, err := decodeValues(r.Values)
 	if err != nil || len(list) != 1 {

@@ -196,7 +196,8 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 }
 
 // luaWatch implements watch(target, f) and returns once the watch has started. It calls f
-// for each event in order, each time in a new task. For a watch without f, see news.
+// in a new task for each event, in order. Without f, events are recorded in
+// subscription.news.
 func (s *Session) luaWatch(l *lua.LState) int {
 	o := s.watchTarget(l)
 	var fn *lua.LFunction
@@ -267,8 +268,7 @@ func (w *subscription) run(ctx context.Context, events iter.Seq2[client.WatchEve
 	}
 }
 
-// deliver passes e to the callback or the waiters. It must be called from a scheduler
-// event.
+// deliver passes e to the callback or the waiting tasks. Only scheduler events may call it.
 func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	if w.ended {
 		done()

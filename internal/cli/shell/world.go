@@ -69,7 +69,6 @@ func (s *Session) openWorld() {
 	l.SetGlobal("http", functions(l, luastd.Library{"get": none, "post": none}))
 }
 
-// luaRandom implements math.random in a simulation.
 func (s *Session) luaRandom(l *lua.LState) int {
 	low, high := 1, 0
 	switch l.GetTop() {
@@ -130,7 +129,7 @@ const bytesPerStep = 16
 
 // spend deducts n instructions and reports whether the budget is exceeded.
 func (c metered) spend(n int) bool {
-	*c.left = max(*c.left-n, -1) // clamp, so that a huge charge leaves no lasting debt
+	*c.left = max(*c.left-n, -1) // clamp at -1, so that one large charge cannot overdraw the budget further
 	return *c.left < 0
 }
 

@@ -82,7 +82,6 @@ func shareLines(tables [][]string, room int) {
 	}
 }
 
-// head returns the cluster summary lines.
 func (v *View) head(l *Layout) []string {
 	health := tty.Cell{Text: string(v.Health), Colour: map[client.Health]string{client.Healthy: tty.Green, client.Degraded: tty.Yellow, client.Unhealthy: tty.Red}[v.Health]}
 	leader := tty.Cell{Text: "leader " + v.Leader, Colour: tty.Bold}
@@ -238,7 +237,6 @@ func sampleRows(title string, samples []Sample, failed bool) [][]tty.Cell {
 	return rows
 }
 
-// table formats rows as aligned lines.
 func (l *Layout) table(rows [][]tty.Cell) (lines []string) {
 	for _, row := range rows {
 		clean(row)
@@ -249,7 +247,6 @@ func (l *Layout) table(rows [][]tty.Cell) (lines []string) {
 	return lines
 }
 
-// line joins cells and truncates them to the screen width.
 func (l *Layout) line(cells ...tty.Cell) string {
 	clean(cells)
 	return tty.Line(cells, l.Width, l.Colours)

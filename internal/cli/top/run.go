@@ -70,13 +70,11 @@ func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Durat
 	}
 }
 
-// answer is the result of a status request.
 type answer struct {
 	status *client.Status
 	err    error
 }
 
-// display is the current content of the screen.
 type display struct {
 	screen *tty.Screen
 	keys   <-chan byte

@@ -32,7 +32,7 @@ type View struct {
 	Rate
 	Nodes   []Node   `json:"nodes"`
 	Calls   []Method `json:"calls"`   // most called first
-	Slowest []Sample `json:"slowest"` // of the last minute, slowest first
+	Slowest []Sample `json:"slowest"` // calls in the last minute, slowest first
 	Failed  []Sample `json:"failed"`  // newest first
 
 	Health client.Health `json:"health"`
@@ -59,14 +59,13 @@ type Node struct {
 	Lag      uint64 `json:"lag"`   // the cluster's commit index minus Applied
 	Alive    bool   `json:"alive"` // responded to the status request
 	Diverged bool   `json:"diverged"`
-	Counts   bool   `json:"counts"` // reports call statistics
+	Counts   bool   `json:"counts"` // whether the node reports call statistics
 	Trouble  string `json:"trouble,omitempty"`
 	Rate
 }
 
-// Method holds the statistics of one method, summed over all nodes. An empty Method stands
-// for reads of the object's fields, and an empty Object for calls without a counter of
-// their own.
+// Method holds the statistics of one method, summed over all nodes. If the Method field is
+// empty, they cover field reads. If Object is also empty, they cover all untracked methods.
 type Method struct {
 	Object string `json:"object"`
 	Method string `json:"method"`
@@ -86,7 +85,6 @@ type Sample struct {
 	Message    string  `json:"message,omitempty"`
 }
 
-// samplesMax bounds View.Slowest and View.Failed.
 const samplesMax = 32
 
 // tally counts the calls between two statuses.
@@ -269,7 +267,6 @@ func (t *tally) subtract(before *client.StatusNode, now *wire.CallCount) {
 	}
 }
 
-// samples collects a node's slowest and failed calls.
 func (b *builder) samples(n *client.StatusNode) {
 	take := func(to *[]Sample, from []wire.CallSample) {
 		for _, s := range from {

@@ -14,8 +14,8 @@ import (
 const (
 	// barPause is the minimum interval between redraws, which keeps their cost negligible.
 	barPause = 100 * time.Millisecond
-	// barCells is the bar's width. Terminals narrower than barColumns show only the
-	// numbers.
+	// barCells is the bar's width. The bar is omitted on terminals narrower than
+	// barColumns.
 	barCells   = 24
 	barColumns = 72
 	clearLine  = "\r\x1b[K"
@@ -31,13 +31,14 @@ type Bar struct {
 	shown bool
 	drawn time.Time // time of the last redraw
 	full  bool      // the last redraw showed 100%
-	// Bytes computes its rate from the first update with the current label.
+	// The label, byte count and time of the first update, from which Bytes computes the
+	// rate.
 	what  string
 	from  uint64
 	began time.Time
 }
 
-// NewBar returns a Bar that draws on f, or nil if f is not a capable terminal.
+// NewBar returns a Bar that draws on f, or nil if f is not a terminal or TERM is "dumb".
 func NewBar(f *os.File) *Bar {
 	if !Is(f) || os.Getenv("TERM") == "dumb" {
 		return nil
@@ -51,7 +52,8 @@ func NewBar(f *os.File) *Bar {
 	}}
 }
 
-// Bytes shows that done out of total bytes are complete. A total of 0 means unknown.
+// Bytes shows the progress of a transfer in bytes. A total of 0 means that the size is
+// unknown.
 func (b *Bar) Bytes(what string, done, total uint64) {
 	if b == nil {
 		return

@@ -4,8 +4,8 @@ import "strings"
 
 const (
 	columnGap = 2
-	// wrapRoomMin is the minimum width for the last column. With less room, it moves to
-	// separate lines.
+	// wrapRoomMin is the minimum width for the last column. If there is less room, that
+	// column's text is printed below its row.
 	wrapRoomMin = 28
 	wrapIndent  = "      "
 )
@@ -47,8 +47,7 @@ func Columns(rows [][]string, lead string, width int) string {
 	return b.String()
 }
 
-// wrapWords wraps text at spaces into lines of at most width columns. It never splits a
-// word.
+// wrapWords wraps text into lines of at most width columns, without splitting words.
 func wrapWords(text string, width int) []string {
 	var lines []string
 	line := ""

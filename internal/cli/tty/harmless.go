@@ -75,7 +75,7 @@ var (
 	// wrapping and the alternate screen. It excludes sequences that set a title, access the
 	// clipboard, remap characters or make the terminal send input.
 	drawing = regexp.MustCompile(sgr + `|[\a\x08\r]|\x1b(?:[78DEMc]|\(B|\[(?:[0-9;]*[@A-HJ-MPSTXdfrsu]|\?(?:7|12|25|47|1047|1049)[hl]))`)
-	// unfinished matches the start of such a sequence at the end of a write.
+	// unfinished matches an incomplete escape sequence at the end of a write.
 	unfinished = regexp.MustCompile(`\x1b(?:\(|\[\??[0-9;:]{0,64})?$`)
 )
 
@@ -137,7 +137,7 @@ func conceals(sequence string) bool {
 		switch p := strings.TrimLeft(params[i], "0"); {
 		case p == "8" || strings.HasPrefix(p, "8:"):
 			return true
-		case (p == "38" || p == "48") && i+1 < len(params): // an 8 may be part of the colour
+		case (p == "38" || p == "48") && i+1 < len(params): // skip the parameters of an extended colour, which may include an 8
 			i += map[string]int{"5": 2, "2": 4}[params[i+1]]
 		}
 	}

@@ -14,8 +14,8 @@ var Stdin = NewReader(os.Stdin)
 // the background, and the next call returns its data. It is safe for concurrent use.
 type Reader struct {
 	from     io.Reader
-	turn     chan struct{} // held by the current call; it guards the fields below
-	inFlight chan error    // non-nil while a background read owns data
+	turn     chan struct{} // a semaphore that guards the fields below
+	inFlight chan error    // non-nil while a background read may write to data
 	data     []byte
 }
 

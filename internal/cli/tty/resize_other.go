@@ -4,6 +4,5 @@ package tty
 
 import "os"
 
-// notifyResize does nothing: there is no resize signal, so the next redraw picks up the
-// size.
+// notifyResize does nothing, because this platform has no resize signal.
 func notifyResize(chan<- os.Signal) {}

@@ -54,7 +54,7 @@ func Clean(text string) string {
 	}, text)
 }
 
-// tabWidth matches the line editor's, so that widths agree with its cursor position.
+// tabWidth is the display width of a tab. It must match readline's, to position the cursor.
 const tabWidth = 4
 
 // Width returns the display width of text, which must not contain escape sequences.

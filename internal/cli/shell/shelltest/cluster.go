@@ -86,7 +86,6 @@ func New() *Cluster {
 	return f
 }
 
-// must applies a command and panics if it fails.
 func (f *Cluster) must(cmd []byte) {
 	r := f.answer(wire.OpPropose, cmd)
 	if err := r.Err(); err != nil {
