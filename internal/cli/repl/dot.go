@@ -143,7 +143,7 @@ func dotConnect(ctx context.Context, c *Console, name string) error {
 	}
 	switch {
 	case len(names) <= 1:
-		return &shell.UsageError{Text: "this is the only node; syncsh dev starts three"}
+		return &shell.UsageError{Text: "this is the only node; run syncsh dev for a three-node cluster"}
 	case name == "":
 		return &shell.UsageError{Text: ".connect requires a node name: " + strings.Join(names, ", ")}
 	}

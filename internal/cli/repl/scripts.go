@@ -168,10 +168,10 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	delete(c.drafts, script.Name)
 	switch d.text = string(edited); {
 	case d.text == cmp.Or(script.Source, template):
-		fmt.Fprintln(c.out, "not changed")
+		fmt.Fprintln(c.out, "no changes; nothing was deployed")
 		return nil
 	case d.base != script.Source && (c.confirm == nil || !c.confirm("Overwrite the deploy made since you began this edit?")):
-		fmt.Fprintf(c.err, "not deployed; the next .edit opens the current source; %s\n", saveDraft(file, d))
+		fmt.Fprintf(c.err, "not deployed; the next .edit will open the currently deployed script; %s\n", saveDraft(file, d))
 		return nil
 	case script.Source == "":
 		err = c.deployTyped(ctx, d.text)
@@ -237,7 +237,7 @@ func (c *Console) writeBack(script command.Script, edited []byte) error {
 		return nil
 	}
 	if there, err := os.ReadFile(file); err != nil || string(there) != script.Source {
-		fmt.Fprintf(c.err, "%s differs from the previous deploy and was not updated\n", file)
+		fmt.Fprintf(c.err, "%s was not updated because it differs from the previously deployed script\n", file)
 		return nil
 	}
 	if err := os.WriteFile(file, edited, 0o644); err != nil { // an existing file keeps its permissions

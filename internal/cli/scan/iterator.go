@@ -105,4 +105,4 @@ func (it *Iterator) Index() uint64 { return it.index }
 
 // ErrChanged is returned when an iterator loses its cursor and the entries that it has
 // already returned have changed.
-var ErrChanged = errors.New("the entries already read have changed since")
+var ErrChanged = errors.New("the entries that were already read have since changed")

@@ -91,7 +91,7 @@ func (s *Session) luaExplain(l *lua.LState) int {
 	}
 	r, err := s.request(l, wire.OpQuery, s.mode(), query)
 	if command.Unsupported(err) && client.CodeOf(err) != command.CodeDenied {
-		l.RaiseError("this node is too old for .explain as USER; upgrade it")
+		l.RaiseError("this node does not support '.explain as USER'; upgrade the node")
 	}
 	s.must(l, err)
 	x, err := explained(r)

@@ -349,7 +349,7 @@ func (s *Session) newHandle(h *handle) lua.LValue {
 func checkHandle(l *lua.LState) *handle {
 	h, ok := l.CheckUserData(1).Value.(*handle)
 	if !ok {
-		l.ArgError(1, "a timer or an asynchronous call expected")
+		l.ArgError(1, "expected a timer, a watch or an asynchronous call")
 	}
 	return h
 }
@@ -394,7 +394,7 @@ func luaStop(l *lua.LState) int {
 func (s *Session) luaAwait(l *lua.LState) int {
 	h := checkHandle(l)
 	if h.timer != nil || h.watch != nil {
-		l.ArgError(1, "an asynchronous call expected, not a timer or a watch")
+		l.ArgError(1, "expected an asynchronous call, got a timer or a watch")
 	}
 	if h.awaited = true; !h.done {
 		err := s.sched.current.wait(func(wake func()) { h.waiters = append(h.waiters, wake) })

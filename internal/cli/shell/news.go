@@ -59,7 +59,7 @@ func (n *news) wake() {
 func (s *Session) luaWait(l *lua.LState) int {
 	w := checkHandle(l).watch
 	if w == nil || w.fn != nil {
-		l.ArgError(1, "a watch without a function expected")
+		l.ArgError(1, "wait requires a watch that was created without a callback")
 	}
 	d := waitMax
 	if f := l.OptNumber(2, lua.LNumber(math.Inf(1))); !(f >= lua.LNumber(waitMax.Seconds())) {

@@ -149,7 +149,7 @@ func (s *Session) assignError(l *lua.LState, name, path string) error {
 			calls = append(calls, fmt.Sprintf("%s:%s(%s)", name, m.Name, strings.Join(m.Params, ", ")))
 		}
 	}
-	hint := "its script defines none"
+	hint := "this object has no replicated methods"
 	if marked := s.asReplicated(l); marked != "" {
 		hint = marked
 	} else if i := slices.IndexFunc(calls, func(c string) bool { return strings.HasPrefix(c, name+":set(") }); i >= 0 {

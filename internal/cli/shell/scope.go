@@ -91,7 +91,7 @@ func (s *Session) luaKeep(l *lua.LState) int {
 	for i, name := range closure.Proto.DbgUpvalues {
 		s.locals.Store(name, closure.Upvalues[i])
 		if _, hidden := s.Object(name); hidden && s.conf.Pretty != nil {
-			fmt.Fprintf(s.conf.Err, "the local %s shadows the object, which is still _G.%[1]s\n", name)
+			fmt.Fprintf(s.conf.Err, "the local variable %s shadows the object; use _G.%[1]s to access the object\n", name)
 		}
 	}
 	s.sched.current.returned = l.ToBool(2)

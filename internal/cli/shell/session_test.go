@@ -286,7 +286,7 @@ func newTestSession(t *testing.T, f *shelltest.Cluster) (*Session, *shelltest.Bu
 func TestUnawaitedFailure(t *testing.T) {
 	const fails = `local h = counter.async:inc("x") counter:get() `
 	for code, want := range map[string]string{
-		fails:                           "1 asynchronous call failed without await or callback: counter:inc: script: ",
+		fails:                           "1 asynchronous call failed with no await or callback to receive the error: counter:inc: script: ",
 		fails + "exit()":                "1 asynchronous call failed",
 		fails + "exit(3)":               "exit 3",
 		fails + "pcall(await, h)":       "",

@@ -61,7 +61,7 @@ func (u *unawaited) err() error {
 	if u.count == 0 {
 		return nil
 	}
-	text := tty.Count(u.count, "asynchronous call") + " failed without await or callback"
+	text := tty.Count(u.count, "asynchronous call") + " failed with no await or callback to receive the error"
 	if len(u.first) == 0 {
 		return errors.New(text)
 	}

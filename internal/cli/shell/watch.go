@@ -74,7 +74,7 @@ func WatchPlace(text string) (o client.WatchOptions, err error) {
 func watchKeys(object lua.LValue, keys *lua.LTable) (o client.WatchOptions, err error) {
 	p := proxyIn(object)
 	if p == nil {
-		return o, errors.New("when path is a list of keys, object must be a cluster object")
+		return o, errors.New("when 'path' is a list of keys, 'object' must be a cluster object")
 	}
 	o.Object = p.name
 	var path []lua.LValue
@@ -208,7 +208,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	deliverInWorld, isInWorld := w.proc.cluster.(WorldWatcher)
 	watcher, isWatcher := w.proc.cluster.(Watcher)
 	if !isInWorld && !isWatcher {
-		l.RaiseError("watch: not available here")
+		l.RaiseError("watch: this connection does not support watches")
 	}
 	s.watches[w] = true
 	var failed error
