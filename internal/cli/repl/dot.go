@@ -83,23 +83,15 @@ func dotHelp(_ context.Context, c *Console, _ string) error {
 	rows = append(rows, []string{"?NAME", "show the documentation of an object or method"},
 		[]string{"??NAME", "show the source of an object or method"}, []string{"_", "the last result"},
 		[]string{"Ctrl-O", "edit the current input in $EDITOR"})
-	_, err := io.WriteString(c.out, tty.Columns(rows, "", c.width()))
+	_, err := io.WriteString(c.out, tty.Columns(rows, "", c.pretty.Columns()))
 	return err
-}
-
-// width returns the width of the terminal, or 0 if there is none.
-func (c *Console) width() int {
-	if c.pretty == nil {
-		return 0
-	}
-	return c.pretty.Width()
 }
 
 func dotObjects(ctx context.Context, c *Console, _ string) error {
 	if err := c.Session.Refresh(ctx); err != nil {
 		return err
 	}
-	render.WriteObjects(c.out, c.Session.Description(), c.width())
+	render.WriteObjects(c.out, c.Session.Description(), c.pretty.Columns())
 	if c.Session.Partial() {
 		fmt.Fprintln(c.out, "... and more instances; 'syncsh scripts' lists all")
 	}

@@ -146,13 +146,11 @@ func runTerminal(ctx context.Context, conf Config) error {
 	go func() { // close readline when the session ends, instead of waiting for the next key
 		select {
 		case <-s.Done():
-			rl.Close()
 		case signal := <-signaled:
 			t.ended.Store(signalExit(signal))
-			rl.Close()
 		case <-ctx.Done():
-			rl.Close()
 		}
+		rl.Close()
 	}()
 	// Load the objects now, so that the first Tab can complete their names.
 	if err := s.Refresh(ctx); err != nil {

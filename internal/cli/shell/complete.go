@@ -134,7 +134,7 @@ func (c Completer) fields(path []string, word string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
 	names, _ := KeysAt(ctx, c.Cluster, path, word) // on error, offer nothing
-	return slices.DeleteFunc(names, func(name string) bool { return !IsName(name) })
+	return slices.DeleteFunc(names, func(name string) bool { return !isName(name) })
 }
 
 // Hint returns the signature and summary of the innermost open call in an unfinished input,

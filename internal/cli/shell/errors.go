@@ -9,8 +9,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 var (
@@ -71,8 +71,7 @@ func raisedText(e *command.Error) string {
 	}
 	text := e.Message
 	if strings.HasPrefix(text, noMessage) {
-		d := codec.NewDecoder(e.Value)
-		if v, err := decodeValue(&d, 0); err == nil {
+		if v, err := decodeOne(e.Value); err == nil {
 			text = Format(v)
 		}
 	}
@@ -95,8 +94,7 @@ func (s *Session) errorObject(e *command.Error) lua.LValue {
 		t.RawSetString("traceback", lua.LString(e.Traceback))
 	}
 	if e.Value != nil {
-		d := codec.NewDecoder(e.Value)
-		if v, err := decodeValue(&d, 0); err == nil {
+		if v, err := decodeOne(e.Value); err == nil {
 			t.RawSetString("value", v)
 		}
 	}
@@ -118,27 +116,22 @@ func (s *Session) CallError(v lua.LValue) (*command.Error, bool) {
 }
 
 func errorMetatable(l *lua.LState) *lua.LTable {
-	text := func(l *lua.LState, v lua.LValue) string {
+	text := func(v lua.LValue) string {
 		if t, ok := v.(*lua.LTable); ok {
 			return lua.LVAsString(t.RawGetString("code")) + ": " + lua.LVAsString(t.RawGetString("message"))
 		}
 		return lua.LVAsString(v)
 	}
-	mt := l.NewTable()
-	mt.RawSetString("__index", l.NewFunction(func(l *lua.LState) int {
-		v := lua.LValue(lua.LNil)
-		if raised, ok := l.CheckTable(1).RawGetString("value").(*lua.LTable); ok {
-			v = raised.RawGet(l.Get(2))
-		}
-		return Return(l, v)
-	}))
-	mt.RawSetString("__tostring", l.NewFunction(func(l *lua.LState) int {
-		return Return(l, lua.LString(text(l, l.Get(1))))
-	}))
-	mt.RawSetString("__concat", l.NewFunction(func(l *lua.LState) int {
-		return Return(l, lua.LString(text(l, l.Get(1))+text(l, l.Get(2))))
-	}))
-	return mt
+	return functions(l, luastd.Library{
+		"__index": func(l *lua.LState) int {
+			if raised, ok := l.CheckTable(1).RawGetString("value").(*lua.LTable); ok {
+				return Return(l, raised.RawGet(l.Get(2)))
+			}
+			return Return(l, lua.LNil)
+		},
+		"__tostring": func(l *lua.LState) int { return Return(l, lua.LString(text(l.Get(1)))) },
+		"__concat":   func(l *lua.LState) int { return Return(l, lua.LString(text(l.Get(1))+text(l.Get(2)))) },
+	})
 }
 
 // Raise raises err as a Lua error. A failed call is raised as an error object.

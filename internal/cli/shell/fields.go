@@ -38,13 +38,7 @@ type field struct {
 // errors.
 type site struct{ at, what string }
 
-func fieldIn(v lua.LValue) *field {
-	if u, ok := v.(*lua.LUserData); ok {
-		f, _ := u.Value.(*field)
-		return f
-	}
-	return nil
-}
+func fieldIn(v lua.LValue) *field { return unwrap[field](v) }
 
 // openFields installs the field metatable and the functions that read fields in pages.
 func (s *Session) openFields(l *lua.LState) {

@@ -51,7 +51,7 @@ func (s *Session) help(l *lua.LState, name string) error {
 	if err := s.refresh(l, ObjectIn(name)); err != nil {
 		return err
 	}
-	text, err := s.helpFor(s.Description(), name, s.width())
+	text, err := s.helpFor(s.Description(), name, s.conf.Pretty.Columns())
 	if err == nil {
 		s.writeLine(text)
 	}

@@ -95,12 +95,7 @@ func (b *ioLibrary) cleanUp() {
 
 func (b *ioLibrary) value(f *file) lua.LValue { return &lua.LUserData{Value: f, Metatable: b.meta} }
 
-func fileIn(v lua.LValue) (f *file) {
-	if u, ok := v.(*lua.LUserData); ok {
-		f, _ = u.Value.(*file)
-	}
-	return f
-}
+func fileIn(v lua.LValue) *file { return unwrap[file](v) }
 
 func checkFile(l *lua.LState) *file {
 	f := fileIn(l.Get(1))

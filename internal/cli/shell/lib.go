@@ -158,28 +158,22 @@ func (s *Session) Text(v lua.LValue) string {
 	if text, ok := luastd.Text(v); ok {
 		return text
 	}
-	if v, ok := v.(*lua.LTable); ok {
-		if e, ok := s.CallError(v); ok {
-			return e.Error()
-		}
+	if e, ok := s.CallError(v); ok {
+		return e.Error()
 	}
 	return Format(v)
 }
 
 func (s *Session) luaPrint(l *lua.LState) int {
-	var b strings.Builder
-	for i := 1; i <= l.GetTop(); i++ {
-		if i > 1 {
-			b.WriteByte('\t')
-		}
-		v := l.Get(i)
-		if t, ok := v.(*lua.LTable); ok && l.GetMetaField(t, "__tostring") != lua.LNil {
-			b.WriteString(l.ToStringMeta(v).String())
+	var texts []string
+	for _, v := range Args(l, 1) {
+		if v.Type() == lua.LTTable && l.GetMetaField(v, "__tostring") != lua.LNil {
+			texts = append(texts, l.ToStringMeta(v).String())
 		} else {
-			b.WriteString(s.Text(v))
+			texts = append(texts, s.Text(v))
 		}
 	}
-	s.must(l, s.printLine(b.String()))
+	s.must(l, s.printLine(strings.Join(texts, "\t")))
 	return 0
 }
 
@@ -305,7 +299,7 @@ func (t *timer) fire() {
 func (s *Session) background(p *Process, where string, f func(*task) error) {
 	ok := s.sched.start(p, p.ctx, func(k *task) { s.uncaught(k.ctx, where, f(k)) })
 	if !ok {
-		s.uncaught(p.ctx, where, &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)})
+		s.uncaught(p.ctx, where, errTooManyTasks)
 	}
 }
 
@@ -483,16 +477,13 @@ func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.L
 // callbackArgs returns the first result, the error and the remaining results of a call.
 func (s *Session) callbackArgs(h *handle) []lua.LValue {
 	args := []lua.LValue{lua.LNil, lua.LNil}
-	if h.err != nil {
-		var failed *command.Error
-		if errors.As(h.err, &failed) {
-			args[1] = s.errorObject(failed)
-		} else {
-			args[1] = lua.LString(h.err.Error())
-		}
-		return args
-	}
-	if len(h.values) > 0 {
+	var failed *command.Error
+	switch {
+	case errors.As(h.err, &failed):
+		args[1] = s.errorObject(failed)
+	case h.err != nil:
+		args[1] = lua.LString(h.err.Error())
+	case len(h.values) > 0:
 		args[0] = h.values[0]
 		args = append(args, h.values[1:]...)
 	}

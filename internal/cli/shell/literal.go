@@ -100,14 +100,9 @@ func tableLiteral(e *ast.TableExpr, depth int) (lua.LValue, bool) {
 	return t, true
 }
 
-// Call calls a method of an object, of any kind, and prints its results.
-func (s *Session) Call(ctx context.Context, name, method string, args []lua.LValue) error {
-	return s.CallParsed(ctx, nil, name, method, args, nil)
-}
-
-// CallParsed is like Call, for args that ParseArg parsed from the command-line words. A
-// parameter declared as a string receives the original word, even if it looks like a
-// number. If known is not nil, it is used instead of fetching the objects' description.
+// CallParsed calls a method and prints its results. args are the command-line words as parsed
+// by ParseArg, but a parameter declared as a string receives the original word. If known is
+// not nil, it is used instead of fetching the objects' description.
 func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
 	return s.do(ctx, func(t *task) error {
 		if known != nil {

@@ -32,9 +32,6 @@ func KeysAt(ctx context.Context, c Cluster, path []string, prefix string) ([]str
 	return names, nil
 }
 
-// IsName reports whether key is a Lua identifier, and so can follow a dot.
-func IsName(key string) bool { return isName(key) }
-
 // Keywords returns Lua's reserved words.
 func Keywords() []string { return slices.Collect(maps.Keys(luaKeywords)) }
 

@@ -93,13 +93,15 @@ func (s *Session) methodName(f *lua.LFunction) string {
 	return ""
 }
 
-func proxyIn(v lua.LValue) *proxy {
+// unwrap returns the *T that the userdata v holds, or nil if v is anything else.
+func unwrap[T any](v lua.LValue) (p *T) {
 	if u, ok := v.(*lua.LUserData); ok {
-		p, _ := u.Value.(*proxy)
-		return p
+		p, _ = u.Value.(*T)
 	}
-	return nil
+	return p
 }
+
+func proxyIn(v lua.LValue) *proxy { return unwrap[proxy](v) }
 
 func checkProxy(l *lua.LState) *proxy {
 	p := proxyIn(l.Get(1))

@@ -52,6 +52,14 @@ type printer struct {
 	columned map[*lua.LTable]bool
 }
 
+// Columns returns the width of the terminal, or 0 if p is nil.
+func (p *Pretty) Columns() int {
+	if p == nil {
+		return 0
+	}
+	return p.Width()
+}
+
 func (p *Pretty) printer(linesMax int) printer {
 	return printer{width: p.Width(), max: linesMax, textMax: prettyTextMax, colours: p.Colours, columned: map[*lua.LTable]bool{}}
 }

@@ -171,7 +171,7 @@ func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 			result <- err
 		})
 		if !ok {
-			result <- &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)}
+			result <- errTooManyTasks
 		}
 	})
 	select {
@@ -182,10 +182,7 @@ func (s *Session) do(ctx context.Context, f func(t *task) error) error {
 		case err := <-result:
 			return err
 		default:
-			if err := s.Err(); err != nil {
-				return err
-			}
-			return ErrClosed
+			return cmp.Or(s.Err(), ErrClosed)
 		}
 	}
 }
@@ -300,6 +297,9 @@ func Call(l *lua.LState, fn lua.LValue, args ...lua.LValue) ([]lua.LValue, error
 }
 
 func (s *Session) printResults(values []lua.LValue) error {
+	if len(values) == 0 {
+		return nil
+	}
 	if len(values) == 1 { // do not print the handle of a timer, watch or asynchronous call
 		if u, ok := values[0].(*lua.LUserData); ok && u.Metatable == s.handleMeta {
 			return nil
@@ -310,18 +310,12 @@ func (s *Session) printResults(values []lua.LValue) error {
 		if err != nil {
 			return &LuaError{Text: err.Error()}
 		}
-		if len(values) == 0 {
-			return nil
-		}
 		return s.printLine(text)
 	}
 	for i, v := range values { // show an error object as its message, not as a table
 		if e, ok := s.CallError(v); ok {
 			values[i] = &lua.LUserData{Value: e}
 		}
-	}
-	if len(values) == 0 {
-		return nil
 	}
 	var lines []string
 	if p := s.conf.Pretty; p != nil {
@@ -355,14 +349,6 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 		return err
 	})
 	return text, err
-}
-
-// width returns the width of the terminal, or 0 if there is none.
-func (s *Session) width() int {
-	if s.conf.Pretty == nil {
-		return 0
-	}
-	return s.conf.Pretty.Width()
 }
 
 func (s *Session) writeLine(line string) { s.writeText(line + "\n") }

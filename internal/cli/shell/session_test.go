@@ -147,7 +147,7 @@ func TestTimeoutIsOfAll(t *testing.T) {
 	s := New(Config{Cluster: c, Timeout: time.Hour, Out: io.Discard, Err: io.Discard})
 	t.Cleanup(s.Close)
 	for range 2 {
-		if err := s.Call(context.Background(), "counter", "inc", nil); err != nil {
+		if err := s.CallParsed(context.Background(), nil, "counter", "inc", nil, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -160,7 +160,7 @@ func TestTimeoutIsOfAll(t *testing.T) {
 	c.Alone = true
 	s = New(Config{Cluster: c, Timeout: time.Nanosecond, Out: io.Discard, Err: io.Discard})
 	t.Cleanup(s.Close)
-	err := s.Call(context.Background(), "counter", "inc", nil)
+	err := s.CallParsed(context.Background(), nil, "counter", "inc", nil, nil)
 	if client.CodeOf(err) != command.CodeNoLeader || len(c.calls) != 3 {
 		t.Errorf("%v, %d calls were sent", err, len(c.calls))
 	}

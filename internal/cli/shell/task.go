@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 // tasksMax bounds the number of concurrent tasks, each of which has its own Lua stack.
 const tasksMax = 4096
+
+var errTooManyTasks = &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)}
 
 // writePatience is how long a task may spend in blocking writes before other tasks run. Not
 // yielding on every write keeps a task's output from being interleaved with theirs.

@@ -2,7 +2,6 @@ package shell
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -21,11 +20,8 @@ import (
 // state machine's limit.
 const depthMax = 100
 
-// ErrNotData is returned when a value contains something that cannot be sent to the
-// cluster, such as a function, a thread, userdata or a cyclic table.
-var ErrNotData = errors.New("not data")
-
-// notData is an ErrNotData that identifies the offending part of a value.
+// notData is the error for a value that cannot be sent to the cluster, such as a function
+// or a cyclic table. It identifies the offending part of the value.
 type notData struct {
 	path, what string
 	value      lua.LValue
@@ -34,8 +30,6 @@ type notData struct {
 func (e *notData) Error() string {
 	return fmt.Sprintf("%s: %s can't be replicated", e.path, e.what)
 }
-
-func (e *notData) Unwrap() error { return ErrNotData }
 
 type encoder struct {
 	anyTable bool // also accept tables with a metatable, which the cluster does not
@@ -405,21 +399,19 @@ func formatResults(values []lua.LValue, person bool) []string {
 	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
 		return []string{string(text)}
 	}
-	out := make([]string, len(values))
-	for i, v := range values {
-		out[i] = Format(v)
-	}
-	return out
+	return formatEach(values)
 }
 
-// formatList formats values as a comma-separated argument list.
-func formatList(values []lua.LValue) string {
+func formatEach(values []lua.LValue) []string {
 	texts := make([]string, len(values))
 	for i, v := range values {
 		texts[i] = Format(v)
 	}
-	return strings.Join(texts, ", ")
+	return texts
 }
+
+// formatList formats values as a comma-separated argument list.
+func formatList(values []lua.LValue) string { return strings.Join(formatEach(values), ", ") }
 
 func typeName(v lua.LValue) string {
 	if proxyIn(v) != nil {

@@ -286,7 +286,7 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 		w.s.uncaught(t.ctx, where, w.call(t, e))
 	})
 	if !ok {
-		w.s.uncaught(w.s.ctx, where, &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)})
+		w.s.uncaught(w.s.ctx, where, errTooManyTasks)
 		done()
 	}
 }

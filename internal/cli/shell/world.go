@@ -172,7 +172,7 @@ func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 				wake()
 			})
 			if !ok {
-				err = &LuaError{Text: "too many concurrent tasks"}
+				err = errTooManyTasks
 				wake()
 			}
 		})

@@ -88,15 +88,11 @@ func (v *View) head(l *Layout) []string {
 	if v.Leader == "" {
 		leader = tty.Cell{Text: "no leader", Colour: tty.Red}
 	}
-	cluster := v.Cluster
-	if cluster == "" {
-		cluster = "not bootstrapped yet"
-	}
 	first := []tty.Cell{health, {Text: ": "}, leader,
 		{Text: fmt.Sprintf(", term %d, voters %d, failures tolerated %d", v.Term, v.Voters, v.Tolerates)}}
-	second := []tty.Cell{{Text: fmt.Sprintf("cluster %.8s, commit %d", cluster, v.Index.Commit)}}
+	second := []tty.Cell{{Text: fmt.Sprintf("cluster %.8s, commit %d", v.Cluster, v.Index.Commit)}}
 	if v.Cluster == "" {
-		second = []tty.Cell{{Text: "cluster " + cluster}}
+		second = []tty.Cell{{Text: "cluster not bootstrapped yet"}}
 	}
 	if v.Seconds > 0 {
 		second = append(second, tty.Cell{Text: fmt.Sprintf(", %s calls/s, ", rate(v.CallsPerSecond))}, failing(v.FailedPerSecond, " failed/s"),

@@ -90,11 +90,9 @@ func (d *display) take(a answer) {
 	}
 }
 
-const leaveFooter = "q to quit"
-
 func (d *display) draw() error {
 	width, height := d.screen.Size()
-	l := Layout{Width: width, Height: height, Colours: tty.Colours(), Footer: leaveFooter}
+	l := Layout{Width: width, Height: height, Colours: tty.Colours(), Footer: "q to quit"}
 	if d.err != nil {
 		l.Error = d.err.Error()
 	}
