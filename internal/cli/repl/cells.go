@@ -42,8 +42,7 @@ const (
 	// Text that exceeds either limit is shown abbreviated.
 	shownCharactersMax = 5000
 	shownLinesMax      = 100
-	// previewColumns is the width of the preview of abbreviated text.
-	previewColumns = 30
+	previewColumns     = 30
 )
 
 // standIn returns the placeholder for text, allocating one if needed.

@@ -24,7 +24,6 @@ func (c *Console) complete(before string) (out [][]rune, word string) {
 	return out, word
 }
 
-// candidates returns the word before the cursor and its possible completions.
 func (c *Console) candidates(before string) (word string, out []string) {
 	if trimmed := strings.TrimLeft(before, " "); len(c.pending) == 0 && strings.HasPrefix(trimmed, ".") {
 		return c.dotCandidates(trimmed)

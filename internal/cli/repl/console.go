@@ -56,7 +56,6 @@ type Console struct {
 	files  map[string]string // source file paths, by script name
 }
 
-// errQuit is returned by a command that exits the REPL.
 var errQuit = errors.New("quit")
 
 // helpBehind matches a help request with trailing question marks, such as counter?.
@@ -146,7 +145,6 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 // Source returns the last Lua input.
 func (c *Console) Source() string { return c.source }
 
-// reset discards an incomplete input.
 func (c *Console) reset() {
 	c.line += len(c.pending)
 	c.pending, c.script = nil, false

@@ -18,7 +18,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// stopTimeout bounds the graceful shutdown of an embedded node.
 const stopTimeout = 3 * time.Second
 
 // Embedded is an in-process, single-node cluster that listens on no port.

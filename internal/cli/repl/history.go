@@ -125,7 +125,6 @@ func (h *history) found() (line string, ok bool) {
 
 const historyShown = 20
 
-// dotHistory lists the last N inputs, or all that contain a string.
 func dotHistory(_ context.Context, c *Console, arg string) error {
 	if c.history == nil {
 		return &shell.UsageError{Text: ".history requires a terminal"}

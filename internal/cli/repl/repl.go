@@ -292,7 +292,6 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 	}
 }
 
-// confirm asks a question and reports whether the answer is yes.
 func (t *terminal) confirm(question string) bool {
 	question += " [y/N] "
 	t.question.Store(&question)

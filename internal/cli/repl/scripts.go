@@ -22,9 +22,8 @@ import (
 const (
 	// deployLine ends a script that is typed line by line.
 	deployLine = ".deploy"
-	// newScript is the argument of .edit that creates a script.
-	newScript = "new"
-	template  = `--- A stock of items. ?stock shows this comment.
+	newScript  = "new"
+	template   = `--- A stock of items. ?stock shows this comment.
 local Stock = object "stock"
 
 -- Sets the initial state when the object is created.
@@ -200,7 +199,6 @@ func saveDraft(name string, d draft) string {
 	return "your text is saved in " + file
 }
 
-// writeTemp writes a file of the given name in a new temporary directory.
 func writeTemp(name string, text []byte) (file string, err error) {
 	dir, err := os.MkdirTemp("", "syncsh-edit-")
 	if err != nil {

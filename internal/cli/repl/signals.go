@@ -93,7 +93,6 @@ func saveTerminal() (restore func()) {
 	}
 }
 
-// signalExit returns the ExitError for termination by s.
 func signalExit(s os.Signal) *shell.ExitError {
 	return &shell.ExitError{Code: exitSignalled + int(s.(syscall.Signal))}
 }

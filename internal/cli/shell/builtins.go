@@ -73,7 +73,6 @@ func (s *Session) builtin(name string) lua.LValue {
 	return v
 }
 
-// builtinName returns the name of the built-in function f, or "" if f is not one.
 func (s *Session) builtinName(f *lua.LFunction) string {
 	for _, b := range s.builtins {
 		if s.builtin(b.name()) == f {

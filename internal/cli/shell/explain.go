@@ -149,7 +149,6 @@ func (x *explanation) line(what, format string, args ...any) {
 	x.lines = append(x.lines, fmt.Sprintf("%-9s", what)+fmt.Sprintf(format, args...))
 }
 
-// explained decodes the response to an Explain query.
 func explained(r command.Result) (*explanation, error) {
 	d := codec.NewDecoder(r.Values)
 	if err := d.FixedArray(1); err != nil {

@@ -78,7 +78,6 @@ func (s *Session) readFields(l *lua.LState) {
 	}
 }
 
-// take removes f from the unread fields of the current task.
 func (s *Session) take(f *field) {
 	t := s.sched.current
 	t.unread = slices.DeleteFunc(t.unread, func(other *field) bool { return other == f })

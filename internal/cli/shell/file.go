@@ -174,7 +174,6 @@ func shellCommand(line string) *exec.Cmd {
 	return cmd
 }
 
-// popen starts a command and returns a pipe to its input or from its output.
 func (s *Session) popen(line string, write bool) (*file, error) {
 	r, w, err := os.Pipe()
 	if err != nil {

@@ -113,7 +113,6 @@ func Signature(object string, m command.Method) string {
 	return object + ":" + m.Name + signature.Of(m).String()
 }
 
-// methodDoc returns a method's documentation, including that of its parameters and results.
 func methodDoc(m command.Method) string {
 	s := signature.Of(m)
 	lines := []string{s.Doc}

@@ -76,7 +76,6 @@ func plainOrText(v lua.LValue) any {
 	return plain
 }
 
-// plainList applies plainOrText to each value.
 func plainList(values []lua.LValue) []any {
 	list := make([]any, len(values))
 	for i, v := range values {
@@ -111,7 +110,6 @@ func luaDecode(l *lua.LState) int {
 // jsonTree is a lualib.Handler that builds Go values. The result is stored in open[0].
 type jsonTree struct{ open []jsonLevel }
 
-// jsonLevel is an open array or object.
 type jsonLevel struct {
 	keys     []string
 	elements []any

@@ -142,7 +142,6 @@ func (s *Session) globalNewIndex(l *lua.LState) int {
 	return 0
 }
 
-// globalNames returns the names of the objects and of the non-nil globals.
 func (s *Session) globalNames() []string {
 	names := s.Description().ObjectNames()
 	s.lua.G.Global.ForEach(func(k, _ lua.LValue) {
@@ -196,7 +195,6 @@ func (s *Session) luaNow(l *lua.LState) int {
 	return Return(l, lua.LNumber(float64(s.now().UnixMicro())/1e6))
 }
 
-// timer calls a function once or repeatedly.
 type timer struct {
 	s       *Session
 	proc    *Process
@@ -384,7 +382,6 @@ func luaStop(l *lua.LState) int {
 	return 0
 }
 
-// luaAwait implements await(call). It returns the call's results or raises its error.
 func (s *Session) luaAwait(l *lua.LState) int {
 	h := checkHandle(l)
 	if h.timer != nil || h.watch != nil {
@@ -437,7 +434,6 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	return Return(l, s.newHandle(h))
 }
 
-// startLocal runs a local method in a new task.
 func (s *Session) startLocal(h *handle, object, name string, args []lua.LValue, callback *lua.LFunction) {
 	s.background(h.proc, h.name, func(t *task) error {
 		var v []lua.LValue

@@ -26,7 +26,6 @@ func (ls *localScript) current(source string, d *command.Description) bool {
 	return ls != nil && ls.source == source && !slices.ContainsFunc(ls.modules, func(m command.Script) bool { return !slices.Contains(d.Scripts, m) })
 }
 
-// invokeLocal runs a local method in the client, with the object's proxy as self.
 func (s *Session) invokeLocal(l *lua.LState, name, method string, args []lua.LValue) int {
 	f, err := s.localMethod(l, name, method)
 	s.must(l, err)
@@ -59,7 +58,6 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 	return nil, notFound("%s does not define the local method '%s' of %s when loaded in the client", o.Script, method, name)
 }
 
-// localDefinition matches the start of a local method's definition.
 var localDefinition = regexp.MustCompile(`function\s+(\w+)\s*:\s*(\w+)`)
 
 // asReplicated returns a hint on how to declare the running local method as replicated, so

@@ -32,7 +32,6 @@ type news struct {
 	pause   time.Duration // the current polling delay, used after the watch has failed
 }
 
-// A waiter is a waiting task and the function that wakes it.
 type waiter struct {
 	task *task
 	wake func()

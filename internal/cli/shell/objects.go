@@ -252,7 +252,6 @@ func returnCall(l *lua.LState, f lua.LValue, args ...lua.LValue) int {
 	return l.GetTop() - top
 }
 
-// invoke calls a method and waits for its results.
 func (s *Session) invoke(l *lua.LState, object, name string) int {
 	args := arguments(l, object, name)
 	m, err := s.findMethod(object, name)
@@ -272,7 +271,6 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	return Return(l, out...)
 }
 
-// callPayload builds the request that calls a replicated or query method.
 func (s *Session) callPayload(object string, m command.Method, args []lua.LValue) (wire.Op, wire.Mode, []byte, error) {
 	encoded, err := appendArgs(nil, args)
 	if err != nil {

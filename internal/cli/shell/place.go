@@ -80,7 +80,6 @@ func PlaceOf(err error, input string, d *command.Description) string {
 	return out
 }
 
-// quotedName matches a quoted name or number in a message.
 var quotedName = regexp.MustCompile(`'([A-Za-z0-9_]+)'`)
 
 // columnOf guesses the column of a run-time error. If the message quotes a name that occurs

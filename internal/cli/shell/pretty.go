@@ -33,7 +33,6 @@ const (
 	recordColumnsMax = 12
 )
 
-// cutText is the last line of truncated output.
 const cutText = "... (truncated; .all shows everything, .page opens a pager)"
 
 // A printer formats values for a terminal. It produces at most max lines (0 means no limit)
@@ -224,7 +223,6 @@ func (w *printer) inColumns(lead string, t *lua.LTable, trail string, depth int)
 	return true
 }
 
-// fields prints the entries of t, each starting on a new line.
 func (w *printer) fields(t *lua.LTable, depth int, outer []*lua.LTable) {
 	n, keys := tableKeys(t)
 	for i := 1; i <= n && !w.full(); i++ {

@@ -381,7 +381,6 @@ func (s *Session) Drain(ctx context.Context, timers bool) error {
 	return s.Err()
 }
 
-// checkIdle wakes the callers of Drain once the session is idle.
 func (s *Session) checkIdle() {
 	if len(s.idle) == 0 || s.open > 0 || s.sched.tasks > 0 {
 		return

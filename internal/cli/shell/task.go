@@ -146,7 +146,6 @@ func (t *task) loop() {
 	}
 }
 
-// resumeTask runs t until it waits or ends.
 func (s *scheduler) resumeTask(t *task) {
 	s.current, t.patience = t, writePatience
 	t.turn <- struct{}{}

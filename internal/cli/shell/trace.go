@@ -9,7 +9,6 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// traceLinesMax bounds the lines of a traceback that are shown.
 const traceLinesMax = 20
 
 // A TracedError is an error raised by client code, with its traceback.

@@ -91,7 +91,6 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 	return b, err
 }
 
-// appendArgs appends the array of a call's arguments.
 func appendArgs(b []byte, args []lua.LValue) ([]byte, error) {
 	b = codec.AppendArrayLen(b, len(args))
 	var err error
@@ -197,7 +196,6 @@ func setField(t *lua.LTable, k, v lua.LValue) error {
 	return nil
 }
 
-// decodeValues decodes a msgpack array into Lua values.
 func decodeValues(b []byte) ([]lua.LValue, error) {
 	d := codec.NewDecoder(b)
 	n, err := d.ArrayLen()
@@ -265,7 +263,6 @@ func keySuffix(k lua.LValue) string {
 	return text
 }
 
-// isName reports whether s is a Lua identifier.
 func isName(s string) bool {
 	odd := func(r rune) bool { return r >= utf8.RuneSelf || !isWord(byte(r)) }
 	return s != "" && s[0] > '9' && !luaKeywords[s] && !strings.ContainsFunc(s, odd)
@@ -410,7 +407,6 @@ func formatEach(values []lua.LValue) []string {
 	return texts
 }
 
-// formatList formats values as a comma-separated argument list.
 func formatList(values []lua.LValue) string { return strings.Join(formatEach(values), ", ") }
 
 func typeName(v lua.LValue) string {

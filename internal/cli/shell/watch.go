@@ -97,7 +97,6 @@ func WatchName(o client.WatchOptions) string {
 	return o.Object + pathText(path)
 }
 
-// pathText formats keys as a path suffix, such as .items[3].
 func pathText(keys []lua.LValue) (text string) {
 	for _, k := range keys {
 		text += keySuffix(k)

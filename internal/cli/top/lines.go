@@ -113,7 +113,6 @@ func failing(perSecond float64, unit string) tty.Cell {
 	return c
 }
 
-// rate formats a per-second rate, with one decimal place below 10.
 func rate(v float64) string {
 	if v == 0 || v >= 10 {
 		return fmt.Sprintf("%.0f", v)

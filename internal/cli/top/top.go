@@ -87,7 +87,6 @@ type Sample struct {
 
 const samplesMax = 32
 
-// tally counts the calls between two statuses.
 type tally struct {
 	calls, failed uint64
 	latency       [wire.LatencyBuckets]uint64
@@ -101,7 +100,6 @@ func (t *tally) add(o *tally) {
 	}
 }
 
-// rate converts t to per-second rates and percentiles.
 func (t *tally) rate(seconds float64) Rate {
 	if seconds <= 0 {
 		return Rate{}
