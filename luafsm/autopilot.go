@@ -48,7 +48,6 @@ func (m *Machine) Autopilot() Autopilot {
 	return Autopilot{On: l.autopilot == 1, Voters: l.voters, DeadAfterMs: 1000 * int64(l.deadAfter), Demoted: Demotions(demoted)}
 }
 
-// demoted executes a command.Demoted.
 func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 	var list []byte
 	for id, at := range m.Autopilot().Demoted.All() {
@@ -69,12 +68,11 @@ func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 	return command.AppendOK(b, m.current.index, nil)
 }
 
-// SetMembers gives a restored machine its snapshot's configuration; Apply tracks later
-// changes. It is not part of the state and only supplies the default for the voters
-// setting.
+// SetMembers passes a snapshot's cluster configuration to a restored machine; Apply tracks
+// later changes. The configuration is not part of the state, and only supplies the default
+// for the voters setting.
 func (m *Machine) SetMembers(c raft.Configuration) { m.voters = len(c.Voters()) }
 
-// settingInfos describes the settings in effect at v.
 func (v *Version) settingInfos() []command.SettingInfo {
 	infos := v.limits.infos()
 	for i := range infos {

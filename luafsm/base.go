@@ -6,7 +6,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// baseFunctions are the functions of Lua's basic library that scripts can use.
 var baseFunctions = map[string]lua.LGFunction{
 	"assert": basics["assert"], "error": basics["error"], "getmetatable": baseGetMetatable, "ipairs": baseIpairs,
 	"next": baseNext, "pairs": basePairs, "pcall": basePcall, "print": basePrint,
@@ -15,7 +14,6 @@ var baseFunctions = map[string]lua.LGFunction{
 	"type": baseType, "unpack": baseUnpack, "xpcall": baseXpcall,
 }
 
-// badArgument raises Lua's error for argument n.
 func badArgument(L *lua.LState, n int, format string) {
 	name := "?"
 	if s := execOf(L).calledAs(); s != "" {
@@ -192,10 +190,12 @@ func baseNext(L *lua.LState) int {
 	return luastd.Push(L, k, v)
 }
 
-// basePairs returns a new iterator for each loop, because next can lose its position when
-// entries are removed. Given any key but its last one, the iterator falls back to next.
-// While a script is loading, pairs returns next itself, which is stateless and so may be
-// kept.
+// basePairs implements pairs. It returns a new iterator for each loop, because next can
+// lose its position when entries are removed. If the iterator is called with a key other
+// than the one it last returned, it falls back to next.
+//
+// While a script is loading, pairs returns next itself: a script may keep only stateless
+// functions.
 func basePairs(L *lua.LState) int {
 	x := execOf(L)
 	t := checkTable(L, 1)
@@ -213,8 +213,8 @@ func basePairs(L *lua.LState) int {
 
 var nextFunction = goFunction(baseNext)
 
-// A traversal is the iterator that pairs returns. It is the value of its function's only
-// upvalue, where the vm finds it.
+// A traversal is the state of an iterator that pairs returns. It is stored in the iterator
+// function's only upvalue, so that the interpreter can advance it directly.
 type traversal struct {
 	fn       lua.LFunction
 	self     lua.Upvalue
@@ -256,7 +256,6 @@ func (it *traversal) next(L *lua.LState) int {
 	return luastd.Push(L, lua.LNil)
 }
 
-// advance moves last to the next key, and returns its value.
 func (it *traversal) advance(x *exec) (v lua.LValue, ok bool) {
 	x.must(x.Steps(iterSteps))
 	it.last, v, ok = it.iter.Next()

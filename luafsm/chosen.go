@@ -6,19 +6,21 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A client may choose its session id, so that its first call need not wait for the Open to
-// commit. It resends the Open with every attempt of that call, so if an ended session were
-// recreated, the call would run twice. To prevent this, a chosen session records the index
-// that opened it, the state keeps the highest such index among ended sessions, and the Open
-// carries an index from before the id was chosen. If every ended chosen session was already
-// open at that index, this session cannot be one of them.
+// A client may choose its session id, so that its first call need not wait for the Open
+// command to commit. The client resends the Open with every attempt of that call. If that
+// recreated a session that had already ended, the call would run twice.
+//
+// To prevent this, each client-chosen session records the log index that opened it, and the
+// state keeps the highest such index among the sessions that have ended. The Open carries a
+// log index from before the id was chosen. If the kept index is not above it, no ended
+// session can have had this id.
 const (
 	openedField = "opened"
 	endedField  = "session_ended"
 )
 
-// reopen appends the result of an Open with a chosen id and reports true, or reports false
-// if the session must be created.
+// reopen handles an Open with a client-chosen id. It reports false if the session must be
+// created. Otherwise it appends the Open's result and reports true.
 func (m *Machine) reopen(b []byte, id, before uint64) ([]byte, bool) {
 	switch {
 	case id > serialMax:

@@ -23,7 +23,6 @@ type compiled struct {
 	proto *lua.FunctionProto
 }
 
-// compile compiles a parsed script.
 func (s *Source) compile(lim *limits) (*compiled, *Finding) {
 	proto, err := luacode.Compile(s.Chunk, s.tokens, s.Name, dialectOf(lim))
 	if err != nil {
@@ -42,7 +41,8 @@ func (s *Source) Compile() *Finding {
 	return f
 }
 
-// compileAll compiles a deploy's scripts, charging in advance. err comes from charge.
+// compileAll compiles a deploy's scripts, calling charge before each piece of work. Errors
+// in the scripts are returned in faults; err is an error from charge.
 func compileAll(scripts []command.Script, lim *limits, charge func(steps int) error) (list []*compiled, faults []Finding, err error) {
 	for _, s := range scripts {
 		if err := charge(len(s.Source) / scanBytesPerStep); err != nil {
@@ -107,7 +107,6 @@ func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
 	return out, nil
 }
 
-// source returns the source of the named script, if it is deployed.
 func (c *code) source(name string) (source string, ok bool) {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
 	if i < 0 {
@@ -116,7 +115,6 @@ func (c *code) source(name string) (source string, ok bool) {
 	return c.scripts[i].Source, true
 }
 
-// without returns a copy of c without the named script.
 func (c *code) without(name string) *code {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
 	return &code{slices.Delete(slices.Clone(c.scripts), i, i+1), slices.Delete(slices.Clone(c.compiled), i, i+1)}

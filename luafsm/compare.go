@@ -32,7 +32,6 @@ func Compare(before, after *Version, objects []string) (changes []command.Change
 	return e.Changes, e.LeftOut, nil
 }
 
-// objectIn returns the named object's state, or LNil if there is no such object.
 func objectIn(v *Version, name string) lua.LValue {
 	if o := v.roots.named(name); o != nil {
 		return o.table.UserData()

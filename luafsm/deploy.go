@@ -13,8 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// ownRoots returns the roots for writing. Only the first change after a Publish copies
-// them, so an entry that creates a thousand objects copies them once.
+// ownRoots returns a writable object index. The index is copied only on the first change
+// after a Publish, so an entry that creates a thousand objects copies it once.
 func (m *Machine) ownRoots() *roots {
 	m.described = m.current.index
 	if m.shared {
@@ -24,7 +24,6 @@ func (m *Machine) ownRoots() *roots {
 	return m.roots
 }
 
-// writeMeta stores an object's metadata in the state.
 func (m *Machine) writeMeta(o *object) error {
 	t := m.store.NewTable(0, 3)
 	return cmp.Or(t.SetString("class", lua.LString(o.class)), t.SetString("version", lua.LNumber(o.version)), t.SetString("born", lua.LNumber(o.born)),
@@ -60,7 +59,7 @@ func (m *Machine) flattened(s command.Script) error {
 // activate executes a deploy and returns its report. After an error the caller rolls back.
 func (m *Machine) activate(scripts []command.Script, by string) (report []string, err error) {
 	for _, s := range scripts {
-		if err := m.flattened(s); err != nil && m.current.dry { // a dry run is not logged, so this needs no machine version
+		if err := m.flattened(s); err != nil && m.current.dry { // checked only in dry runs, which are not logged, so old entries replay unchanged
 			return nil, err
 		}
 	}
@@ -113,7 +112,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	return u.lines, nil
 }
 
-// removedBy lists the methods that objects have in p but not in next, a line per object.
+// removedBy lists the methods that exist in p but not in next, with one line per object.
 func (p *program) removedBy(next *program) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
@@ -198,12 +197,11 @@ type upgrade struct {
 	repeated map[repeatedLine]repeats
 
 	scripts  []command.Script // the scripts being deployed
-	later    []func() error   // start the stepwise migrations, after all others
+	later    []func() error   // functions that start the stepwise migrations, after the ordinary ones
 	stepwise int              // number of objects left for ticks to migrate
 	finished []*object        // objects whose halted migration this deploy completed
 }
 
-// deploys reports whether the named script is part of this deploy.
 func (u *upgrade) deploys(script string) bool {
 	return slices.ContainsFunc(u.scripts, func(s command.Script) bool { return s.Name == script })
 }
@@ -262,8 +260,8 @@ func (u *upgrade) run(next *code) error {
 	return nil
 }
 
-// hidden rejects a method that has the same name as one of o's fields: scripts would find
-// the field, and clients the method.
+// hidden returns an error if a method has the same name as one of o's fields. The name
+// would refer to the field in scripts, but to the method in client calls.
 func (p *program) hidden(o *object) error {
 	d := p.class(o)
 	if d == nil {
@@ -320,7 +318,6 @@ func (u *upgrade) migrate(o *object) error {
 	return u.p.method(&raised, d.migrate, lua.LNumber(from))
 }
 
-// sameInit reports whether two init methods have the same code.
 func sameInit(a, b *method) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -471,14 +468,13 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	if m.ownRoots().remove(name); large {
 		m.roots.compact()
 	}
-	if o.migrating { // watches were not notified of the commit
+	if o.migrating { // watches are not notified automatically during a migration
 		m.announce(name)
 	}
 	m.install(p)
 	return m.appendLines(b, nil)
 }
 
-// setting executes a Setting command.
 func (m *Machine) setting(b []byte, name string, value float64) []byte {
 	if (name == settingQuota || name == command.DerivedQuota) && !m.limits.has(quirkFewerSettings) {
 		return m.setQuota(b, name, value)

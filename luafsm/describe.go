@@ -56,7 +56,6 @@ func (q *Querier) describe(v *Version, names []string, scripts []command.Script)
 	return command.Description{Objects: objects, Scripts: scripts}
 }
 
-// catalog appends the result of a Catalog query.
 func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
 	ask, err := command.DecodeCatalogQuery(d)
 	if err != nil {

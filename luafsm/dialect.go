@@ -62,8 +62,8 @@ func known(table, name string) lua.LValue {
 	return nil
 }
 
-// chargeClosure charges for a new function with n upvalues. open is the total number of
-// open upvalues.
+// chargeClosure charges for creating a function with n upvalues, given that open upvalues
+// are currently open in total.
 func (x *exec) chargeClosure(n, open, extraSteps int) {
 	const closureSteps = 2
 	x.must(x.memory(tableBytes + slotBytes*n))
@@ -84,7 +84,8 @@ func rest(L *lua.LState) int {
 	return n
 }
 
-// makeTable implements a table constructor: (layout, values...).
+// makeTable implements luacode.Dialect.Table: it builds a table from the layout string and
+// the field values that it receives as Lua arguments.
 func makeTable(L *lua.LState) int {
 	x := execOf(L)
 	layout := string(L.Get(1).(lua.LString))
@@ -94,7 +95,8 @@ func makeTable(L *lua.LState) int {
 	return luastd.Push(L, t.UserData())
 }
 
-// growTable continues a long constructor: (table, items so far, layout, values...).
+// growTable implements luacode.Dialect.More: it adds further fields to the table of a long
+// constructor.
 func growTable(L *lua.LState) int {
 	t, _ := state.TableOf(L.Get(1))
 	execOf(L).fillTable(t, int(L.Get(2).(lua.LNumber)), string(L.Get(3).(lua.LString)), 4)

@@ -31,7 +31,8 @@ func placeIn(trace string) string {
 	return at + ": "
 }
 
-// shown truncates a name or key for an error message, since building one is not charged.
+// shown truncates a name or key for an error message. Scripts are not charged for building
+// error messages, so their size must be bounded.
 func shown(s string) string {
 	if len(s) <= nameBytesMax {
 		return s
@@ -39,7 +40,6 @@ func shown(s string) string {
 	return s[:nameBytesMax] + "..."
 }
 
-// errorText returns the message of a Lua error value.
 func (x *exec) errorText(v lua.LValue) string {
 	var s string
 	switch v := v.(type) {
@@ -86,8 +86,8 @@ type Failure struct {
 	Result         command.Result
 }
 
-// report fills in f from a request's fields and result and passes it to failed, if the
-// result is a script or budget error.
+// report calls failed if result is a script or budget error. It first completes f from the
+// request's encoded fields and from the result.
 func (p *program) report(failed func(Failure), f Failure, fields, result []byte) {
 	if failed == nil {
 		return

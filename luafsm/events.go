@@ -44,7 +44,7 @@ func emit(L *lua.LState) int {
 	return 0
 }
 
-// eventRing is the metadata of the retained events, of which there are last-first+1.
+// eventRing describes the retained events, whose sequence numbers run from first to last.
 type eventRing struct {
 	first, last uint64     // sequence numbers of the oldest retained event and the newest
 	bytes       int        // encoded size of the retained events
@@ -84,7 +84,8 @@ func (m *Machine) keepEvents(x *exec) {
 			e.Seq = r.last
 			m.watches.emitted(e)
 		}
-		// A lowered limit takes effect gradually, but the ring never grows while over it.
+		// If the limit was lowered, evict only a few events per new one, but always enough
+		// that the ring does not grow.
 		for dropped, before := 0, r.size()-len(b)-state.EntryBytes; dropped < eventsDropMax || scaled && r.size() > before; dropped++ {
 			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax && (!scaled || r.size() <= m.limits.eventsBytes()) {
 				break
@@ -163,7 +164,6 @@ func (v *Version) EventsFrom(from raft.Index, most int) (events []Event, complet
 	return events, !skipped && (r.lost == 0 || from > r.lost)
 }
 
-// event returns a retained event.
 func (v *Version) event(seq uint64) Event {
 	text, _ := v.state.Section(sectionEvents).Get(v.state, lua.LNumber(seq)).(lua.LString)
 	e, _ := decodeEvent(string(text)) // empty if the dump was malformed

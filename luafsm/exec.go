@@ -20,9 +20,10 @@ const (
 	modeQuery                      // reads one version
 )
 
-// exec is the execution context of one Lua state: its budget, its clock, and where it reads
-// and creates tables. It is installed as the state's context.Context, through which Go
-// functions find it (execOf) and gopher-lua's interpreter counts instructions (Done).
+// exec is the execution context of one Lua state: its budget, its clock, and the store and
+// version that it uses. It is installed as the Lua state's context.Context, so that Go
+// functions can find it (see execOf). gopher-lua's interpreter calls Done once per
+// instruction, which is how its instructions are counted.
 type exec struct {
 	interpreter
 	L      *lua.LState
@@ -33,11 +34,11 @@ type exec struct {
 	limits *limits
 	mode   mode
 
-	reserve  int               // further steps of a query, granted after each yield
+	reserve  int               // steps that a query may still receive, one slice per call to yield
 	yield    func() error      // see Querier.Yield
-	credit   int               // further bytes of a query, granted by lend
+	credit   int               // bytes that a query may still borrow through lend
 	lend     func(n int) error // see Querier.Lend
-	remedy   string            // advice for running out of steps
+	remedy   string            // advice to add to an "instruction limit reached" error
 	stepping string            // the object whose migration step is running; see stepwise.go
 	blocker  string            // what blocked the failed call; see waits.go
 
@@ -54,7 +55,7 @@ type exec struct {
 	seed    uint64
 	caller  uint64
 	user    string
-	object  string // the object whose method was called from outside
+	object  string // the object whose method the client or timer called
 	rand    lualib.Rand
 	seeded  bool // rand has been seeded
 	events  []Event
@@ -69,7 +70,6 @@ type exec struct {
 	decoded func(int) error // charges for decoding a table in the arguments
 }
 
-// execOf returns the exec of a running Lua state.
 func execOf(L *lua.LState) *exec { return L.Context().(*exec) }
 
 // Charges is the amount of budget that calls have used.
@@ -78,7 +78,7 @@ type Charges struct {
 	Bytes uint64 // memory for strings and tables
 }
 
-// fold adds the usage since the last fold to spent.
+// fold adds the steps and bytes used since the last fold to x.spent.
 func (x *exec) fold() {
 	if x.spent != nil {
 		x.spent.Steps += uint64(x.given.steps - x.steps)
@@ -87,7 +87,7 @@ func (x *exec) fold() {
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 }
 
-// portion runs body with its share of the remaining steps capped at most.
+// portion runs body with a smaller budget: the remaining steps, but no more than most.
 func (x *exec) portion(most int, remedy string, body func() error) error {
 	spare := max(x.steps-most, 0)
 	if spare > 0 {
@@ -104,7 +104,6 @@ func (x *exec) portion(most int, remedy string, body func() error) error {
 	return err
 }
 
-// start prepares x for a call with the given step budget.
 func (x *exec) start(m mode, steps int) {
 	x.fold()
 	x.mode, x.steps, x.bytes = m, steps, x.limits.callBytes
@@ -126,7 +125,7 @@ var closed = func() chan struct{} {
 }()
 
 // Done implements context.Context. Once the budget is spent it always returns a closed
-// channel, so that no pcall can continue.
+// channel, so that a script cannot catch the error with pcall and continue.
 func (x *exec) Done() <-chan struct{} {
 	if x.steps--; x.steps >= 0 || x.refill(0) {
 		return nil
@@ -236,8 +235,8 @@ func (x *exec) memory(n int) error {
 	return nil
 }
 
-// stateBytesPerWork converts stored bytes to state.Store.Work, since long strings are
-// hashed.
+// stateBytesPerWork is the number of stored bytes that count as one unit of
+// state.Store.Work. Storing a long string takes time, because it is hashed.
 const stateBytesPerWork = bytesPerStep / 4
 
 // compareBytes is the number of string bytes compared per step.
@@ -288,8 +287,8 @@ func (x *exec) settle() error {
 	return nil
 }
 
-// moving aborts t[k] = v if the budget cannot cover the entries that would join or leave
-// t's sequence, in the machine versions that charge for them.
+// moving aborts the assignment t[k] = v if the budget cannot cover the entries that would
+// join or leave t's sequence. Only early machine versions charge for those entries.
 func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 	if !x.limits.has(quirkChargedHoles) {
 		return
@@ -299,7 +298,6 @@ func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 	}
 }
 
-// newTable charges for and creates a table.
 func (x *exec) newTable(array, hash int) *state.Table {
 	x.chargeTable()
 	return x.store.NewTable(array, hash)

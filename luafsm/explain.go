@@ -75,7 +75,6 @@ func (v *Version) impersonate(name string) (access.User, error) {
 	return u, nil
 }
 
-// isQuery reports whether the named method is a query method.
 func (q *Querier) isQuery(v *Version, object, method string) bool {
 	o := v.roots.named(object)
 	if o == nil || q.ready(v) != nil {
@@ -85,7 +84,6 @@ func (q *Querier) isQuery(v *Version, object, method string) bool {
 	return d != nil && d.methods[method] != nil && d.methods[method].kind == kindQuery
 }
 
-// addPrint records one line of print output.
 func addPrint(e *command.Explanation, text string) {
 	if len(e.Prints) < explainPrintsMax {
 		e.Prints = append(e.Prints, text)
@@ -163,7 +161,6 @@ func (m *Machine) timers() (last int64, waiting int) {
 	return int64(id), m.store.Section(sectionTimers).Count(nil) / 2
 }
 
-// timer returns the pending timer with the given id.
 func (m *Machine) timer(id int64) (command.TimerSet, bool) {
 	timers := m.store.Section(sectionTimers)
 	key, _ := timers.Get(nil, lua.LNumber(id)).(lua.LString)

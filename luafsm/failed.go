@@ -12,9 +12,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A timer whose call fails moves to one of two sections, keyed by its id. A parked timer
-// lacks its method or is blocked (see waits.go): it still counts as a timer, is never
-// evicted, and is retried automatically. A failed timer waits for an operator.
+// A timer whose call fails moves to one of two sections, keyed by its id:
+//
+//   - A parked timer's method is missing or was blocked (see waits.go). It still counts as
+//     a timer, is never evicted, and is retried automatically.
+//   - A failed timer waits for an operator to retry or discard it.
 //
 // A third section indexes all timers by object, so that dropping an object takes time
 // proportional to its own timers.
@@ -25,14 +27,15 @@ const (
 )
 
 const (
-	failedTimersMax = 1000 // failed timers kept, and listed
-	failedTextMax   = 512  // bytes of a stored error message, and of listed arguments
+	failedTimersMax = 1000 // maximum number of failed timers that are kept or listed
+	failedTextMax   = 512  // maximum bytes of a stored error message, and of listed arguments
 )
 
 func ownerKey(object string, id int64) string { return fmt.Sprintf("%s %0*d", object, timeDigits, id) }
 
-// noteOwner adds a timer to its object's list, or removes it if is is LNil. The script is
-// not charged, so that timers cost the same as in versions without the list.
+// noteOwner adds a timer to its object's list or, if the last argument is LNil, removes it.
+// The script is not charged, so that timers cost the same as in machine versions without
+// the list.
 func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.LValue) {
 	if lim.has(quirkTimersLost) {
 		return
@@ -97,8 +100,8 @@ func (r *roots) ownerOf(t *state.Table) *object {
 	return o
 }
 
-// listOwners indexes the timers set under a machine version without the owner lists, and
-// removes those of dropped objects.
+// listOwners builds the per-object timer lists after an upgrade from a machine version that
+// lacks them. It also removes the timers of dropped objects.
 func (m *Machine) listOwners() {
 	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, t *state.Table) bool {
 		if o := m.roots.ownerOf(t); o != nil {
@@ -110,7 +113,6 @@ func (m *Machine) listOwners() {
 	})
 }
 
-// dropTimers removes all timers of an object.
 func (m *Machine) dropTimers(object string) {
 	eachListed(m.store.Section(sectionTimerOwners), object, func(id int64) { removeTimer(m.store, m.limits, id) })
 }
@@ -121,7 +123,8 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits strin
 	if park {
 		section = m.store.Section(sectionParked)
 	}
-	// Timers kept under a machine version without this limit are not evicted all at once.
+	// An earlier machine version may have exceeded this limit. In that case, only keep the
+	// section from growing, rather than evict the excess at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
 	if !park && section.Count(nil) >= failedTimersMax {
@@ -212,7 +215,7 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	return warnings
 }
 
-// losesMethods reports whether next may lack a replicated method of p.
+// losesMethods reports whether replacing p with next may remove a replicated method.
 func (p *program) losesMethods(next *program) bool {
 	for name, d := range p.defs {
 		now := next.defs[name]
@@ -228,8 +231,8 @@ func (p *program) losesMethods(next *program) bool {
 	return false
 }
 
-// resolveTimers retries or discards one failed timer, or all if only is 0, and appends the
-// count.
+// resolveTimers retries or discards the failed timer with the id only, or all failed timers
+// if only is 0. It appends the number of timers affected.
 func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
 	n := 0
 	resolve := func(id int64, _ *state.Table) bool {
@@ -288,7 +291,6 @@ func (v *Version) timerList() command.TimerList {
 	return l
 }
 
-// count returns the number of entries in a section.
 func (v *Version) count(section string) uint64 {
 	if t := v.state.Section(section); t != nil {
 		return uint64(t.Count(v.state))

@@ -9,11 +9,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// gopherVM is the interpreter of machine versions 1 and 2: gopher-lua's own. Their entries must
-// replay exactly, so nothing here may change a result or a charge.
+// gopherVM runs code on gopher-lua's own interpreter, for machine versions 1 and 2. Entries
+// of those versions must replay exactly, so nothing here may change a result or a charge.
 //
-// gopher-lua charges nothing itself. It polls exec.Done once per instruction, and whatever an
-// instruction could do without bound is compiled as a call of a function: see gopherDialect.
+// gopher-lua has no budget of its own. Instructions are counted in exec.Done, which it
+// calls once per instruction. Operations of unbounded cost are compiled as calls to metered
+// functions; see gopherDialect.
 type gopherVM struct {
 	*exec
 	replaced []framedActivation // calls replaced by tail calls, outermost first
@@ -32,8 +33,9 @@ func gopherDialect(d *luacode.Dialect, lim *limits) {
 	}
 }
 
-// gopherOperators replace instructions that are unbounded or depend on the CPU. A comparison
-// with a number, a short string, nil or a boolean in the script itself stays an instruction.
+// gopherOperators replace the instructions whose cost is unbounded or whose result depends
+// on the CPU. A comparison with a literal number, short string, nil or boolean still uses
+// the instruction.
 var gopherOperators map[string]lua.LValue
 
 func init() {
@@ -47,7 +49,7 @@ func init() {
 	}
 }
 
-// comparison returns an operator that is charged for the strings it compares.
+// comparison returns a comparison operator that charges for the length of string operands.
 func comparison(holds func(L *lua.LState, a, b lua.LValue) bool) *lua.LFunction {
 	return goFunction(func(L *lua.LState) int {
 		a, b := L.Get(1), L.Get(2)
@@ -74,8 +76,8 @@ func notMore(L *lua.LState, a, b lua.LValue) bool {
 	return lua.LVAsBool(luastd.Pop(L))
 }
 
-// chargeClosure charges for a function that was just made. gopher-lua searches a list of the
-// open upvalues for each of its variables.
+// chargeClosure charges for a newly created function. For each variable that the function
+// captures, gopher-lua searches the list of open upvalues.
 func chargeClosure(L *lua.LState) int {
 	const openPerStep = 64
 	n, open := len(L.Get(1).(*lua.LFunction).Upvalues), luacode.Shared(L, openUpvaluesMax+1)
@@ -143,7 +145,8 @@ func (g *gopherVM) where() string {
 func (g *gopherVM) operand(n int) (place, what string) { return luacode.Operand(g.L, n) }
 
 func (g *gopherVM) calledAs() string {
-	// gopher-lua searches all calls of the calling function, of which a script may have 16,000.
+	// To find the name, gopher-lua searches all call sites in the calling function. There
+	// may be 16,000 of them, so charge for the search.
 	const callsPerStep = 64
 	if caller, ok := g.L.GetStack(1); ok {
 		if v, err := g.L.GetInfo("f", caller, lua.LNil); err == nil {
@@ -192,7 +195,8 @@ func (g *gopherVM) walk(note func(activation), more func() bool) {
 	}
 }
 
-// innermostMethod implements owner under quirkTailCallOwner.
+// innermostMethod returns the object of the innermost method on the stack. It replaces
+// exec.owner under quirkTailCallOwner.
 func (x *exec) innermostMethod() *object {
 	for level := 0; ; level++ {
 		dbg, ok := x.L.GetStack(level)

@@ -12,9 +12,9 @@ import (
 // sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous}.
 const sectionDeploys = "deploys"
 
-// previousBytesMax limits the total size of replaced sources; the oldest are dropped first.
-// Like scripts, they do not count against the quota, or a full state would block the deploy
-// that fixes it.
+// previousBytesMax limits the total size of the replaced sources that are kept; the oldest
+// are dropped first. Like scripts, they do not count against the quota, because a full
+// quota must not block a deploy that would free space.
 const previousBytesMax = scriptsBytesMax
 
 // replace deploys scripts only if the deployed ones have the expected hashes.

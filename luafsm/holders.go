@@ -12,8 +12,9 @@ import (
 // shareBaseMin is the smallest quota of which fractions are taken.
 const shareBaseMin = 32 << 20
 
-// share returns a fraction of the quota, up to ceiling. Setting the quota below its default
-// does not shrink it. Without a default the memory is unknown, and the ceiling applies.
+// share returns the quota divided by divisor, up to ceiling. If the quota is set below its
+// default, the default is used instead. If the leader has not derived a default yet, the
+// voters' memory is unknown and share returns ceiling.
 func (l *limits) share(divisor int64, ceiling int) int {
 	if l.has(quirkFixedBounds) || l.derivedQuota == 0 {
 		return ceiling
@@ -27,10 +28,12 @@ func (l *limits) eventsBytes() int {
 }
 func (l *limits) failedBytes() int { return l.share(32, 1<<30) }
 
-// usersBytes has room for access.UsersMax ordinary users on any node.
+// usersBytes returns the size limit of the users section. Its minimum is enough for
+// access.UsersMax typical users.
 func (l *limits) usersBytes() int { return max(l.share(32, 1<<30), 6<<20) }
 
-// largeResultsBytes leaves half of the sessions' memory to the sessions themselves.
+// largeResultsBytes returns the size limit of the large results that sessions keep for
+// retries. They may take up to half of the sessions' memory.
 func (l *limits) largeResultsBytes() int { return min(l.sessionsBytes()/2, sessionsBytesMax) }
 
 // quotaDivisors lists the settings whose default is a fraction of the quota.
@@ -44,9 +47,10 @@ func (l *limits) defaultOf(s setting) int {
 	return s.def
 }
 
-// keepCallLimits runs during an upgrade to the limits next. It stores the current values of
-// those settings, so that no call that used to succeed fails on a lower default. A new cluster, which is
-// upgraded from the first version before its first deploy, gets the defaults.
+// keepCallLimits runs during a machine version upgrade that may lower the defaults of the
+// settings in quotaDivisors. It stores their current values explicitly, so that calls that
+// used to succeed still do. A new cluster, which is upgraded before its first deploy, gets
+// the new defaults.
 func (m *Machine) keepCallLimits(next *limits) {
 	if !m.limits.has(quirkFixedBounds) || next.has(quirkFixedBounds) || m.limits.version == firstVersion && len(m.code.scripts) == 0 {
 		return

@@ -24,17 +24,18 @@ func (u *upgrade) affected() (names []string) {
 	return names
 }
 
-// listedMax is how many instances with the same change a deploy reports by name.
+// listedMax is the number of instances with the same change that a deploy's report names.
 const listedMax = 10
 
 // A repeatedLine is a report line that is common to several instances of a prototype.
 type repeatedLine struct{ prototype, text string }
 
-// repeats counts a repeatedLine and locates the summary of those beyond listedMax.
+// repeats holds the number of occurrences of a repeatedLine, and the position of the report
+// line that summarises those beyond listedMax.
 type repeats struct{ count, summary int }
 
-// lineAbout reports a change to an object. The report grows with the number of prototypes,
-// not instances.
+// lineAbout adds a line about a changed object to the deploy's report. Repeated lines are
+// summarised, so the report grows with the number of prototypes, not of instances.
 func (u *upgrade) lineAbout(o *object, text string) {
 	if o.class == o.name || u.m.limits.has(quirkEveryInstance) && !u.m.current.dry {
 		u.line("%s: %s", o.name, text)

@@ -7,20 +7,21 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An interpreter executes the bytecode of one program and describes the functions in progress.
-// From machine version 3 it is a vm; earlier entries replay on a gopherVM.
+// An interpreter executes the bytecode of one program and describes its call stack. vm
+// implements it from machine version 3 on, and gopherVM for earlier versions.
 //
-// Either way, library functions take their arguments from the stack of exec.L, and errors
-// travel as its panics.
+// With both, library functions take their arguments from the stack of exec.L, and errors
+// are raised as gopher-lua panics.
 type interpreter interface {
-	// call is lua.LState.Call.
+	// call calls a function on the stack, like lua.LState.Call.
 	call(nargs, nresults int)
 	// comparator returns a function that calls f for table.sort. It may empty exec.L's stack.
 	comparator(f lua.LValue) func(a, b lua.LValue) bool
 	// guard starts a protected call, and release ends it, whether or not it has failed.
 	guard() checkpoint
 	release(checkpoint)
-	// forgetCalls clears the remains of earlier calls, which would retain deleted tables.
+	// forgetCalls clears the stack slots left by earlier calls, which would otherwise keep
+	// deleted tables alive.
 	forgetCalls()
 
 	// position returns the script and line of a level of the stack, numbered as for error().
@@ -28,11 +29,11 @@ type interpreter interface {
 	position(level int) (script string, line int)
 	// where returns "script:line: " for the innermost Lua function, or "" if there is none.
 	where() string
-	// operand is luacode.Operand.
+	// operand describes an operand of the current instruction, like luacode.Operand.
 	operand(n int) (place, what string)
 	// calledAs returns the name by which a script called the running library function, or "".
 	calledAs() string
-	// traceback lists the Lua functions in progress, innermost first.
+	// traceback lists the active Lua functions, innermost first.
 	traceback() string
 	// walk calls note for each active Lua call, innermost first, including those replaced
 	// by tail calls. It calls more before each frame, and stops if that returns false.
@@ -47,7 +48,6 @@ func placeAt(script string, line int) string {
 	return fmt.Sprintf("%s:%d: ", script, line)
 }
 
-// tracebackLinesMax bounds a traceback.
 const tracebackLinesMax = 20
 
 // tracebackLine formats one line of a traceback. name is empty if unknown.

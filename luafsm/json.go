@@ -9,7 +9,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// jsonFunctions is the json library.
 var jsonFunctions = map[string]lua.LGFunction{"decode": jsonDecode, "encode": jsonEncode}
 
 // jsonEncode implements json.encode(v). The output is canonical: equal values produce equal
@@ -70,7 +69,6 @@ func (e *jsonWriter) number(b []byte, f float64) ([]byte, error) {
 	return lualib.AppendExactJSONNumber(b, f)
 }
 
-// numberKey formats a numeric key as a string.
 func (e *jsonWriter) numberKey(f float64) string {
 	if b, err := e.number(nil, f); err == nil && !e.x.limits.has(quirkJSONRounds) {
 		return string(b)

@@ -126,13 +126,11 @@ func defaultLimits() limits {
 	return l
 }
 
-// settingMax returns the maximum value of the named setting.
 func settingMax(name string) int {
 	i := slices.IndexFunc(settings, func(s setting) bool { return s.name == name })
 	return settings[i].max
 }
 
-// readLimits reads the machine version and the settings from the state.
 func readLimits(store *state.Store) limits {
 	l, t := defaultLimits(), store.Section(sectionSettings)
 	version, _ := store.Section(sectionMachine).GetString(nil, "version").(lua.LNumber)
@@ -161,7 +159,6 @@ func (l *limits) checkSetting(name string, v float64) error {
 	return fmt.Errorf("no setting %q", name)
 }
 
-// infos describes the settings in effect.
 func (l *limits) infos() []command.SettingInfo {
 	out := make([]command.SettingInfo, 0, len(settings))
 	for _, s := range settings {

@@ -25,7 +25,6 @@ type remembered struct {
 	charges []int
 }
 
-// memoKey identifies the scripts and the limits that affect their compilation.
 func memoKey(lim *limits, scripts []command.Script) string {
 	var b strings.Builder
 	b.WriteString(strconv.Itoa(lim.version) + " " + strconv.Itoa(lim.scriptBytes))

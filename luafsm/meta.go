@@ -8,10 +8,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// This file implements the operators for values other than numbers. gopher-lua dispatches
-// on a value's metatable: all script tables have state.Metatable, and the other types have
-// metatables of their own. Scripts cannot reach any of these. The metatables that scripts
-// set with setmetatable are consulted by the functions here.
+// This file implements the operators for values other than numbers. There are two kinds of
+// metatable:
+//
+//   - Internal metatables make gopher-lua call the functions here. All script tables share
+//     state.Metatable, and the other types have their own. Scripts cannot reach these.
+//   - Script-defined metatables, set with setmetatable, are consulted by those functions.
 
 // init sets the internal metatable of all script tables.
 func init() {
@@ -23,7 +25,6 @@ func init() {
 	state.Metatable = t
 }
 
-// otherMeta is the metatable of nil, booleans, numbers and functions.
 var otherMeta = func() *lua.LTable {
 	t := operators()
 	t.RawSetString("__index", goFunction(badIndex))
@@ -32,7 +33,6 @@ var otherMeta = func() *lua.LTable {
 	return t
 }()
 
-// stringMeta is the metatable of strings.
 var stringMeta = func() *lua.LTable {
 	t := operators()
 	t.RawSetString("__index", goFunction(stringIndex))
@@ -52,7 +52,6 @@ func operators() *lua.LTable {
 	return t
 }
 
-// metamethod returns the script-defined metamethod of v for event, or LNil.
 func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 	if t, ok := state.TableOf(v); ok {
 		if m := x.metatable(t); m != nil {
@@ -62,8 +61,8 @@ func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
-// metatable returns t's script-defined metatable, or nil. Tables of another store are in
-// the state, where metatables are not allowed.
+// metatable returns t's script-defined metatable, or nil. A query skips the lookup for
+// tables of another store: they belong to the state, where metatables are not allowed.
 func (x *exec) metatable(t *state.Table) *state.Table {
 	if t.Store() != x.store {
 		return nil
@@ -217,7 +216,8 @@ func (x *exec) chargeWrite(t *state.Table) {
 	}
 }
 
-// written raises the error of an assignment, or charges for what it has added.
+// written finishes an assignment: it raises err if that is not nil, and otherwise charges
+// for the entries that were added.
 func (x *exec) written(err error) {
 	x.must(err)
 	x.must(x.settle())
@@ -330,7 +330,6 @@ func keyText(k lua.LValue) string {
 	return ""
 }
 
-// typeName returns type(v).
 func typeName(v lua.LValue) string {
 	if _, ok := state.TableOf(v); ok {
 		return "table"
@@ -338,7 +337,8 @@ func typeName(v lua.LValue) string {
 	return v.Type().String()
 }
 
-// comparing charges for the comparison of a and b: two equal strings of 16 MiB take a millisecond.
+// comparing charges for comparing a and b. The cost depends on their length: comparing two
+// equal strings of 16 MiB takes a millisecond.
 func (x *exec) comparing(a, b lua.LValue) {
 	s, ok := a.(lua.LString)
 	if !ok || len(s) < compareBytes {

@@ -9,9 +9,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// modules holds the state of require. The global require is nil, yet calling it works:
-// scripts written for machine version 1 test it to find out whether they can load modules,
-// and must still load after the upgrade.
+// modules holds the state of require.
+//
+// Reading the global require yields nil, although a call to it works. Scripts written for
+// machine version 1 test the global to find out whether they can load modules, and they
+// must take the same branch after an upgrade.
 type modules struct {
 	builtin  map[string]*state.Table
 	required map[string][]string // each script's direct dependencies
@@ -105,7 +107,7 @@ func (p *program) runChunk(s *compiled) lua.LValue {
 	}
 	results[name], p.loading = nil, s.src
 	defer func() {
-		if p.loading = outer; results[name] == nil { // pcall may catch the error, so let load run it again
+		if p.loading = outer; results[name] == nil { // the chunk failed; if pcall catches the error, load must run the chunk again
 			delete(results, name)
 		}
 	}()

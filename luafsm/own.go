@@ -8,8 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// inMethod raises an error if the named function is called while a script is loading,
-// because the chunk runs again, at a different time, on every restore.
+// inMethod raises an error if the named function is called while a script is loading. A
+// script's top level runs again on every restore and must behave the same each time.
 func (x *exec) inMethod(name string) {
 	if x.mode == modeLoad {
 		throwf(x.L, "%s: not available while the script is loaded", name)

@@ -7,9 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// after and emit act for the object whose code calls them. That is read from the stack, so
-// calls cost nothing extra. A tail call takes its caller off the stack, so the interpreter
-// remembers the calls that it replaces.
+// The Lua functions after and emit act on behalf of the object whose code calls them. That
+// object is found by inspecting the call stack, so ordinary calls need no bookkeeping. A
+// tail call removes its caller from the stack, so the interpreter records such callers.
 
 // An activation is a call of a Lua function.
 type activation struct {
@@ -18,8 +18,8 @@ type activation struct {
 }
 
 const (
-	// replacedMax limits the replaced calls remembered per frame. A tail-call loop involves
-	// few distinct functions.
+	// replacedMax limits the tail callers that are recorded per frame. It can be small,
+	// because a loop of tail calls involves few distinct functions.
 	replacedMax = 8
 	// framesPerStep is the number of frames inspected or compared per step.
 	framesPerStep = 16
@@ -36,10 +36,13 @@ func (x *exec) objectOf(a activation) *object {
 	return nil
 }
 
-// owner returns the object on whose behalf after or emit was called. A method acts for its
-// self. Any other function acts for the innermost active method that lexically contains it
-// or, failing that, is in the same script; so a callback belongs to the object that passed
-// it. A module's function acts for its caller.
+// owner returns the object on whose behalf after or emit was called:
+//
+//   - A method acts for its self.
+//   - Any other function acts for the innermost active method that lexically contains it
+//     or, failing that, is in the same script. A callback thus acts for the object that
+//     passed it.
+//   - A module's function acts for its caller.
 func (x *exec) owner() *object {
 	if x.limits.has(quirkTailCallOwner) {
 		return x.innermostMethod()

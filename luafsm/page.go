@@ -14,7 +14,6 @@ import (
 // pageBytesMax bounds the work of one Page query, which has no instruction budget.
 const pageBytesMax = 1 << 20
 
-// page appends the result of a Page query.
 func (v *Version) page(d *codec.Decoder, dst []byte) ([]byte, error) {
 	location := *d
 	q, err := command.DecodePageQuery(d)
@@ -40,13 +39,13 @@ func (v *Version) page(d *codec.Decoder, dst []byte) ([]byte, error) {
 	return out, err
 }
 
-// appendPage appends the values of a page of t.
 func (v *Version) appendPage(b []byte, t *state.Table, q command.PageQuery) ([]byte, error) {
 	next, err := v.entries(t, q)
 	if err != nil {
 		return b, err
 	}
-	// The entry that ends a page may be as large as the rest of it.
+	// Use at most half of the message limit, because the last entry may be as large as the
+	// rest of the page.
 	pageBytes := max(min(q.Bytes, pageBytesMax, v.limits.messageBytes/2), 1)
 	start, n := len(b), 0
 	key, value, more := next()

@@ -81,7 +81,6 @@ func init() {
 	namespaceMeta.RawSetString("__len", goFunction(badLen))
 }
 
-// newProgram makes an empty program whose tables come from store.
 func newProgram(store *state.Store, lim *limits, print func(object, text string)) *program {
 	p := &program{defs: map[string]*definition{}, names: map[string]bool{}, libraries: map[string]*state.Table{}}
 	p.x = &exec{prog: p, store: store, roots: &roots{}, limits: lim, print: print}
@@ -109,9 +108,9 @@ func (p *program) newState() {
 	}
 }
 
-// renew replaces p's Lua state. Calls leave traces only in the stacks, which are discarded.
-// The values that the chunks created are kept, because no call can change them: functions
-// are independent of the Lua state, and tables are frozen.
+// renew replaces p's Lua state with a new one. The scripts are not loaded again: calls can
+// affect only the stacks, since functions are independent of the Lua state and the scripts'
+// tables are frozen.
 func (p *program) renew() {
 	old := p.x.L
 	p.newState()
@@ -145,7 +144,7 @@ func (p *program) load(c *code) (err error) {
 		p.renew()
 	}
 	if m, ok := p.x.interpreter.(*vm); ok {
-		clear(m.routines) // chunks don't run again, and the rest was decoded before names was complete
+		clear(m.routines) // drop the decoded functions: they were decoded before p.names was complete
 	}
 	p.x.mode = 0
 	if err := p.finish(); err != nil {
@@ -198,7 +197,6 @@ func (p *program) finish() error {
 	return nil
 }
 
-// definesObjects reports whether a script defines any object.
 func (p *program) definesObjects(script string) bool {
 	for _, d := range p.defs {
 		if d.script == script {
@@ -208,7 +206,6 @@ func (p *program) definesObjects(script string) bool {
 	return false
 }
 
-// isMethod reports whether f is a method of some object.
 func (p *program) isMethod(f *lua.LFunction) bool {
 	for _, d := range p.defs {
 		if d.functions[f] {
@@ -284,7 +281,8 @@ func (z *freezer) function(f *lua.LFunction) {
 	defer func() { z.at = outer }()
 	if changed := z.assigned(f.Proto); len(changed) > 0 && z.err == nil {
 		name := "?"
-		// Pick the lowest, regardless of map order: the message is a replicated result.
+		// Name the upvalue with the lowest index. The message is a replicated result, so it
+		// must not depend on map order.
 		if i := slices.Min(slices.Collect(maps.Keys(changed))); i < len(f.Proto.DbgUpvalues) {
 			name = f.Proto.DbgUpvalues[i]
 		}

@@ -18,11 +18,12 @@ const (
 	quirkUnorderedSessions quirk = 2
 	// A session's id is the index that opened it, so another cluster has the same ids.
 	quirkSessionIsIndex quirk = 2
-	// A repeated sequence number gets the first result, even if the request differs.
+	// A request that repeats a sequence number gets the first request's result, even if the
+	// two requests differ.
 	quirkRequestUnchecked quirk = 2
-	// after and emit act for the innermost method on the stack. After a tail call that is
-	// the outermost one, and in a callback it belongs to the object that invokes the
-	// callback.
+	// The Lua functions after and emit act for the innermost method on the stack. After a
+	// tail call they act for the outermost method instead, and in a callback for the object
+	// that invokes the callback.
 	quirkTailCallOwner quirk = 2
 	// A timer whose call fails is lost, and a dropped object's timers stay until they are
 	// due.
@@ -39,10 +40,11 @@ const (
 	quirkNoModules quirk = 2
 	// Making or filling a hole in a sequence is charged for each entry after the hole.
 	quirkChargedHoles quirk = 2
-	// json.decode rounds large integers and rejects a byte order mark. json.encode pads large
-	// integers with zeros and cuts number keys to 14 digits.
+	// json.decode rounds large integers and rejects a byte order mark. json.encode pads
+	// large integers with zeros and rounds numeric keys to 14 digits.
 	quirkJSONRounds quirk = 2
-	// An empty list comes back as a map, and a map with the keys 1..n as a list.
+	// An empty list from a client is returned as a map, and a map with the keys 1..n as a
+	// list.
 	quirkNoTableForms quirk = 2
 )
 
@@ -54,23 +56,24 @@ const (
 	quirkGopherVM quirk = 3
 	// The migration steps of one tick all draw the same random numbers.
 	quirkSharedStepSeed quirk = 3
-	// A migration step may use other objects that are being migrated, and a deploy's init and
-	// ordinary migrate may use those whose steps it is about to begin.
+	// A migration step may use other objects that are being migrated. Likewise, a deploy's
+	// init and ordinary migrate methods may use objects whose stepwise migration it is
+	// about to begin.
 	quirkStepsSeeMigrating quirk = 3
 	// The first tick of an entry runs a migration step, even if timers are overdue.
 	quirkStepsFirst quirk = 3
-	// Timers that wait for a migration fire when all migrations have ended. A timer or step
-	// that fails on the quota needs an operator.
+	// Timers that are blocked by a migration fire only once all migrations have ended. A
+	// timer or migration step that exceeds the quota is not retried automatically.
 	quirkNoWaits quirk = 3
 	// Only a deploy of its own script resumes a halted migration.
 	quirkHaltedStays quirk = 3
 	// Retrying failed timers ignores the quota, and keeps due times that lie in the future.
 	quirkRetryUnchecked quirk = 3
-	// next accepts a table or function that was a key of a table before the table was
-	// stored, until the node restarts.
+	// After a table has entered the state, next still accepts its former table and function
+	// keys, until the node restarts.
 	quirkRemovedKeys quirk = 3
-	// A deploy that runs out of instructions while committing names a remedy that depends on
-	// what the node ran before.
+	// If a deploy runs out of instructions while committing, the advice in its error
+	// message depends on what the node ran before.
 	quirkStaleRemedy quirk = 3
 	// A script that replaces a deployed one counts twice against the limit of scripts.
 	quirkReplacedScriptsCount quirk = 3
@@ -90,8 +93,8 @@ const (
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 
-// addedFunctions are the functions that earlier versions lack, by their names in
-// sharedFunctions. To those versions they are nil.
+// addedFunctions maps the names of functions added by later machine versions to the quirk
+// under which they are nil. The names are those of sharedFunctions.
 var addedFunctions = map[string]quirk{
 	"table.equal": quirkNoOrderedAccess,
 	"table.range": quirkNoOrderedAccess,

@@ -38,8 +38,8 @@ type Usage struct {
 	Bytes   int64 // size of objects and timers
 	Quota   int64 // the quota in effect; 0 if none
 	Derived int64 // the leader's last proposal for the default; 0 if none yet
-	// Oversized reports that the default was raised above Derived for data that has
-	// since been deleted, so that proposing it again would lower it.
+	// Oversized reports that the default quota was raised above Derived to fit data that
+	// has since been deleted. Proposing Derived again would then lower the default.
 	Oversized bool
 }
 
@@ -65,15 +65,14 @@ func (l *limits) readQuotas(settings *state.Table) {
 	l.stateBytes, l.derivedQuota, l.defaultQuota = read(settingQuota), read(command.DerivedQuota), read(keyDefaultQuota)
 }
 
-// quotaInfo describes the setting state_bytes.
 func (l *limits) quotaInfo() command.SettingInfo {
 	return command.SettingInfo{Name: settingQuota, Value: float64(l.quota()), Default: float64(l.defaultQuota), Most: quotaMax}
 }
 
-// withHeadroom returns the quota of which used is 75%, below the alarm threshold.
+// withHeadroom returns the quota that used would fill to 75%, which is below the alarm
+// threshold.
 func withHeadroom(used int64) int64 { return used + used/3 }
 
-// setQuota runs a Setting command for state_bytes or command.DerivedQuota.
 func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	if !whole(value) || value > quotaMax {
 		return m.refuse(b, command.CodeBadArgument, "setting %s: must be an integer from 0 to %d", name, int64(quotaMax))
@@ -81,8 +80,9 @@ func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	settings := m.store.Section(sectionSettings)
 	m.begin()
 	if name == command.DerivedQuota {
-		// Leave headroom, so that an upgrade, a restore or a smaller voter does not stop an
-		// application immediately. The headroom never raises an existing default.
+		// Leave headroom above the stored data, so that an upgrade, a restore or a voter
+		// with less memory does not immediately block writes. The headroom never raises an
+		// existing default.
 		needed := min(withHeadroom(m.used()), cmp.Or(m.limits.defaultQuota, quotaMax))
 		sure(settings.SetString(keyDefaultQuota, lua.LNumber(max(int64(value), needed))))
 	}
@@ -92,11 +92,11 @@ func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	return m.appendLines(b, nil)
 }
 
-// ceiling returns the highest usage that the next call may leave behind: the quota, or the
-// current usage if that is higher. It returns 0 if there is no quota.
+// ceiling returns the highest usage allowed after the next call: the quota, or the current
+// usage if that is higher. It returns 0 if there is no quota.
 func (m *Machine) ceiling() int64 {
 	quota := m.limits.quota()
-	if quota == 0 || m.store.Size() <= quota { // saves most calls from summing the sections
+	if quota == 0 || m.store.Size() <= quota { // fast path: most calls need not sum the sections
 		return quota
 	}
 	return max(quota, m.used())

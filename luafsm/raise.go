@@ -13,8 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// raised carries an error value through gopher-lua, which would otherwise add a position to
-// a string and make our messages indistinguishable from its own.
+// raised wraps an error value while it passes through gopher-lua. A bare string would get a
+// position added, and could not be told apart from gopher-lua's own errors.
 type raised struct {
 	value lua.LValue
 	fatal *failure
@@ -52,8 +52,8 @@ func (x *exec) raise(err error) {
 	throwf(x.L, "%s", err.Error())
 }
 
-// onPanic is the Lua states' Panic function. Every error passes through it, on top of the
-// stack.
+// onPanic is installed as lua.LState.Panic. It is called for every error, with the error
+// value on top of the stack.
 func onPanic(L *lua.LState) {
 	x := execOf(L)
 	v := L.Get(-1)
@@ -107,9 +107,8 @@ func (x *exec) pcall(nargs int) *raised {
 	return x.failed(err)
 }
 
-// failed converts an error returned by PCall.
 func (x *exec) failed(err error) *raised {
-	if luacode.Registers(x.L) != registersMax { // the stack has grown, unlike on other replicas
+	if luacode.Registers(x.L) != registersMax { // the stack has grown, so this Lua state now differs from other replicas'
 		x.prog.broken = true
 	}
 	var a *lua.ApiError
@@ -127,9 +126,9 @@ func (x *exec) failed(err error) *raised {
 	return x.fault(err.Error())
 }
 
-// fault converts a Go panic inside the interpreter to a fatal error. Scripts can cause one
-// such panic: if the stack is full on entry to a function, gopher-lua looks up the line of
-// instruction -1.
+// fault converts a Go panic inside the interpreter to a fatal error. One such panic is
+// really a stack overflow: if the stack is full on entry to a function, gopher-lua panics
+// while looking up the line of instruction -1.
 func (x *exec) fault(text string) *raised {
 	const noLine = "index out of range [-1]"
 	x.prog.broken = true
@@ -139,9 +138,8 @@ func (x *exec) fault(text string) *raised {
 	return &raised{fatal: x.kill(errInternal)}
 }
 
-// guardFunction is the first function of every protected call. PCall installs its own Panic
-// function; this restores onPanic, then calls its first argument, or exec.body if there is
-// none.
+// guardFunction is the first function of every protected call. It reinstalls onPanic, which
+// PCall has replaced. It then calls its first argument, or exec.body if there is none.
 var guardFunction = goFunction(func(L *lua.LState) int {
 	L.Panic = onPanic
 	n := L.GetTop()

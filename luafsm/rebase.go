@@ -8,13 +8,15 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// sectionGaps records the index ranges skipped by restores: last before -> first after.
+// sectionGaps records the log index ranges that restores have skipped. It maps the last
+// index before each gap to the first index after it.
 const sectionGaps = "gaps"
 
-// Rebase prepares the state to bootstrap a new cluster, bypassing the log. The old cluster
-// may have continued past this state, and clients may hold values that it issued. So the
-// log index, event sequence numbers and timer ids advance by skip, which must exceed what
-// it can have issued, and all sessions end.
+// Rebase prepares the state to bootstrap a new cluster, bypassing the log. It ends all
+// sessions, and advances the log index, event sequence numbers and timer ids by skip.
+//
+// The old cluster may have continued past this state, and clients may still hold numbers
+// that it issued. skip must be large enough that none of those is issued again.
 func (m *Machine) Rebase(skip uint64) error {
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
@@ -39,7 +41,6 @@ func (m *Machine) Rebase(skip uint64) error {
 	return nil
 }
 
-// empty removes all entries of a section.
 func empty(section *state.Table) {
 	for r := section.Range(nil, lua.LNil, true); ; {
 		k, _, ok := r.Next()
@@ -50,8 +51,9 @@ func empty(section *state.Table) {
 	}
 }
 
-// Skipped reports whether a restore skipped index, which then belongs to a lost history. If
-// so, before and after are the indexes on either side of the gap.
+// Skipped reports whether index lies in a range that a restore skipped. Such an index can
+// only have come from the old cluster. before and after are the indexes on either side of
+// the range.
 func (v *Version) Skipped(index raft.Index) (before, after raft.Index, skipped bool) {
 	gaps := v.state.Section(sectionGaps)
 	if gaps == nil {

@@ -15,8 +15,9 @@ type Outcome struct {
 	State  Digest
 }
 
-// A Rehearsed function is called for each applied call and tick. was is the actual outcome,
-// and tried the outcome with the rehearsed scripts on the same state, or nil.
+// A Rehearsed function is called for each applied call and tick. The argument was is the
+// actual outcome. The argument tried is the outcome with the rehearsed scripts on the same
+// state, or nil if the command was not rehearsed.
 type Rehearsed func(index uint64, cmd []byte, tried *Outcome, was Outcome)
 
 // rehearsal holds the state of Observe and Rehearse.
@@ -31,7 +32,7 @@ type rehearsal struct {
 	index   uint64
 	cmd     []byte // nil if the command is not reported
 	tried   Outcome
-	charged Charges // before the command
+	charged Charges // total charges before the command ran
 }
 
 // Observe reports the outcome of every later call and tick to each.

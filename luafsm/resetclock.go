@@ -11,9 +11,10 @@ import (
 // ResetClock sets the log clock to toMs, bypassing the log, in a state that will bootstrap
 // a new cluster. Call Rebase first, to end the sessions. Timers keep their remaining time.
 //
-// The machine cannot know which numbers in an object's state are timestamps, so times lists
-// them by script name, as paths such as "held.*.expires" where * matches any key. They are
-// shifted with the clock, as are timer arguments of that object that equal one of them.
+// The machine cannot know which numbers in an object's state are timestamps. times lists
+// them by script name, as paths such as "held.*.expires", where * matches any key. These
+// numbers are shifted with the clock. So is any timer argument that equals one of its
+// object's timestamps.
 func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	byMs := toMs - m.clock
 	moved := map[string]map[float64]float64{} // by object: old time -> new time

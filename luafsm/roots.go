@@ -26,7 +26,6 @@ func newObjectIndex() objectIndex {
 
 func newRoots() *roots { return &roots{recent: newObjectIndex()} }
 
-// readRoots builds the object index from the state.
 func readRoots(store *state.Store) *roots {
 	r := newRoots()
 	meta := store.Section(sectionMeta)
@@ -55,7 +54,6 @@ func readRoots(store *state.Store) *roots {
 	return r
 }
 
-// named returns the object with the given name, or nil.
 func (r *roots) named(name string) *object {
 	if o, ok := r.recent.byName[name]; ok {
 		return o
@@ -71,10 +69,8 @@ func (r *roots) withTable(t *state.Table) *object {
 	return r.base.byTable[t]
 }
 
-// all returns the objects by name.
 func (r *roots) all() map[string]*object { return merged(r.base.byName, r.recent.byName) }
 
-// names returns the sorted names of all objects.
 func (r *roots) names() []string { return slices.Sorted(maps.Keys(r.all())) }
 
 // each calls visit for every object, in no particular order.
@@ -103,8 +99,8 @@ func (r *roots) remove(name string) {
 	}
 }
 
-// clone copies r. It merges recent into a new base once recent has about 3√n entries, which
-// balances copying and merging at O(√n) per clone.
+// clone copies r. Once recent has about 3√n entries for n objects, clone merges it into a
+// new base. That threshold keeps the amortised cost of a clone at O(√n).
 func (r *roots) clone() *roots {
 	if n := len(r.recent.byTable); n*n > 8*len(r.base.byName) {
 		clone := *r

@@ -53,9 +53,9 @@ func init() {
 	maps.Copy(reserved, globalNames)
 }
 
-// plainName returns a function's name without its library prefix, for errors. An overlong
-// name cannot be a library function's and is not scanned: a script could put a 60,000-byte
-// name in each of its errors.
+// plainName returns a function's name without its library prefix, for error messages. It
+// does not search an overlong name for the prefix: no library function has such a name, and
+// a script could otherwise make each error scan 60,000 bytes without being charged.
 func plainName(name string) string {
 	if len(name) > nameBytesMax {
 		return shown(name)
@@ -79,7 +79,6 @@ var sharedFunctions = func() map[string]*lua.LFunction {
 	return out
 }()
 
-// stringMethods are the functions available as s:method().
 var stringMethods = func() map[string]*lua.LFunction {
 	out := map[string]*lua.LFunction{}
 	for n := range libraries["string"].functions {
@@ -88,8 +87,8 @@ var stringMethods = func() map[string]*lua.LFunction {
 	return out
 }()
 
-// stringIndex implements s[k] for strings. It is a function rather than a table because a
-// table lookup would cost one instruction however long k is.
+// stringIndex implements s[k] for strings. It is a function rather than a table so that it
+// can charge for a long k; a table lookup would always cost one instruction.
 func stringIndex(L *lua.LState) int {
 	x := execOf(L)
 	k := L.Get(2)
@@ -138,7 +137,7 @@ var globalMeta = func() *lua.LTable {
 	t.RawSetString("__index", goFunction(func(L *lua.LState) int {
 		x := execOf(L)
 		name := L.Get(2).String()
-		if len(name) > nameBytesMax { // a lookup takes time proportional to the length
+		if len(name) > nameBytesMax { // don't look up an overlong name, since hashing it is not charged
 			return luastd.Push(L, lua.LNil)
 		}
 		if o := x.roots.named(name); o != nil {

@@ -17,17 +17,17 @@ import (
 // result of the first attempt. Sessions are part of the state.
 //
 // The sessions section maps numeric ids (see command.SessionID) to sessions. It also holds
-// an LRU index: timeKey(last use, id) -> true, so the first string key is the least
-// recently used session. The time is the log clock in seconds, so a busy session is
-// reindexed once a second. A second section indexes each user's sessions by public key plus
-// the same string, so that a user who opens too many loses their own oldest.
+// an LRU index, which maps timeKey(last use, id) to true. The time is the log clock in
+// seconds, so a busy session is reindexed once a second. A second section holds an LRU
+// index per user, so that a user who opens too many sessions evicts only their own.
 //
-// A session is a sequence of three numbers followed by a ring of results, indexed by serial
-// (sequence number) modulo the ring's length. That length is a power of two covering the
-// widest window so far, so only acknowledged results are overwritten. The field "login"
-// holds the user's public key, so a session cannot be used after a key change or by a later
-// user of the same name. In an ordered session, "done" is the last successful call's
-// serial.
+// A session is a Lua sequence of three numbers followed by a ring of results, indexed by
+// serial (sequence number) modulo the ring's length. The ring grows in powers of two to
+// hold all unacknowledged results. A session may also have two named fields:
+//
+//   - "login" is the user's public key, so that the session cannot be used after a key
+//     change or by a later user of the same name.
+//   - "done" is the serial of the last successful call in an ordered session.
 const (
 	atFloor = 1 // all serials up to this one are acknowledged
 	atUsed  = 2 // time of last use, in log clock seconds
@@ -48,7 +48,7 @@ const (
 	sessionBytesMax  = 4 << 20     // total size of one session's large results
 	sessionsBytesMax = 256 << 20   // total size of all sessions' large results
 	resultSmallBytes = 64          // results up to this size stay in the ring until overwritten
-	resultTextMax    = 48          // message bytes kept from an error that is too large
+	resultTextMax    = 48          // bytes of an oversized error message that are kept
 	serialMax        = 1<<53 - 1   // limit of the integers that Lua numbers hold exactly
 	secondsMax       = int64(1e15) // fits in timeDigits
 )
@@ -112,14 +112,13 @@ func loginOf(t *state.Table) string {
 	return string(login)
 }
 
-// own adds a session to its user's index, or removes it if is is LNil.
+// own adds a session to its user's LRU index or, if the last argument is LNil, removes it.
 func (m *Machine) own(login, key string, is lua.LValue) {
 	if len(login) == userKeyBytes { // otherwise there is no user, or the dump was malformed
 		sure(m.store.Section(sectionOwned).SetString(login+key, is))
 	}
 }
 
-// dropSession removes a session within a transaction.
 func (m *Machine) dropSession(key string, id uint64) {
 	sessions := m.store.Section(sectionSessions)
 	if t, ok := state.TableOf(sessions.Get(nil, lua.LNumber(id))); ok {
@@ -202,7 +201,7 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	}
 	m.begin()
 	sessions := m.store.Section(sectionSessions)
-	for range sessionsDropMax { // a lowered limit takes effect gradually
+	for range sessionsDropMax { // bounded, so that a lowered limit takes effect gradually
 		if sessions.Count(nil)/2 < m.limits.sessions {
 			break
 		}
@@ -239,9 +238,9 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	return command.AppendOpened(b, m.current.index, id, ordered)
 }
 
-// enter looks up a command's session. If the command must not run, it appends the result
-// and returns true. It does not write to the state; remember does. fields is the command
-// without its header.
+// enter looks up a command's session. If the command must not run, enter appends its result
+// and returns true. It only reads the state: remember writes the session afterwards. fields
+// is the command without its header.
 func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) {
 	if h.Session > serialMax || h.Serial > serialMax || h.Acked > serialMax {
 		return m.refuse(b, command.CodeBadArgument, "numbers of a session end at %d", uint64(serialMax)), true
@@ -249,8 +248,8 @@ func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) 
 	s, ok := m.findSession(h.Session)
 	if !ok {
 		if m.current.dry {
-			// A node doing a dry run may not have applied all committed entries, so the
-			// session may well exist.
+			// A dry run may be on a lagging node, so the session may exist even though it
+			// was not found.
 			return b, false
 		}
 		return m.refuse(b, command.CodeSession, "session %016x has expired; this try of the call had no effect", h.Session), true
@@ -294,7 +293,8 @@ func (m *Machine) repeat(b []byte, h command.Head, result string) []byte {
 
 func ringLen(t *state.Table) uint64 { return uint64(max(t.Len(nil)-atRing+1, 0)) }
 
-// ringSlot reads a serial's slot in a ring of size n. of is the serial found there.
+// ringSlot reads the slot for a serial in a ring of size n. It returns the slot's position,
+// its content, and the serial that the content belongs to.
 func ringSlot(t *state.Table, serial, n uint64) (slot int, text string, of uint64) {
 	slot = atRing + int(serial%n)
 	of, text = serialOf(t.GetIndex(nil, slot))
@@ -341,10 +341,12 @@ func (s *session) keptResult(serial uint64) (text string, ok bool) {
 }
 
 // remember finishes a session's command: it renews the session, drops acknowledged results
-// and keeps the result of a first attempt. This is atomic with the command, because an
-// entry is applied as a whole. The session still exists: only an Open could have evicted
-// it, and an Open never runs in a session. The writes are usually deferred until the streak
-// ends.
+// and keeps the result of a first attempt. The writes are usually batched with those of the
+// session's following commands; see streak.go.
+//
+// The update is atomic with the command, because an entry is applied as a whole. The
+// session still exists: only an Open could have evicted it, and an Open never runs in a
+// session.
 func (m *Machine) remember(result []byte) {
 	in, s := &m.current.in, &m.streak
 	if in.t == nil {
@@ -361,7 +363,7 @@ func (m *Machine) remember(result []byte) {
 	case small && m.rehearsal == nil:
 		m.scratch = m.appendKept(m.scratch[:0], in, result)
 		s.kept = append(s.kept, lua.LString(m.scratch))
-	default: // a rehearsal reports the digest after each command
+	default: // write now, because a rehearsal reports the digest after each command
 		m.begin()
 		m.writeStreak()
 		m.keep(in, result)
@@ -394,7 +396,7 @@ func (m *Machine) renew(t *state.Table, id uint64) {
 	m.own(login, after, lua.LTrue)
 }
 
-// acknowledge raises the floor and immediately frees the large results that it covers.
+// acknowledge marks the serials up to floor as acknowledged, and frees their large results.
 func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	was := sessionNumber(t, atFloor)
 	if floor <= was {
@@ -410,7 +412,6 @@ func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	}
 }
 
-// keep stores a result in the ring.
 func (m *Machine) keep(in *inSession, result []byte) {
 	t, serial := in.t, in.serial
 	floor := sessionNumber(t, atFloor)
@@ -428,7 +429,6 @@ func (m *Machine) keep(in *inSession, result []byte) {
 	sure(t.SetIndex(atRing+int(serial%n), lua.LString(m.scratch)))
 }
 
-// fits reports whether there is room to keep a large result.
 func (m *Machine) fits(t *state.Table, size int) bool {
 	all, _ := m.store.Section(sectionMachine).GetString(nil, "session_bytes").(lua.LNumber)
 	return size <= resultBytesMax && int(sessionNumber(t, atBytes))+size <= sessionBytesMax && int(all)+size <= m.limits.largeResultsBytes()

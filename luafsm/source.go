@@ -14,7 +14,7 @@ import (
 // These constants limit a script's complexity. gopher-lua's parser has no limits: it
 // recurses on nesting, and takes quadratic time in the operators of an expression.
 const (
-	tokensMax    = 50_000 // per script; about 5000 lines, which take 100 ms
+	tokensMax    = 50_000 // per script; about 5000 lines, which take 100 ms to compile
 	nestingMax   = 100    // nested blocks and brackets
 	operatorsMax = 150    // operators, calls and index operations in one expression
 	elseifsMax   = 150    // per if statement
@@ -97,7 +97,6 @@ func (s *Source) steps() int {
 	return n
 }
 
-// parse builds the syntax tree of a script that has passed readSource.
 func (s *Source) parse() *Finding {
 	chunk, err := parse.Parse(strings.NewReader(s.text), s.Name)
 	if err != nil {
@@ -116,7 +115,6 @@ func (s *Source) parse() *Finding {
 
 const endOfScript = "unexpected end of the script"
 
-// syntaxFinding converts an error from gopher-lua's parser to a Finding.
 func syntaxFinding(name string, err error) *Finding {
 	e, ok := err.(*parse.Error)
 	if !ok {
@@ -182,7 +180,7 @@ func (s *Source) scan() *Finding {
 	return nil
 }
 
-// add processes a token of type t; last is the previous token's type.
+// add processes the next token, of type t. last is the previous token's type.
 func (p *shape) add(t, last int) {
 	top := p.top()
 	switch t {
@@ -210,7 +208,6 @@ func (p *shape) add(t, last int) {
 	}
 }
 
-// open begins a bracket or block.
 func (p *shape) open(t, last int) {
 	top := p.top()
 	l := level{function: t == parse.TFunction}
@@ -249,7 +246,8 @@ func (p *shape) close(t int) {
 	}
 }
 
-// beyond returns the message format and value of the limit that is exceeded, if any.
+// beyond returns the message format and the value of an exceeded limit, or "" if there is
+// none.
 func (p *shape) beyond() (text string, limit int) {
 	switch {
 	case p.top().elseifs > elseifsMax:
@@ -302,7 +300,7 @@ func (s *Source) readDocs() {
 
 // Column returns the column of the nth occurrence of an identifier on a line, or 1 if none.
 func (s *Source) Column(name string, line, nth int) int {
-	if s.columns == nil { // indexed, since a script may have a finding at every token
+	if s.columns == nil { // build an index, since a script may have a finding at every token
 		s.columns = map[spot][]int{}
 		for _, t := range s.tokens {
 			if t.Type == parse.TIdent {

@@ -12,9 +12,10 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A node offers its startup files every time it starts. An edited file must be deployed,
-// but one superseded by a later deploy must not. To tell them apart, sectionLineage records
-// for each script the hashes of its earlier sources and of each node's last offer.
+// A node proposes its startup files every time it starts, which is called an offer. An
+// edited file must be deployed, but a file that a later deploy has superseded must not. To
+// distinguish the two, sectionLineage records for each script the hashes of its earlier
+// sources and of each node's last offer.
 const sectionLineage = "lineage"
 
 const (
@@ -41,7 +42,8 @@ func findHash(records, hash string, size int) int {
 	return -1
 }
 
-// withRecord adds or moves a record to the end of records, and keeps only the last most.
+// withRecord adds or moves a record to the end of records, and drops the oldest records
+// beyond the limit most.
 func withRecord(records, record string, most int) string {
 	if i := findHash(records, record[:hashBytes], len(record)); i >= 0 {
 		records = records[:i] + records[i+len(record):]
@@ -69,7 +71,7 @@ func (m *Machine) noteDeployed(scripts []command.Script) {
 	for _, s := range scripts {
 		l := m.lineageOf(s.Name)
 		if old, ok := m.code.source(s.Name); ok && l.sources == "" {
-			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // the only record of deploys under machine version 1
+			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // under machine version 1, offers are the only record of deploys
 				l.sources = withRecord(l.sources, l.offers[i:i+hashBytes], sourcesMax)
 			}
 			l.sources = withRecord(l.sources, hashOf(old), sourcesMax)
@@ -86,7 +88,7 @@ func (l lineage) stale(node, offered, deployed string) string {
 		last = l.offers[i+hashBytes:][:hashBytes]
 	}
 	switch {
-	case last == deployed: // the node had the deployed source, so this is an edit, even if it reverts
+	case last == deployed: // the node last offered the deployed source, so any other source is an edit
 		return ""
 	case last == offered:
 		return "it has not changed since this node last started, and the cluster runs another version"
@@ -116,7 +118,7 @@ func (m *Machine) startup(b []byte, node string, scripts []command.Script) []byt
 		return why != ""
 	})
 	if len(wanted) > 0 {
-		for _, s := range wanted { // the report omits code changes that keep the version
+		for _, s := range wanted { // activate reports a replaced script only if an object's version changes
 			if _, replaces := m.code.source(s.Name); replaces {
 				lines = append(lines, "updated "+s.Name)
 			}

@@ -23,8 +23,8 @@ const (
 	sectionMigrating = "migrating" // object -> migration
 	sectionHalted    = "halted"    // object -> migration whose last step failed
 
-	// keySteppedTimer, in the machine section, holds an upper bound on the time keys of the
-	// timers that were due at the last step.
+	// keySteppedTimer is a key in the machine section. Its value is an upper bound on the
+	// time keys of the timers that were due when the last migration step ran.
 	keySteppedTimer = "stepped_timer"
 )
 
@@ -34,7 +34,7 @@ const (
 	// A tick migrates further objects until it has used 1/tickBudgetPart of a call's
 	// budget.
 	tickBudgetPart = 4
-	objectSteps    = 500 // bookkeeping cost per object, counted against that share
+	objectSteps    = 500 // bookkeeping cost per object, counted against a tick's budget
 )
 
 // A migration records the progress of one object's stepwise migration.
@@ -103,7 +103,6 @@ func (o *object) unavailable() *failure {
 	return &failure{command.CodeOverloaded, fmt.Sprintf("%s is unavailable until its migration to version %d has finished; see 'syncsh status'", o.name, o.version)}
 }
 
-// withMigrating returns a copy of o with the migrating flag set to is.
 func (o *object) withMigrating(is bool) *object {
 	changed := *o
 	changed.migrating = is
@@ -196,10 +195,11 @@ func (u *upgrade) beginSteps(o *object, g migration) error {
 	return nil
 }
 
-// resume validates a deploy against an object that is being migrated, and resumes a halted
-// migration. The fix may be in any script. But a repeated failure rejects only a deploy of
-// the object's own script, and only a deploy of that script or its modules reports the
-// outcome.
+// resume validates a deploy against an object that is being migrated, and resumes the
+// migration if it has halted. Any deploy resumes it, since the fix may be in any script.
+//
+// If the step fails again, the deploy is rejected only if it includes the object's own
+// script. The outcome is reported only if the deploy includes that script or its modules.
 func (u *upgrade) resume(o *object, d *definition) error {
 	if d == nil || d.version != o.version || !d.stepwise || d.migrate == nil {
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s is being migrated to version %d: until that has finished its script must keep that version, stepwise and migrate; or drop %[1]s",
@@ -257,8 +257,8 @@ func (m *Machine) migrateTick() bool {
 	return true
 }
 
-// nextMigration returns the object to step: the first by name, or the end of its wait
-// chain.
+// nextMigration returns the object whose migration step runs next. That is the first by
+// name or, if it is waiting for other migrations, the last object of its waitChain.
 func (m *Machine) nextMigration() lua.LValue {
 	r := m.store.Section(sectionMigrating).Range(nil, lua.LNil, false)
 	first, _, _ := r.Next()
@@ -294,7 +294,7 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 		return true
 	}
 	if !m.limits.has(quirkSharedStepSeed) {
-		x.seed += xxh3.HashString(o.name) // the steps of a tick share its seed and index
+		x.seed += xxh3.HashString(o.name) // otherwise all steps of a tick would draw the same random numbers
 	}
 	g.waits = ""
 	next := g
@@ -342,7 +342,8 @@ func (m *Machine) haltReason(object, blocker string, err error) string {
 	return ""
 }
 
-// announce reports an object's whole state, or its drop, to watches after its migration.
+// announce notifies watches once an object's migration has ended. It reports the object's
+// whole state, or that the object was dropped.
 func (m *Machine) announce(object string) {
 	if m.watches != nil && !m.current.dry && m.watches.Wants(object) {
 		m.watches.Changed([]lua.LValue{lua.LString(object)}, m.store.Root().GetString(nil, object))

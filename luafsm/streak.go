@@ -6,17 +6,16 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A streak is consecutive commands of one session in one entry, as a pipelining client sends
-// them. The session is read before the first and written after the last, in one transaction.
-// Scripts can't see sessions and an entry is applied as a whole, so results and digests are
-// the same as if it were written after each command.
+// A streak is a run of consecutive commands from one session in one log entry, as sent by a
+// pipelining client. The session is read before the first command and written once, after
+// the last. Scripts cannot see sessions and an entry is applied as a whole, so results and
+// digests are the same as if the session were written after each command.
 type streak struct {
 	session              // as of the last command; t is nil if there is no streak
 	last    uint64       // serial of the last command
 	kept    []lua.LValue // small results that fit in the ring without widening it
 }
 
-// session is a session's table with its decoded fields.
 type session struct {
 	t       *state.Table
 	id      uint64
@@ -41,13 +40,13 @@ func (m *Machine) findSession(id uint64) (s session, ok bool) {
 	return s, true
 }
 
-// continuedBy reports whether a command can run while the streak is unwritten. A retry can't:
-// it looks for its result in the ring.
+// continuedBy reports whether a command can run before the pending session updates in s are
+// written. A retry cannot, because it looks up its result in the stored session.
 func (s *streak) continuedBy(h command.Head) bool {
 	return h.Kind == command.Call && h.In && h.Session == s.id && h.Serial > s.last
 }
 
-// endStreak writes the streak, if there is one.
+// endStreak writes any pending session updates in a transaction of their own.
 func (m *Machine) endStreak() {
 	if m.streak.t != nil {
 		m.begin()
@@ -56,7 +55,7 @@ func (m *Machine) endStreak() {
 	}
 }
 
-// writeStreak writes the streak within the caller's transaction.
+// writeStreak writes the pending session updates within the caller's transaction.
 func (m *Machine) writeStreak() {
 	s := m.streak
 	m.streak = streak{kept: s.kept[:0]}

@@ -115,7 +115,6 @@ func (m *method) arguments() []string {
 	return m.params
 }
 
-// argumentError is a violation of a contract.
 type argumentError string
 
 func (e argumentError) Error() string { return string(e) }
@@ -157,7 +156,7 @@ type checker struct {
 	want, got string // empty for an unknown field
 }
 
-// chargeEvery is how many steps a checker takes before it charges them.
+// chargeEvery is the number of steps that a checker accumulates before charging them.
 const chargeEvery = 256
 
 func (k *checker) charge() {
@@ -176,7 +175,7 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 	if k.fits(t, v, 0, &inside) {
 		return true
 	}
-	if inside != 1 && k.err == nil { // no table type applies, or several do
+	if inside != 1 && k.err == nil { // report v itself, unless exactly one table type failed on its contents
 		resolved := k.types.Resolve(*t)
 		if resolved.Kind == signature.Record || resolved.Kind == signature.Any {
 			resolved = *t
@@ -188,7 +187,8 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 	return false
 }
 
-// fits tries the alternatives of t. inside counts those that failed on the contents of v.
+// fits reports whether v matches any alternative of t. It adds to *inside the number of
+// table types that failed only because of v's contents.
 func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int) bool {
 	if k.steps++; k.steps >= chargeEvery {
 		if k.charge(); k.err != nil {
@@ -237,7 +237,6 @@ func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int
 	return false
 }
 
-// hasNames reports whether a table has a string key.
 func hasNames(t *state.Table) bool {
 	r := t.Range(nil, lua.LString(""), false)
 	key, _, _ := r.Next()
@@ -245,7 +244,8 @@ func hasNames(t *state.Table) bool {
 	return ok
 }
 
-// table checks the entries of a table. Arguments are not in the state, so there is no view.
+// table checks a table's entries against t. It reads without a version, because arguments
+// are not part of the state.
 func (k *checker) table(t *signature.Type, table *state.Table) bool {
 	known := 0 // entries that the type names
 	entry := func(key, v lua.LValue, fits bool) bool {
@@ -309,7 +309,6 @@ func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue
 // fieldsPerStep is the number of field names compared with a key per step.
 const fieldsPerStep = 8
 
-// isLiteral reports whether v equals the value of a literal type.
 func isLiteral(v lua.LValue, literal any) bool {
 	switch v := v.(type) {
 	case lua.LString:

@@ -9,7 +9,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// tableFunctions is the table library.
 var tableFunctions = map[string]lua.LGFunction{
 	"concat": tableConcat, "getn": tableGetn, "insert": tableInsert, "maxn": tableMaxn,
 	"remove": tableRemove, "sort": tableSort,
@@ -164,7 +163,7 @@ func tableSort(L *lua.LState) int {
 	x.must(lualib.MergeSort(x, list, less))
 	for i, v := range list {
 		x.must(t.SetIndex(i+1, v))
-		x.must(x.settle()) // each may be a long string
+		x.must(x.settle()) // charge after each value, since it may be a long string
 	}
 	return 0
 }

@@ -15,8 +15,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Timers are part of the state. Their section maps timeKey(due time, id) to the timer, so
-// the first string key is the next timer due, and maps the numeric id to that key.
+// Timers are part of the state. Their section has two entries per timer: timeKey(due time,
+// id) maps to the timer, and the numeric id maps to that key. The first string key is thus
+// the next timer due.
 
 const timeDigits = 16
 
@@ -25,7 +26,6 @@ func timeKey(time, id int64) string {
 	return fmt.Sprintf("%0*d %0*d", timeDigits, time, timeDigits, id)
 }
 
-// readTimeKey is the inverse of timeKey.
 func readTimeKey(key string) (time, id int64, ok bool) {
 	if len(key) != 2*timeDigits+1 {
 		return 0, 0, false
@@ -156,15 +156,15 @@ func cancel(L *lua.LState) int {
 	if !whole(float64(id)) {
 		return luastd.Push(L, lua.LFalse)
 	}
-	x.moving(timers, id, lua.LNil) // the ids form a sequence until the first timer is removed
+	x.moving(timers, id, lua.LNil) // timer ids form a Lua sequence, so removing one may be charged as making a hole
 	t, section := removeTimer(x.store, x.limits, int64(id))
 	x.must(x.settle())
 	return luastd.Push(L, lua.LBool(t != nil && section != sectionFailed))
 }
 
-// tick runs a migration step or fires the earliest due timer. Each gets its own tick, and
-// so its own log index and call budget. Timers that were due at the last step fire before
-// the next step, and later timers after it, so neither starves the other.
+// tick runs one migration step or fires the earliest due timer. Each step and each timer
+// thus gets its own log index and call budget. To keep either from starving the other, the
+// next step runs once the timers that were due at the previous step have fired.
 func (m *Machine) tick(b []byte) []byte {
 	m.wakeForRoom()
 	fired := 0
@@ -222,7 +222,7 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	}
 	waits, migrating := m.blocker(), res.Code == command.CodeOverloaded
 	if waits == waitRoom && -m.room() > int64(m.limits.failedBytes()) {
-		waits = "" // parking uses quota too; beyond this overrun, treat it as an ordinary, evictable failure
+		waits = "" // parked timers count against the quota, so store this one as failed instead
 	}
 	if !m.limits.has(quirkTimersLost) {
 		m.keepFailed(id, due, t, res.Message, waits, waits != "" || migrating || !m.prog.x.hasReplicated(o, set.Method))
@@ -238,7 +238,6 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	}
 }
 
-// timerSet returns a stored timer's object, method and arguments.
 func timerSet(t *state.Table) command.TimerSet {
 	return command.TimerSet{Object: textOf(t, nil, "object"), Method: textOf(t, nil, "method"), Args: []byte(textOf(t, nil, "args"))}
 }

@@ -75,7 +75,8 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	return m.appendLines(b, nil)
 }
 
-// stopped appends the result of every command from an unsupported upgrade onwards.
+// stopped appends the error that every command receives once the log has raised the machine
+// version beyond what this build supports.
 func (m *Machine) stopped(b []byte) []byte {
 	return m.refuse(b, command.CodeClosed, "%v", m.err)
 }

@@ -13,9 +13,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Users are part of the state: each name maps to a sequence of two keys followed by the
-// permissions, in the format of access.ParseRights. The machine also keeps them decoded,
-// because every command is checked against them.
+// Users are part of the state. Each name maps to a Lua sequence of two cryptographic keys,
+// followed by the permissions in the format of access.ParseRights. The machine also keeps
+// the users in decoded form, because every command is checked against them.
 
 const userKeyBytes = 32
 
@@ -23,7 +23,6 @@ const userKeyBytes = 32
 // pointer.
 func (m *Machine) Users() *access.Users { return m.users }
 
-// newUser validates a user's name, keys and permissions.
 func newUser(name string, public, node []byte, rights []string) (u access.User, err error) {
 	if err := access.CheckName(name); err != nil {
 		return u, err
@@ -82,7 +81,6 @@ func (m *Machine) ForgetUsers() {
 	m.users = &access.Users{}
 }
 
-// readUsers decodes the users from the state.
 func readUsers(store *state.Store) (*access.Users, error) {
 	users, err := access.Users{}, error(nil)
 	store.Section(sectionUsers).Each(nil, func(k, v lua.LValue) bool {

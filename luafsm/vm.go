@@ -8,29 +8,29 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// vm is the interpreter from machine version 3 on. It runs the bytecode of luacode on a stack
-// of unboxed numbers, and knows the tables of package state.
+// vm is the interpreter from machine version 3 on. It runs luacode's bytecode on a stack
+// that holds numbers unboxed, and accesses package state's tables directly.
 //
-// This file has the stack and calls. vmcode.go decodes functions, vmloop.go executes them,
-// vmops.go has the general form of the instructions, and vmframes.go describes the stack.
+// This file implements the stack and calls. vmcode.go decodes functions, vmloop.go executes
+// them, vmops.go has the instructions' slow paths, and vmframes.go inspects the call stack.
 //
-// A vm belongs to one goroutine, and so do its caches. No result or charge may depend on them:
-// each fast path charges what the general form would, and leaves errors to it.
+// Only one goroutine may use a vm. No result or charge may depend on its caches: each fast
+// path charges the same as the slow path, and falls back to it to raise errors.
 type vm struct {
 	*exec
 	routines map[*lua.FunctionProto]*routine
 	boxes    luacode.Boxes
 
-	stack []value // grows; at least window longer than used
-	used  int     // the part of stack that may have been written
-	top   int     // where a call from Go may build its frame
+	stack []value // always extends at least window slots beyond used
+	used  int     // length of the part of stack that may have been written
+	top   int     // first stack position that is free for a call from Go
 
 	frames   [callDepthMax]frame
 	calls    int          // frames in use
 	replaced []activation // calls replaced by tail calls, outermost first
 
-	open      []*openVariable // in the order of their registers
-	openFloor int             // how many were open when the innermost protected call began
+	open      []*openVariable // open upvalues, sorted by register
+	openFloor int             // length of open when the innermost protected call began
 }
 
 // A value is a Lua value in a register.
@@ -53,7 +53,7 @@ func (v *value) setNumber(n float64) {
 	}
 }
 
-// box returns v as gopher-lua represents it.
+// box converts v to a lua.LValue.
 func (m *vm) box(v *value) lua.LValue {
 	if v.ref != nil {
 		return v.ref
@@ -61,7 +61,7 @@ func (m *vm) box(v *value) lua.LValue {
 	return m.boxes.Number(v.n)
 }
 
-// stored returns v as a table holds it, which has no -0.
+// stored converts v to the form in which tables store it, where -0 becomes 0.
 func (v *value) stored() lua.LValue {
 	if v.ref != nil {
 		return v.ref
@@ -82,17 +82,18 @@ func (v *value) isTrue() bool {
 // window is the number of registers that an instruction can address.
 const window = 256
 
-// A frame is a function in progress. Go functions have one too, because the levels of error()
-// count them.
+// A frame is an active function call. Calls to Go functions have frames too, because the
+// level argument of Lua's error function counts them.
 type frame struct {
 	fn       *lua.LFunction
 	pc       int // index of the next instruction
 	base     int // stack position of its registers
 	tails    int // tail calls that have reused the frame
-	replaced int // where its part of vm.replaced begins
+	replaced int // start of this frame's entries in vm.replaced
 }
 
-// goFrame stands for Go code that calls Lua without being a function itself, such as an operator.
+// goFrame is the placeholder function in the frame of Go code that calls Lua but was not
+// itself called from Lua, such as an operator.
 var goFrame = &lua.LFunction{IsG: true}
 
 func (m *vm) push(fn *lua.LFunction) *frame {
@@ -105,7 +106,7 @@ func (m *vm) push(fn *lua.LFunction) *frame {
 	return f
 }
 
-// reserve makes room for the values below end. The stack may move.
+// reserve grows the stack to hold at least end values. It may reallocate the stack.
 func (m *vm) reserve(end int) {
 	if end > m.used {
 		m.grow(end)
@@ -121,7 +122,7 @@ func (m *vm) grow(end int) {
 	}
 }
 
-// A checkpoint is the state of a vm to which a protected call returns.
+// A checkpoint is the state that a vm restores when a protected call ends.
 type checkpoint struct{ calls, top, replaced, openFloor int }
 
 func (m *vm) guard() checkpoint {
@@ -149,8 +150,8 @@ func (m *vm) forgetCalls() {
 
 func (m *vm) forgetReplaced(from int) { m.replaced = slices.Delete(m.replaced, from, len(m.replaced)) }
 
-// call implements interpreter. Library functions expect only their own arguments on the stack of
-// L, so if the caller has other values there, the call gets a new frame of L.
+// call implements interpreter. Library functions expect only their own arguments on L's
+// stack, so if the caller has other values there, the call runs in a new gopher-lua frame.
 func (m *vm) call(nargs, nresults int) {
 	L := m.L
 	if L.GetTop() > nargs+1 {
@@ -179,7 +180,7 @@ var inNewFrame = goFunction(func(L *lua.LState) int {
 	return L.GetTop()
 })
 
-// takeValues moves the last n values of L's stack to at, and empties that stack.
+// takeValues moves the top n values of L's stack to m.stack[at:], and empties L's stack.
 func (m *vm) takeValues(at, n int) {
 	for i := range n {
 		m.stack[at+i].set(m.L.Get(i - n))
@@ -207,8 +208,8 @@ func (m *vm) comparator(f lua.LValue) func(a, b lua.LValue) bool {
 	}
 }
 
-// invoke calls the value at a position with the arguments after it. The results replace them,
-// and it returns how many there are.
+// invoke calls m.stack[at] with the nargs values that follow it. It leaves the results at
+// m.stack[at:] and returns their number.
 func (m *vm) invoke(at, nargs int) int {
 	fn, ok := m.stack[at].ref.(*lua.LFunction)
 	switch {
@@ -238,8 +239,8 @@ func (m *vm) callGo(fn *lua.LFunction, at, nargs int) int {
 	return n
 }
 
-// enter turns the arguments after at into the registers of a function, and returns their base.
-// The arguments for ... stay where they are, below it.
+// enter sets up the registers for a call to the function at m.stack[at], and returns the
+// stack position of the first register. Variable arguments (...) stay below that position.
 func (m *vm) enter(code *routine, at, nargs int) (base int) {
 	base = at + 1
 	if code.variadic {
@@ -255,7 +256,7 @@ func (m *vm) enter(code *routine, at, nargs int) (base int) {
 	return base
 }
 
-// replace records the call whose frame a tail call reuses, because owner needs it.
+// replace records the call in f before a tail call reuses the frame, for exec.owner.
 func (m *vm) replace(f *frame) {
 	f.tails++
 	own := m.replaced[f.replaced:]
@@ -267,9 +268,9 @@ func (m *vm) replace(f *frame) {
 	m.replaced = append(m.replaced, m.activation(f))
 }
 
-// An openVariable is a local variable that closures share with the function that declares it.
-// While that is running, the value of the upvalue is the openVariable itself, which points to
-// the register.
+// An openVariable is a local variable that closures share with the function that declares
+// it. While that function is running, the upvalue holds the openVariable itself, which
+// refers to the variable's register.
 type openVariable struct {
 	upvalue lua.Upvalue
 	at      int
@@ -278,7 +279,7 @@ type openVariable struct {
 func (*openVariable) String() string       { return "variable" }
 func (*openVariable) Type() lua.LValueType { return lua.LTUserData }
 
-// share returns the upvalue for a register.
+// share returns the open upvalue for m.stack[at], creating it if necessary.
 func (m *vm) share(at int) *lua.Upvalue {
 	i, found := slices.BinarySearchFunc(m.open, at, func(v *openVariable, at int) int { return v.at - at })
 	if !found {
@@ -289,7 +290,8 @@ func (m *vm) share(at int) *lua.Upvalue {
 	return &m.open[i].upvalue
 }
 
-// closeVariables gives closures their own copy of the registers from a position on.
+// closeVariables closes the open upvalues at stack position from and above, by copying
+// their values out of the registers.
 func (m *vm) closeVariables(from int) {
 	for n := len(m.open); n > 0 && m.open[n-1].at >= from; n-- {
 		v := m.open[n-1]

@@ -6,8 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A routine is a function's bytecode, decoded for one vm on its first call. Its instructions
-// keep their positions, so the compiler's lines and operand names apply.
+// A routine is a function's bytecode, which each vm decodes on the first call. Decoding
+// preserves instruction indexes, so the compiler's line numbers and operand names stay
+// valid.
 type routine struct {
 	proto     *lua.FunctionProto
 	code      []instruction
@@ -49,7 +50,7 @@ type site struct {
 	tried  bool            // building record has been attempted
 }
 
-// The operations are those of gopher-lua that luacode emits, and two more.
+// The opcodes are those of gopher-lua that luacode emits, plus two specialised ones.
 const (
 	opMove, opMoveN, opLoadK      = uint8(lua.OP_MOVE), uint8(lua.OP_MOVEN), uint8(lua.OP_LOADK)
 	opLoadBool, opLoadNil         = uint8(lua.OP_LOADBOOL), uint8(lua.OP_LOADNIL)
@@ -66,7 +67,7 @@ const (
 	opClosure, opClose            = uint8(lua.OP_CLOSURE), uint8(lua.OP_CLOSE)
 	opVarArg, opNop               = uint8(lua.OP_VARARG), uint8(lua.OP_NOP)
 
-	// opGetTable and opSetTable with a short constant string as the key.
+	// These replace opGetTable and opSetTable when the key is a short constant string.
 	opGetField, opSetField = opNop + 1, opNop + 2
 )
 
@@ -113,14 +114,14 @@ func (m *vm) decode(p *lua.FunctionProto) *routine {
 			}
 		}
 		switch in.op {
-		case opEqual, opLess, opLessEqual, opTest, opTestSet, opForIn: // they perform the jump that follows
+		case opEqual, opLess, opLessEqual, opTest, opTestSet, opForIn: // these also perform the jump instruction that follows them
 			in.jump = int32(1 + luacode.Instruction(p.Code[pc+1]).Jump())
 		case opGetTable:
 			if name, ok := fieldName(in.kc); ok {
 				in.op, in.site = opGetField, &site{field: state.NewField(name), fn: stringMethods[name]}
 			}
 		case opSetTable:
-			if name, ok := fieldName(in.kb); ok && !m.prog.names[name] { // it might hide a method
+			if name, ok := fieldName(in.kb); ok && !m.prog.names[name] { // a method's name takes the slow path, since the field might hide the method
 				in.op, in.site = opSetField, &site{field: state.NewField(name)}
 			}
 		}
@@ -128,7 +129,8 @@ func (m *vm) decode(p *lua.FunctionProto) *routine {
 	return &routine{p, code, int(p.NumParameters), int(p.NumUsedRegisters), p.IsVarArg != 0}
 }
 
-// fieldName returns a constant key if it is a string too short to be charged for.
+// fieldName returns the constant k if it is a string that is short enough to be looked up
+// without an extra charge.
 func fieldName(k *value) (string, bool) {
 	if k == nil {
 		return "", false

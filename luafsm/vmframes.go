@@ -15,7 +15,7 @@ func (f *frame) position() (script string, line int) {
 	return f.fn.Proto.SourceName, f.fn.Proto.DbgSourcePositions[f.pc-1]
 }
 
-// callName returns the name of what the frame is calling, or "" if it has none.
+// callName returns the name of the function that f is calling, or "" if it is unknown.
 func (f *frame) callName() string {
 	if f.fn.IsG {
 		return ""
@@ -27,7 +27,6 @@ func (f *frame) callName() string {
 	return ""
 }
 
-// innermost returns the frame of the innermost Lua function, or nil.
 func (m *vm) innermost() *frame {
 	for i := m.calls - 1; i >= 0; i-- {
 		if !m.frames[i].fn.IsG {
@@ -37,7 +36,8 @@ func (m *vm) innermost() *frame {
 	return nil
 }
 
-// position counts the functions that tail calls have replaced as levels without a position.
+// position implements interpreter. A function that a tail call has replaced still counts as
+// a level, but has no position.
 func (m *vm) position(level int) (script string, line int) {
 	i := m.calls - 1
 	for ; level > 0 && i >= 0; i-- {
@@ -73,7 +73,7 @@ func (m *vm) calledAs() string {
 
 func (m *vm) traceback() string {
 	var lines []string
-	for i := m.calls - 1; i > 0 && len(lines) < tracebackLinesMax; i-- { // the first frame is guard's
+	for i := m.calls - 1; i > 0 && len(lines) < tracebackLinesMax; i-- { // skip frame 0, which belongs to guard
 		f, name := &m.frames[i], ""
 		if f.tails == 0 {
 			name = m.frames[i-1].callName()

@@ -111,7 +111,8 @@ func (m *vm) construct(s *site, at, nargs int) int {
 	return 1
 }
 
-// fitsTemplate reports whether pairs of keys and values make a record of a template.
+// fitsTemplate reports whether fields, which alternate between keys and values, form a
+// record with the shape of t.
 func fitsTemplate(t *state.Template, fields []value) bool {
 	if t == nil {
 		return false

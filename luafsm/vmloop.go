@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// execute is the dispatch loop, which calls a Lua function as invoke does. An instruction
-// costs one step. Each case handles the common operands and continues; otherwise it leaves
-// the switch, and general executes the instruction.
+// execute calls a Lua function, with the same conventions as invoke, and is the
+// interpreter's dispatch loop. An instruction costs one step. Each case is a fast path for
+// common operands; any others fall out of the switch to the slow path, vm.general.
 func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 	x, base := m.exec, m.enter(rt, at, nargs)
 	f := m.push(fn)
@@ -100,7 +100,8 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 				continue
 			}
 
-		// Adding 0 turns -0 into 0. The conversions keep it from being fused with the operation.
+		// Adding 0 turns -0 into 0. The float64 conversions stop the compiler from fusing
+		// that addition with the operation.
 		case opAdd:
 			if b, c := in.operands(r); b.ref == nil && c.ref == nil {
 				r[in.a].setNumber(float64(b.n+c.n) + 0)
@@ -243,7 +244,7 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 	}
 }
 
-// branch returns the distance to the instruction that follows a test.
+// branch returns the jump distance after a test instruction, given the test's outcome.
 func (in *instruction) branch(taken bool) int {
 	if taken {
 		return int(in.jump)
@@ -251,7 +252,8 @@ func (in *instruction) branch(taken bool) int {
 	return 1
 }
 
-// leave ends a call whose results are the values from first to end. They move to at.
+// leave returns from the call in f, moving its results from m.stack[first:end] to
+// m.stack[at:].
 func (m *vm) leave(f *frame, at, first, end int) int {
 	m.closeVariables(f.base)
 	if f.tails > 0 {
@@ -261,8 +263,8 @@ func (m *vm) leave(f *frame, at, first, end int) int {
 	return copy(m.stack[at:], m.stack[first:end])
 }
 
-// loadVarArgs copies n of the values from first to last, or all if n is negative, to a position.
-// It returns where they end.
+// loadVarArgs copies n values of m.stack[first:last], or all if n is negative, to
+// m.stack[to:]. It returns the position after the last value copied.
 func (m *vm) loadVarArgs(to, n, first, last int) int {
 	if n < 0 {
 		n = last - first

@@ -6,8 +6,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// general executes an instruction with any operands, and returns how far to jump. It may call
-// Lua code, which may move the stack.
+// general is the slow path: it executes an instruction with any operands, and returns the
+// jump distance. It may call Lua code, which may reallocate the stack.
 func (m *vm) general(f *frame, in *instruction) (jump int) {
 	a := f.base + int(in.a)
 	b, c := in.operands((*[window]value)(m.stack[f.base:]))
@@ -65,7 +65,6 @@ func init() {
 	operatorFunctions[opLen] = goFunction(badLen)
 }
 
-// operator calls a Go function that has one result.
 func (m *vm) operator(fn *lua.LFunction, a, b lua.LValue) lua.LValue {
 	at := m.top
 	m.reserve(at + 3)
@@ -75,8 +74,8 @@ func (m *vm) operator(fn *lua.LFunction, a, b lua.LValue) lua.LValue {
 	return m.box(&m.stack[at])
 }
 
-// freeCompareBytes is the length below which strings are compared for one step, as earlier
-// versions compare them with a literal.
+// freeCompareBytes is the length below which comparing strings costs a single step. Earlier
+// machine versions apply the same threshold to comparisons with a string literal.
 const freeCompareBytes = 256
 
 func (m *vm) compare(op uint8, a, b lua.LValue) bool {
@@ -109,7 +108,8 @@ func (m *vm) plainTable(v *value) *state.Table {
 	return nil
 }
 
-// closure makes a function. One pseudo-instruction for each upvalue says what it captures.
+// closure creates a Lua function from p. The current instruction is followed by one
+// pseudo-instruction per upvalue, which names the variable to capture.
 func (m *vm) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
 	const allocationSteps = 2
 	fn := &lua.LFunction{Env: f.fn.Env, Proto: p, Upvalues: make([]*lua.Upvalue, p.NumUpvalues)}
@@ -124,8 +124,9 @@ func (m *vm) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
 	return fn
 }
 
-// iterate runs the generator of a for loop, which is at a position along with its state and
-// control variable. It sets the n variables after those, and reports whether the loop continues.
+// iterate advances a generic for loop whose iterator, state and control variable start at
+// m.stack[at]. It sets the n loop variables after them, and reports whether the loop
+// continues.
 func (m *vm) iterate(at, n int) bool {
 	s := m.stack[at : at+6]
 	generator, _ := s[0].ref.(*lua.LFunction)

@@ -9,8 +9,8 @@ import (
 )
 
 // A timer or a migration step can fail temporarily, because it uses an object that is being
-// migrated or because the quota is full. It then records its blocker, the object's name or
-// waitRoom, and is retried automatically once that is available.
+// migrated or because the quota is full. It then records its blocker: the object's name, or
+// waitRoom for the quota. It is retried automatically once the blocker is gone.
 const (
 	sectionTimerWaits = "timer_waits" // ownerKey(blocker, id) -> true, for parked timers
 	waitRoom          = "*"           // not an object name
@@ -90,8 +90,9 @@ func (m *Machine) awaitRoom() {
 	m.commit()
 }
 
-// roomRetry returns when a tick should retry the work that exceeded the quota. ok is false
-// until more quota is free than at a failure, so a cluster that stays full stays idle.
+// roomRetry returns the log clock at which a tick should retry the work that exceeded the
+// quota. ok is false until more quota is free than when the work failed, so that a full
+// cluster does not retry in vain.
 func (m *Machine) roomRetry() (clockMs int64, ok bool) {
 	machine := m.store.Section(sectionMachine)
 	least, waiting := machine.GetString(nil, keyRoomLeast).(lua.LNumber)

@@ -25,8 +25,8 @@ const (
 // TopicAll is the topic that matches all events.
 const TopicAll = "*"
 
-// A Watch is a subscription to a state path or an event topic. It is reference-counted:
-// each time it is returned by the Machine, it must be released once.
+// A Watch is a subscription to a state path or an event topic. It is reference-counted: the
+// caller must call Release once for each time that a Machine method has returned it.
 type Watch struct {
 	topic string     // empty for a path
 	last  lua.LValue // the current value at the path; nil if that is a table
@@ -57,7 +57,6 @@ type Change struct {
 	Event Event
 }
 
-// Size estimates the change's size in memory.
 func (c *Change) Size() int {
 	const fixed = 160
 	return fixed + len(c.Path) + len(c.Value) + len(c.Event.Values)
@@ -71,7 +70,7 @@ type watches struct {
 	topics  map[string]*Watch
 	changes []Change // changes made by the current entry
 	bytes   int      // total size of their values
-	kept    int      // number of changes before the open transaction
+	kept    int      // length of changes when the open transaction began
 
 	mu       sync.Mutex
 	released []*Watch // watches fully released since the last entry
@@ -107,7 +106,7 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	}
 	if p.watch == nil {
 		p.watch = &Watch{of: w, at: p, rank: p.order}
-		if !m.Migrating(object) { // otherwise the value is half migrated, and the previous one is unknown
+		if !m.Migrating(object) { // during a migration the value is incomplete, so leave it unknown
 			p.watch.seen(value)
 		}
 	}
@@ -115,8 +114,8 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	return p.watch
 }
 
-// WatchDrop returns a watch that gets an empty Change when the object is dropped, ahead
-// of the changes that the drop makes.
+// WatchDrop returns a watch that receives an empty Change when the object is dropped. That
+// Change precedes the state changes that the drop causes.
 func (m *Machine) WatchDrop(object string) *Watch {
 	w := m.watching()
 	p := w.object(object)
@@ -299,7 +298,6 @@ func (w *watches) below(p *place, value lua.LValue) {
 	}
 }
 
-// fieldOf returns v[k], or LNil if v is not a table.
 func fieldOf(v, k lua.LValue) lua.LValue {
 	if t, ok := state.TableOf(v); ok {
 		return t.Get(nil, k)
@@ -332,7 +330,6 @@ func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
 	w.changes = append(w.changes, c)
 }
 
-// pathBytes encodes a path as a msgpack array.
 func pathBytes(path []lua.LValue) []byte {
 	b := codec.AppendArrayLen(nil, len(path))
 	for _, k := range path {
@@ -344,6 +341,6 @@ func pathBytes(path []lua.LValue) []byte {
 // seen records the current value at the watched path.
 func (w *Watch) seen(value lua.LValue) {
 	if w.last = value; value.Type() == lua.LTUserData {
-		w.last = nil // unequal to any value, since the table may change
+		w.last = nil // nil differs from every value, so a table always counts as changed
 	}
 }

@@ -22,7 +22,6 @@ type Observer interface {
 // transaction (a dry run) are not reported.
 func (s *Store) Observe(o Observer) { s.observer = o }
 
-// A slot identifies a table entry.
 type slot struct {
 	t *Table
 	k key
@@ -32,8 +31,8 @@ type slot struct {
 type written struct {
 	slot
 	old   lua.LValue // before the call
-	moved bool       // holds a table whose values were shifted
-	apart bool       // is reported under its own path
+	moved bool       // the slot holds a table whose values were shifted
+	apart bool       // the slot is reported under its own path
 }
 
 // changes is scratch space for observe, reused between commits.

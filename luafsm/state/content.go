@@ -8,11 +8,11 @@ import (
 )
 
 // A content holds a table's entries during one or more epochs. Once a version can read it,
-// only prev may change.
+// only prev may change. It has two representations, which behave identically:
 //
-// It has two representations, indistinguishable from outside. A compact content, used for
-// records, short lists and tiny maps, is one slice: the values for a shape's keys, then
-// those for 1..n. A wide content has two trees in a layout of its own.
+//   - Compact, for records, short lists and tiny maps: one slice with the values for a
+//     shape's keys, followed by those for 1..n.
+//   - Wide, for all other tables: two trees; see the type trees.
 type content struct {
 	epoch uint64
 	prev  atomic.Pointer[content] // an older content that a version still needs
@@ -22,8 +22,8 @@ type content struct {
 
 // A layout describes where a content's values are stored.
 type layout struct {
-	shape  // if compact; such a layout is immutable and may be shared
-	*trees // if wide
+	shape  // the keys of a compact content, whose layout is immutable and may be shared
+	*trees // nil for a compact content
 }
 
 // wideLayout returns a layout that owns a copy of t.
@@ -36,7 +36,8 @@ func wideLayout(t trees) *layout {
 	return &both.layout
 }
 
-// trees hold the entries of a wide content.
+// trees holds the entries of a table that is too large or irregular for a single slice.
+// Such a table's content is called wide.
 type trees struct {
 	ints   *intNode // all indexes, in the sequence or not; nil if none
 	tree   *node    // all other keys; nil if none
@@ -91,7 +92,6 @@ func (t *Table) mut() *content {
 	return n
 }
 
-// len returns the length of the sequence.
 func (c *content) len() int {
 	if c.wide {
 		return c.length
@@ -99,7 +99,6 @@ func (c *content) len() int {
 	return len(c.vals) - c.width()
 }
 
-// count returns the number of entries.
 func (c *content) count() int {
 	if c.wide {
 		return c.named + c.ints.size()
@@ -121,7 +120,6 @@ func (c *content) get(k key, i int) lua.LValue {
 	return nil
 }
 
-// index returns the value at index i, or nil.
 func (c *content) index(i int) lua.LValue {
 	if c.wide {
 		return c.ints.get(i)
@@ -194,8 +192,8 @@ func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	return old
 }
 
-// setItem sets index i, in or just after the sequence, in a compact content. It reports
-// false if the content cannot stay compact.
+// setItem sets index i, which is in or just after the sequence, in a slice-backed content.
+// It reports false if the content must first be converted to trees.
 func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	n := c.len()
 	switch {
@@ -216,7 +214,8 @@ func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	return old, true
 }
 
-// setField is like setItem for other keys. If exact is set, it leaves no spare capacity.
+// setField is like setItem, for keys outside the sequence. If exact is set, it leaves no
+// spare capacity.
 func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok bool) {
 	j := c.find(k)
 	if j >= 0 && v != nil {
@@ -242,7 +241,7 @@ func (c *content) setField(k key, v lua.LValue, exact bool) (old lua.LValue, ok 
 	return nil, true
 }
 
-// widen converts a compact content to a wide one.
+// widen moves c's entries from a single slice into trees.
 func (s *Store) widen(c *content) {
 	l := wideLayout(trees{length: c.len()})
 	if l.length > 0 {
@@ -266,8 +265,9 @@ func (s *Store) widen(c *content) {
 	c.layout, c.vals = l, nil
 }
 
-// narrow converts a wide content with few entries to a compact one. Its threshold is below
-// the limit, so that a table near the limit is not converted on every write.
+// narrow moves c's entries from trees back into a single slice, if there are few. Its
+// threshold is lower than widen's, so that a table near the limit is not converted on every
+// write.
 func (c *content) narrow() {
 	n := c.count()
 	if !c.wide || n > smallKeysMax-2 {
@@ -287,8 +287,9 @@ func (c *content) narrow() {
 	c.layout, c.vals = l, vals
 }
 
-// setIndex sets an index in a wide content. No entry is moved when the sequence's length
-// jumps, but entries that join or leave the sequence are counted in Moves.
+// setIndex sets index i in a tree-backed content. Filling or making a hole can change the
+// sequence's length by many entries. They stay where they are in the tree, but are counted
+// in Store.Moves.
 func (s *Store) setIndex(c *content, i int, v lua.LValue) lua.LValue {
 	old := s.intsSet(c.layout, i, v)
 	switch {
@@ -305,7 +306,8 @@ func (s *Store) setIndex(c *content, i int, v lua.LValue) lua.LValue {
 }
 
 // moves returns how many other entries would leave the sequence if index i were cleared, or
-// join it if i were set. The number that would join is capped at most.
+// join it if i were set. When entries join, the result is no greater than the argument
+// most.
 func (c *content) moves(i int, clear bool, most int) int {
 	n := c.len()
 	switch {
@@ -325,8 +327,8 @@ func (c *content) moves(i int, clear bool, most int) int {
 	return run
 }
 
-// run returns a writable slice of the contiguously stored values from index from up to at
-// most index to. All of from..to must be present.
+// run returns a writable slice of the values that start at index from and are stored
+// contiguously. It ends at index to or earlier. All indexes in that range must be present.
 func (s *Store) run(c *content, from, to int) []lua.LValue {
 	if !c.wide {
 		return c.vals[c.width()+from-1 : c.width()+to]
@@ -361,7 +363,8 @@ func (s *Store) shiftDown(c *content, from, to int) {
 	}
 }
 
-// trim frees the spare capacity of a table that enters the state, where few tables grow.
+// trim frees the spare capacity of a table that enters the state, since most stored tables
+// never grow.
 func (t *Table) trim() {
 	if c := t.cur.Load(); c.epoch > t.store.live {
 		if c.narrow(); len(c.vals) < cap(c.vals) {
@@ -370,7 +373,6 @@ func (t *Table) trim() {
 	}
 }
 
-// withRoom returns a copy of l with capacity for n more elements.
 func withRoom[T any](l []T, n int) []T {
 	if len(l)+n == 0 {
 		return nil
@@ -399,7 +401,8 @@ func without[T any](l []T, j int) []T {
 	return l
 }
 
-// withoutValue is like without for a compact content's values, which grow by doubling.
+// withoutValue removes element j of content.vals. It differs from without because that
+// slice grows by doubling.
 func withoutValue(l []lua.LValue, j int) []lua.LValue {
 	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > 2*len(l)+len(l)/2+2 {
 		return withRoom(l, 0)

@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A cursor iterates over a content in key order, merging indexes with other keys. In a wide
-// content it caches its position in both trees, and searches again only at the end of a
-// leaf or after a write.
+// A cursor iterates over a table's content in key order, merging indexes with other keys.
+// If the content is stored in trees, the cursor caches its position in both, and searches
+// again only at the end of a leaf or after a write.
 type cursor struct {
 	at      key // last key visited
 	skip    int // indexes up to skip are omitted; 0 in reverse

@@ -78,8 +78,9 @@ func (a key) hash() uint64 {
 	return scramble(a.n + tagNumber)
 }
 
-// scalar returns the amount that an entry with a boolean, number or string value adds to
-// its table's sum, and zero for other values. For tables, see contribution.
+// scalar returns the hash and size that an entry with a boolean, number or string value
+// adds to its table's total. It returns zero for other values; for tables, see
+// contribution.
 func scalar(at place, v lua.LValue) total {
 	bits, tag := valueBits(v)
 	if tag == 0 {
@@ -89,8 +90,8 @@ func scalar(at place, v lua.LValue) total {
 	return total{mix(at.hash(), bits, tag), int64(EntryBytes + len(at.s) + len(s))}
 }
 
-// rehashed returns the change in a sum when v moves between the keys with the given hashes.
-// A long string is hashed only once.
+// rehashed returns the change in a table's total when v moves from one key to another. from
+// and to are the keys' hashes. A long string is hashed only once.
 func rehashed(from, to uint64, v lua.LValue) total {
 	if bits, tag := valueBits(v); tag != 0 {
 		return total{hash: mix(to, bits, tag).sub(mix(from, bits, tag))}
@@ -116,7 +117,7 @@ func valueBits(v lua.LValue) (u128, uint64) {
 	return u128{}, 0
 }
 
-// contribution returns the amount that t adds to its parent's sum.
+// contribution returns the hash and size that t adds to its parent's total.
 func (t *Table) contribution() total {
 	if t.is(section) && t.h.sum.bytes == 0 {
 		return total{} // an empty section is the same as an absent one

@@ -17,8 +17,8 @@ import (
 const (
 	dumpMagic   = "syncsh-s"
 	dumpVersion = 1
-	// dumpChunk is the length at which a chunk is flushed. It bounds a dump's memory, apart
-	// from one string, and its work between chances to yield (about 0.5 ms).
+	// dumpChunk is the length at which a chunk is written out. It bounds the memory that a
+	// dump needs, except for one long string, and the time between writes (about 0.5 ms).
 	dumpChunk = 64 << 10
 	// dumpChunkMax limits a chunk, which one long string can extend beyond dumpChunk.
 	dumpChunkMax = 1 << 30
@@ -212,7 +212,7 @@ func (rs *restorer) fill() error {
 	if rs.chunk.Cap() > 2*dumpChunk {
 		rs.chunk = bytes.Buffer{}
 	}
-	if m, err := io.CopyN(&rs.chunk, rs.r, int64(n)); err != nil || m < int64(n) { // grows with the data, as the length is untrusted
+	if m, err := io.CopyN(&rs.chunk, rs.r, int64(n)); err != nil || m < int64(n) { // the buffer grows as data arrives, because n is untrusted
 		return dumpError(err)
 	}
 	rs.d.Reset(rs.chunk.Bytes())
@@ -320,7 +320,6 @@ func (rs *restorer) form(t *Table) error {
 	return nil
 }
 
-// key reads a key of t.
 func (rs *restorer) key(t *Table) (k key, i int, err error) {
 	if err := rs.fill(); err != nil {
 		return k, 0, err

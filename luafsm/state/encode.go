@@ -21,7 +21,8 @@ type Limits struct {
 	// longMin bytes. An error aborts the operation.
 	Spend func(n int) error
 
-	// KeepForm makes a decoded empty array, or a map with the keys 1..n, encode that way again.
+	// KeepForm makes a decoded table remember that it was an empty array, or a map with the
+	// keys 1..n, so that it is encoded the same way. See form.go.
 	KeepForm bool
 }
 
@@ -49,7 +50,6 @@ var (
 	ErrBadKey = errors.New("bad key in a map")
 )
 
-// encoder appends one value.
 type encoder struct {
 	view  *Version
 	lim   Limits
@@ -195,7 +195,6 @@ func (e *encoder) item(b []byte, t *Table, it item) ([]byte, error) {
 	return e.value(b, it.val)
 }
 
-// text appends a string.
 func (e *encoder) text(b []byte, s string) ([]byte, error) {
 	if len(s) > e.lim.Bytes-(len(b)-e.start) {
 		return b, e.fail(ErrBytes)
@@ -215,7 +214,8 @@ const headMax = 9
 // a quarter each time would allocate five times as much.
 const growMax = 1 << 20
 
-// room grows b to the value's estimated full size when n more bytes would make it large.
+// room prepares b for n more bytes. If b would exceed growMax, room reallocates it once, at
+// the estimated size of the whole value.
 func (e *encoder) room(b []byte, n int) []byte {
 	if e.sized || cap(b)-len(b) >= n || len(b)-e.start+n <= growMax {
 		return b
@@ -236,8 +236,8 @@ type sizer struct {
 	left int // values that may still be visited
 }
 
-// sizeMax limits the values that a sizer visits to about what a call's budget can encode.
-// With tables that are referenced repeatedly, there could be any number.
+// sizeMax limits the values that a sizer visits, to about as many as a call's budget can
+// encode. A limit is needed because a table is visited once for every reference to it.
 const sizeMax = 1 << 20
 
 // value counts v and reports whether to continue.
@@ -269,7 +269,7 @@ func appendKey(b []byte, k key) []byte {
 	return codec.AppendBool(b, k.n == keyTrue)
 }
 
-// plural names the type of a value that can't be replicated.
+// plural returns the plural name of v's type, such as "functions", for error messages.
 func plural(v lua.LValue) string {
 	if _, ok := TableOf(v); ok {
 		return "tables"
@@ -285,7 +285,6 @@ func plural(v lua.LValue) string {
 	return "userdata"
 }
 
-// decoder builds the tables of one value.
 type decoder struct {
 	d     *codec.Decoder
 	s     *Store
@@ -294,9 +293,10 @@ type decoder struct {
 	room  int // estimated memory that may still be allocated
 }
 
-// These constants estimate a decoded value's memory, which may be memoryFactor times
-// Limits.Bytes. An empty table is one byte of msgpack but about 250 bytes of memory, and
-// all replicas must agree on which values are too large.
+// These constants estimate the memory of a decoded value, which is limited to memoryFactor
+// times Limits.Bytes. The encoded length is no bound: an empty table is one byte of msgpack
+// but about 250 bytes of memory. The estimates are fixed so that all replicas reject the
+// same values.
 const (
 	tableMemory  = 256
 	entryMemory  = 48
@@ -311,7 +311,6 @@ func (dec *decoder) begin(n int) error {
 	return dec.lim.Charge(n)
 }
 
-// take accounts for n bytes of memory.
 func (dec *decoder) take(n int) error {
 	if dec.room -= n; dec.room < 0 {
 		return ErrBytes

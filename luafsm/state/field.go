@@ -12,7 +12,7 @@ func Number(f float64) lua.LValue { return number(f) }
 // A Field is a string key with an inline cache of its position in the last record accessed.
 // It is not safe for concurrent use.
 type Field struct {
-	layout *layout // never a private one, whose keys are data that it would keep alive
+	layout *layout // the cached layout; never a private one, because the cache would keep its keys alive
 	slot   int
 	key    key
 }
@@ -20,7 +20,8 @@ type Field struct {
 // NewField returns the Field for a key.
 func NewField(name string) Field { return Field{key: stringKey(name)} }
 
-// Field returns the value of a field. If it returns nil, the caller must use Get.
+// Field is a fast path for reading a string key. A nil result is inconclusive: the caller
+// must then call Get.
 func (t *Table) Field(v *Version, f *Field) lua.LValue {
 	if t.is(forked) {
 		return nil
@@ -42,7 +43,8 @@ func (t *Table) Field(v *Version, f *Field) lua.LValue {
 	return c.vals[slot]
 }
 
-// Item returns the value at an index. If it returns nil, the caller must use Get.
+// Item is a fast path for reading an index. A nil result is inconclusive: the caller must
+// then call Get.
 func (t *Table) Item(v *Version, index float64) lua.LValue {
 	if i := floatIndex(index); i > 0 && !t.is(forked) {
 		return t.at(v).index(i)

@@ -3,12 +3,11 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 // A fork makes a store a copy-on-write branch of a version. Its writes are private, and it
-// never blocks the writer. It costs only as much as is accessed: a table of the version is
-// wrapped in one of the fork's when it is reached from its parent, and the content is
-// shared until it is written.
+// never blocks the writer. It is built lazily: the fork creates its own Table for a table
+// of the version on first access, and shares the content until the first write.
 //
 // Table headers belong to the writer, so a fork builds its own. Their keys and heights are
-// correct for the tables reached so far; digests and sizes are meaningless.
+// correct for the tables accessed so far; digests and sizes are meaningless.
 type fork struct {
 	view *Version
 	made map[*Table]*Table // maps the version's tables to the fork's
@@ -18,9 +17,9 @@ type fork struct {
 // read its tables. The caller must hold v while it uses either, and must not call Publish
 // on the store.
 func (v *Version) Fork() (*Store, *Version) {
-	// Publish reserves the epoch after a version's for its forks. A fork's contents are
-	// thus newer than v's and older than the writer's, so one view shows both v and the
-	// fork.
+	// Use the epoch after v's, which Publish reserves for forks. The fork's contents are
+	// then newer than v's and older than the writer's, so one view can read both v's and
+	// the fork's.
 	s := &Store{epoch: v.epoch + 1, live: v.epoch, changed: true}
 	s.fork = &fork{made: map[*Table]*Table{}}
 	s.fork.view = &Version{store: s, epoch: s.epoch, fork: s.fork}

@@ -4,8 +4,8 @@ import lua "github.com/yuin/gopher-lua"
 
 // Lua has one kind of table, whereas clients have lists and maps. The keys usually show
 // which is meant, except for an empty list or a map with the keys 1..n. A table decoded
-// from either records that as its form, so that it is encoded as it arrived. Scripts cannot
-// see the form; copies, dumps and the digest include it.
+// from either records its original kind, called its form, so that it is encoded as it
+// arrived. Scripts cannot see the form, but copies, dumps and the digest include it.
 const (
 	listForm trait = 1 << (6 + iota) // encoded as an array while empty
 	mapForm                          // encoded as a map even if its keys are 1..n

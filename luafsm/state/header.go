@@ -3,15 +3,15 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 // A header records a table's position in the state. All headers are accurate after each
-// Commit. During a call, sum tracks only scalar values; the rest is updated by Commit.
+// Commit. During a call, only scalar writes update sum; Commit updates everything else.
 type header struct {
 	parent *Table
 	sum    total // sum of all entries' contributions
 	place  place // key in parent, or the name of a section
 }
 
-// A place is a key with its cached hash, in the same space: if s is not empty, n holds the
-// hash, since s may be long.
+// A place is a table's key in its parent. It caches the hash of a string key, which may be
+// long: if s is not empty, n holds the hash instead of the key's sort prefix.
 type place key
 
 func placeOf(k key) place {
@@ -53,7 +53,7 @@ type refs struct {
 
 var noExtra extra
 
-// rare returns t's extra for reading.
+// rare returns t's rarely used fields, which the caller must not modify.
 func (t *Table) rare() *extra {
 	if e := t.extra.Load(); e != nil {
 		return e
@@ -61,7 +61,7 @@ func (t *Table) rare() *extra {
 	return &noExtra
 }
 
-// ownExtra returns t's extra for writing.
+// ownExtra returns t's rarely used fields for writing.
 func (t *Table) ownExtra() *extra {
 	e := t.rare()
 	if e == &noExtra || e == e.kids.shared() {

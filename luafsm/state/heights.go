@@ -10,7 +10,6 @@ type heights struct {
 	deep *[]tally  // see tall; a pointer because it is nil for most tables
 }
 
-// tally is the number of tables of one height.
 type tally struct{ height, count uint32 }
 
 // tall returns the non-zero counts for heights 4 and above, in ascending order. The slice
@@ -54,8 +53,9 @@ func (h *heights) count(height, by int) {
 	}
 }
 
-// Most tables with child tables have a few shallow ones or a single deep one. If they need
-// no other field of extra, they share one of these immutable values.
+// Most tables that have child tables have either a few shallow ones or a single deep one.
+// To save memory, such tables share these immutable values unless they need another field
+// of extra.
 var (
 	fewKids [8][4][4]extra
 	onlyKid [DepthMax + 1]extra
@@ -116,7 +116,8 @@ func (s *Store) countKid(t *Table, height, by int) {
 	}
 }
 
-// touchKids calls touch if a transaction is open. A fork also reaches tables between calls.
+// touchKids saves t's header for rollback, if a transaction is open. There may be none in a
+// fork, which also builds headers between calls.
 func (s *Store) touchKids(t *Table) {
 	if len(s.frames) > 0 {
 		s.touch(t)

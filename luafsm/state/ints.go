@@ -14,10 +14,10 @@ const (
 	intsMax   = 1 << intsShift
 )
 
-// An intNode is a node of the B+tree that holds a wide content's indexes. Nodes count their
-// entries, so the first hole is found in logarithmic time. Without holes the tree works
-// like a chunked array: leaves store no keys, and positions are computed rather than
-// searched for. Epochs work as in node.
+// An intNode is a node of the B+tree that holds a large table's indexes (positive integer
+// keys). Nodes count their entries, so the first hole is found in logarithmic time. Without
+// holes the tree works like a chunked array: leaves store no keys, and positions are
+// computed rather than searched for. Like the type node, it is copied on write.
 type intNode struct {
 	epoch uint64
 	first int   // smallest index in the subtree
@@ -28,7 +28,6 @@ type intNode struct {
 	kids  []*intNode // nil in a leaf
 }
 
-// size returns n.count, or 0 if n is nil.
 func (n *intNode) size() int {
 	if n == nil {
 		return 0
@@ -203,7 +202,7 @@ func (s *Store) intsPut(n *intNode, i int, v lua.LValue, last bool) (old lua.LVa
 		case ok:
 			old, n.vals[j] = n.vals[j], v
 			return old, nil
-		case last && j == intsMax: // keep leaves full when appending
+		case last && j == intsMax: // when appending, split so that the old leaf stays full
 			return nil, &intNode{epoch: s.epoch, first: i, count: 1, vals: append(make([]lua.LValue, 0, intsMax), v)}
 		}
 		n.insert(j, i, v)

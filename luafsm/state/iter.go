@@ -3,10 +3,12 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 // Next returns the entry after k in canonical order, or the first entry if k is nil; ok is
-// false at the end. k may just have been removed: if it was in the sequence, its successors
-// now sort among the numbers, and every entry is still visited once. Booleans and smaller
-// numbers can be missed only if k is in the sequence and an earlier element of the sequence
-// is removed while k is kept. Iter does not have this limitation.
+// false at the end.
+//
+// The caller may remove k before calling Next, and every entry is still visited once.
+// However, if k is in the sequence and an earlier element of the sequence is removed while
+// k is kept, Next can skip boolean keys and numeric keys below k. Iter does not have this
+// limitation.
 func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok bool, err error) {
 	c := t.at(view)
 	after, i := noKey, 0
@@ -70,8 +72,8 @@ func (it *Iter) Next() (k, v lua.LValue, ok bool) {
 	}
 	found := it.rest.next(c)
 	if found.val == nil && n > c.len() {
-		// Move past the indexes skipped after a hole too, so that a later call to Next does
-		// not visit a key that is added before them.
+		// Also advance the cursor past the indexes that it skipped after a hole. Otherwise
+		// a later call to Next could visit a key that is added before them.
 		if i := c.floor(n); i > 0 && it.rest.at.less(indexKey(i)) {
 			it.rest.at = indexKey(i)
 		}

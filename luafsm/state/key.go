@@ -129,8 +129,9 @@ var smallNumber = func() (out [smallNumbers]lua.LValue) {
 	return out
 }()
 
-// number returns f as a canonical, separately allocated LNumber. gopher-lua allocates
-// numbers in blocks of 32, so storing one of those would keep its whole block alive.
+// number returns f as a separately allocated LNumber, with -0 and NaN normalised.
+// gopher-lua allocates numbers in blocks of 32, so storing one of those would keep its
+// whole block alive.
 func number(f float64) lua.LValue {
 	if f >= 0 && f < smallNumbers {
 		if i := int(f); float64(i) == f {

@@ -6,11 +6,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Data that the writer replaces stays in memory while any version that sees it is held.
-// Those versions are consecutive, so the bytes are attributed to the newest and tagged with
-// the epoch of the oldest. A released version passes its shares to its predecessor.
+// This file accounts for data that the writer has replaced but that held versions can still
+// see. The versions that see a piece of data are consecutive. Its size is attributed to the
+// newest of them, as a share that also records the epoch of the oldest. When a version is
+// released, its shares pass to the previous version if that one sees the data too.
 
-// A share is memory retained by the versions from epoch from up to the share's owner.
+// A share is an amount of memory that is visible to a range of versions, starting at the
+// epoch from and ending with the version that holds the share.
 type share struct {
 	from  uint64
 	bytes int64
@@ -71,8 +73,8 @@ func (s *Store) bequeath(v *Version, older []*Version) {
 
 // retainOverwritten accounts for the strings and tables that a call removed from the state.
 func (s *Store) retainOverwritten() {
-	// A node nearly always holds one version, and only briefly. Assuming that this version
-	// sees a short string saves most writes a lookup.
+	// For a short string, assume that the newest version sees it instead of looking it up.
+	// The error is small, because a node nearly always holds only one version, and briefly.
 	const assumedBytesMax = 1 << 10
 	newest := s.versions[len(s.versions)-1]
 	for i := range s.log {
@@ -93,7 +95,8 @@ func (s *Store) retainOverwritten() {
 	}
 }
 
-// maySee reports whether v contains e's old value, or might at a shifted position.
+// maySee reports whether v may contain the value that e overwrote. If the sequence has been
+// shifted since v, the value may be at another index.
 func (e *entry) maySee(v *Version) bool {
 	c, i := e.t.at(v), e.key.index()
 	return i > 0 && c.len() > 0 && e.t.rare().shifted > v.epoch || c.get(e.key, i) == e.old

@@ -6,20 +6,21 @@ import (
 	"unsafe"
 )
 
-// A shape holds a compact content's sorted keys, excluding the sequence. Records with the
+// A shape holds the sorted keys of a small table, excluding its sequence. Records with the
 // same fields share a shape, so each stores only its values.
 type shape struct {
 	first   *key   // see keys
 	id      uint16 // sum of the keys' hashes; unused if private
 	n       uint8  // number of keys
-	misses  uint8  // cache misses on the way to this shape
+	misses  uint8  // number of shape cache misses while this shape was built up
 	private bool   // not cached, because other tables are unlikely to have these keys
 	sparse  bool   // some keys may be indexes
 	wide    bool   // the enclosing layout has trees instead of keys
 }
 
-// keys returns the keys. A slice field would put a layout into the next size class, and a table
-// with a key of its own would then take more than 1.3 times its counted size.
+// keys returns the shape's keys. They are stored as a pointer and a count because a slice
+// would put a layout into the next allocator size class. A table with an unshared key would
+// then use more than 1.3 times the size that the quota counts for it.
 func (s *shape) keys() []key { return unsafe.Slice(s.first, s.n) }
 
 func (s *shape) width() int { return int(s.n) }
@@ -27,12 +28,13 @@ func (s *shape) width() int { return int(s.n) }
 const (
 	shapeKeysMax  = nodeMax // keys are searched linearly, and widen puts them in one node
 	shapeKeyBytes = 64      // longer keys are data, not field names
-	// shapeMissesMax stops creating shapes for a small map whose keys keep changing: no
-	// table would share them, and a tree is cheaper to update.
+	// shapeMissesMax is the number of cache misses after which a table switches to trees.
+	// It catches small maps whose keys keep changing: no other table would share their
+	// shapes, and a tree is cheaper to update.
 	shapeMissesMax = shapeKeysMax + 16
 	shapeWays      = 4
-	// smallKeysMax limits the keys of a private or sparse shape. For so few keys, trees
-	// would use more memory than the table counts against the quota.
+	// smallKeysMax limits the keys of a private or sparse shape. Such shapes exist because,
+	// for so few keys, trees would use more memory than the quota counts for the table.
 	smallKeysMax = 8
 	// shapeIndexMax is the largest index that is treated as a field name.
 	shapeIndexMax = 64
@@ -57,8 +59,9 @@ func (s *shape) find(k key) int {
 	return -1
 }
 
-// toggled returns the layout with k removed from position j, or added if j is -1, and k's
-// position. The layout is nil if the resulting keys are unsuitable for a shape.
+// toggled returns the layout that results from removing k at position j or, if j is -1,
+// from adding k. It also returns k's position. The layout is nil if the resulting keys are
+// unsuitable for a shape.
 func (s *shape) toggled(k key, j int) (*layout, int) {
 	next, added, rest := *s, 0, j+1
 	switch {
@@ -113,7 +116,7 @@ func newLayout(s shape, n int) *layout {
 		s.first = unsafe.SliceData(make([]key, n))
 		return &layout{shape: s}
 	}
-	both := &struct { // fills one size class exactly, unlike two allocations
+	both := &struct { // a single allocation fills a size class exactly; two would waste space
 		layout
 		key [1]key
 	}{}

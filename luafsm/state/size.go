@@ -45,8 +45,8 @@ func Measure(dump io.Reader, yield func(section string, k lua.LValue, entry, val
 	}
 }
 
-// measureTable returns the size of the next table and passes its entries to yield, if not
-// nil.
+// measureTable returns the size of the next table in the dump. If yield is not nil, it is
+// called for each of the table's entries.
 func (rs *restorer) measureTable(depth int, yield func(k lua.LValue, entry, value int64)) (int64, error) {
 	if depth > DepthMax {
 		return 0, fmt.Errorf("%w: %w", ErrDump, ErrDepth)

@@ -81,7 +81,6 @@ func (c *check) fault(t *Table, k key, text string) {
 	c.edges = append(c.edges, edge{from: t, to: -1, key: k, fault: text})
 }
 
-// badValue returns the error message for a value that cannot be replicated.
 func badValue(v lua.LValue) string { return plural(v) + " can't be replicated" }
 
 // settle checks the tree and updates the headers and the digest after f's writes.
@@ -99,7 +98,6 @@ func (s *Store) settle(f *frame) error {
 	return nil
 }
 
-// nodeOf returns the index of t's node, creating it if necessary.
 func (s *Store) nodeOf(t *Table) int32 {
 	c := &s.check
 	r := s.touch(t)
@@ -268,7 +266,8 @@ func (s *Store) walkFresh() error {
 	return nil
 }
 
-// group marks the start of each piece and assigns the edges to their pieces.
+// group marks the root of each piece, as defined at the top of this file, and assigns the
+// edges to their pieces.
 func (s *Store) group() {
 	c := &s.check
 	for i := range c.edges {
@@ -297,7 +296,7 @@ func (s *Store) group() {
 	}
 }
 
-// top returns the root of the piece that contains t.
+// top returns the root of the subtree (piece) that contains t; see the top of this file.
 func (s *Store) top(t *Table) *Table {
 	for {
 		if n := s.checked(t); n != nil && n.cut || t.h.parent == nil {
@@ -390,7 +389,8 @@ func (s *Store) highest(sec *Table) (path string) {
 	return path
 }
 
-// adopt computes the sum of a table that enters the state, after its children were adopted.
+// adopt computes the hash and size of a table that enters the state. Its child tables must
+// have been adopted first.
 func (s *Store) adopt(t *Table) {
 	s.touch(t)
 	t.inState = true
@@ -439,7 +439,7 @@ func (s *Store) rekeyRange(t *Table, from, to int) {
 }
 
 func (s *Store) rekeyOne(t *Table, k key) {
-	if t.h.place.key() != k { // otherwise climb counts it, if it is new
+	if t.h.place.key() != k { // if the key is unchanged, any recounting is left to climb
 		s.touch(t)
 		t.h.place = placeOf(k)
 		s.recount(t)
@@ -474,7 +474,7 @@ func (s *Store) twoPlaces(e *edge) error {
 	return treeError("a table sits %s: %s and %s; use copy(t)", how, first, s.pathOf(e.from, e.from.find(to.t, nth)))
 }
 
-// above returns t's parent according to the check so far.
+// above returns t's parent, taking into account the moves that the check has found so far.
 func (s *Store) above(t *Table) *Table {
 	if n := s.checked(t); n != nil {
 		if n.parent >= 0 {

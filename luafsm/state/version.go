@@ -20,8 +20,8 @@ func (s *Store) Publish() *Version {
 	if len(s.frames) > 0 {
 		panic("state: Publish within a call")
 	}
-	// Check the epoch: if the latest version was reaped, the last in the list is out of
-	// date.
+	// Reuse the newest version if nothing has changed since. Check its epoch, because the
+	// most recently published version may have been released and removed from the list.
 	if n := len(s.versions); n > 0 && !s.changed && s.versions[n-1].epoch == s.epoch-2 && s.versions[n-1].tryRetain() {
 		return s.versions[n-1]
 	}
@@ -87,7 +87,6 @@ func (s *Store) Versions() int {
 	return len(s.versions)
 }
 
-// reap removes released versions from the store.
 func (s *Store) reap() {
 	if !s.released.Swap(false) {
 		return
@@ -109,9 +108,9 @@ func (s *Store) reap() {
 	s.stale = true
 }
 
-// sweepStep is the number of tables that Begin or Publish sweeps after a release, which
-// takes a few microseconds. They sweep two more for each table that the last call added to
-// shadow, so that the backlog stays proportional to the data that versions hold.
+// sweepStep is the number of tables that Begin or Publish sweeps after a version is
+// released, which takes a few microseconds. They also sweep two tables for each one that
+// the last call added to Store.shadow, so that sweeping keeps up with writes.
 const sweepStep = 32
 
 func (s *Store) tidy() {

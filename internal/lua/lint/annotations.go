@@ -15,7 +15,7 @@ func Annotations(scripts []command.Script) (out []luafsm.Finding) {
 	for _, s := range scripts {
 		src, f := luafsm.Parse(s)
 		if f != nil {
-			continue // Check reports this
+			continue // Check reports scripts that fail to parse
 		}
 		methods := map[int][]string{}
 		for _, stmt := range src.Chunk {

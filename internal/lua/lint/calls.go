@@ -41,8 +41,8 @@ func (c *checker) inMachine() bool {
 	return kind != 0 && kind != command.Local
 }
 
-// loadMissing lists the functions that a script's top level cannot call, because it runs
-// again, at a different time, on every restore.
+// loadMissing lists the functions that a script's top level cannot call. The top level runs
+// again on every restore and must behave the same each time.
 var loadMissing = map[string]bool{"now": true, "index": true, "random": true, "caller": true, "emit": true, "after": true, "cancel": true}
 
 // functionCall checks X.replicated.m(...), calls at the top level, and calls to functions
@@ -69,7 +69,8 @@ func (c *checker) functionCall(e *ast.FuncCallExpr) {
 	}
 }
 
-// dotted reports a call such as self.m(5), in which the method's self would be 5.
+// dotted reports a method call written with a dot instead of a colon, such as self.m(5),
+// which would pass 5 as self.
 func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.StringExpr) {
 	p := c.placeOf(receiver)
 	o := c.class(p.object)
@@ -146,8 +147,9 @@ func (c *checker) checkHelpers(used methodUse) {
 	c.checkEffects(used)
 }
 
-// wrongUse returns a message if any method that uses the helper may not make the call. It
-// names the alphabetically first, so that the message does not depend on map order.
+// wrongUse returns an error message if the helper is used by a method that may not make the
+// call. If there are several such methods, it names the first alphabetically, so that the
+// message does not depend on map order.
 func wrongUse(call helperCall, used methodUse) (text string) {
 	best := ""
 	for kind, name := range used[call.fn] {

@@ -80,16 +80,15 @@ type checked struct {
 	prototype string
 	methods   map[string]command.MethodKind
 	fields    map[string]bool // fields of self that are assigned
-	// made counts the object() calls that define it, and held those whose result is stored
-	// in a variable. other counts unrecognised uses of those variables, which may add
-	// methods.
+	// These counters show whether all methods are known. made counts the object() calls
+	// that define the object, and held counts those whose result is stored in a variable.
+	// other counts unrecognised uses of those variables, which may add methods.
 	made, held, other int
 }
 
 // complete reports whether all of o's methods are known.
 func (o *checked) complete() bool { return o.made == o.held && o.other == 0 }
 
-// local is a local variable.
 type local struct {
 	name   string
 	n      int          // unique within the script
@@ -97,7 +96,7 @@ type local struct {
 	object *checked     // set if it holds an object definition
 	body   *checkedFunc // set if it holds a local function
 	holds  statePlace   // set if it is self or derived from the state
-	// keeps is true if the script's top level stored a stateful iterator in it.
+	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
 }
 
@@ -135,8 +134,11 @@ func (f *checkedFunc) within() *checkedFunc {
 type pending struct {
 	fn *checkedFunc
 	f  luafsm.Finding
-	// loading suppresses the finding in functions that run only at load time. client keeps
-	// it in client code too. runs limits it to the chunk and functions that a method uses.
+	// These flags select where the finding applies:
+	//
+	//   - loading: not in functions that run only at load time.
+	//   - client: also in client code.
+	//   - runs: only in the top-level chunk and in functions that a method uses.
 	loading, client, runs bool
 }
 
@@ -160,18 +162,16 @@ type checker struct {
 	seen     map[string]int  // identifiers per line, to find their columns
 	dry      bool            // first pass: only collect definitions
 	applied  ast.Expr        // the callee of the innermost call
-	looked   map[string]bool // hints for unavailable names that the script has tested for
+	looked   map[string]bool // hints for the unavailable names whose existence the script has tested
 }
 
-const findingsMax = 100 // limit on reported findings
+const findingsMax = 100
 
-// These method kinds supplement those in package command.
 const (
 	kindInit    = command.MethodKind(100)
 	kindMigrate = command.MethodKind(101)
 )
 
-// collect records the objects and methods that the script defines.
 func (c *checker) collect() {
 	c.dry = true
 	c.walk()
@@ -197,8 +197,9 @@ func (c *checker) run() {
 	}
 }
 
-// chunkOnly returns the helpers referenced only by the chunk and by other such helpers. If
-// one reaches a method in another way, that is detected when the script is loaded.
+// chunkOnly returns the helper functions that are referenced only by the top-level chunk
+// and by other such helpers. If a method still obtains one indirectly, the state machine
+// detects that when it loads the script.
 func (c *checker) chunkOnly() map[*checkedFunc]bool {
 	return c.namedBy(func(f, h *checkedFunc, out map[*checkedFunc]bool) bool { return f.chunk || f == h || out[f] })
 }
@@ -215,8 +216,8 @@ func (c *checker) clientOnly() map[*checkedFunc]bool {
 	return out
 }
 
-// namedBy computes, as a fixed point, the helpers h for which allowed accepts every
-// function f that refers to h.
+// namedBy returns the set of helpers h for which allowed accepts every function f that
+// refers to h. Since allowed may consult the set, it iterates to a fixed point.
 func (c *checker) namedBy(allowed func(f, h *checkedFunc, out map[*checkedFunc]bool) bool) map[*checkedFunc]bool {
 	out := map[*checkedFunc]bool{}
 	used := c.users()
@@ -665,7 +666,6 @@ func (c *checker) expr(e ast.Expr) {
 	}
 }
 
-// use checks a read of a variable.
 func (c *checker) use(e *ast.IdentExpr) {
 	c.note(e.Value, e.Line())
 	if l := c.find(e.Value); l != nil {
@@ -707,7 +707,6 @@ func (c *checker) ownHint(name string) string {
 	return ""
 }
 
-// attr checks a.b, including that b exists if a is a library.
 func (c *checker) attr(e *ast.AttrGetExpr) {
 	id, isName := e.Object.(*ast.IdentExpr)
 	k, isField := e.Key.(*ast.StringExpr)
@@ -744,9 +743,9 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	}
 }
 
-// absent handles a standard Lua name that is nil in replicated code. A library may test for
-// it, so a call is reported only if there was no such test and the code is known to be
-// used.
+// absent checks a use of a standard Lua name that is nil in replicated code. Portable
+// libraries test whether such names exist, so a call is reported only if there was no such
+// test and the calling code is known to be used.
 func (c *checker) absent(e ast.Expr, name string, line int, hint string) {
 	if c.applied != e {
 		c.looked[hint] = true

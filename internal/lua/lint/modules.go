@@ -64,8 +64,8 @@ func returnsValue(chunk []ast.Stmt) bool {
 	return !isCall || call.Receiver == nil // a client script may end in `return counter:get()`
 }
 
-// forLocalMethods reports whether name is a client-only global used in a module's function,
-// where the calling methods are unknown.
+// forLocalMethods reports whether name is a client-only global that is used in a module's
+// function. That is allowed, because the function may be meant for local methods.
 func (c *checker) forLocalMethods(name string) bool {
 	return (name == "watch" || name == "await") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
 }
@@ -95,8 +95,8 @@ func (c *checker) require(e *ast.FuncCallExpr) bool {
 	return true
 }
 
-// missing is like luafsm.Missing, but also suggests built-in modules. luafsm.Missing
-// cannot, because its messages are results under machine version 1.
+// missing is like luafsm.Missing, but also suggests built-in modules. The suggestion cannot
+// go into luafsm.Missing, whose messages are replicated results and must not change.
 func missing(name string) string {
 	if luafsm.IsModule(name) {
 		return fmt.Sprintf("%s: not a global; write local %s = require(%q)", name, name, name)

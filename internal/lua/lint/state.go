@@ -44,7 +44,7 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 	return statePlace{}
 }
 
-// visits returns the state that the values of a pairs or ipairs loop belong to.
+// visits returns the part of the state that a pairs or ipairs loop iterates over.
 func (c *checker) visits(exprs []ast.Expr) statePlace {
 	call, ok := exprs[0].(*ast.FuncCallExpr)
 	if !ok || len(exprs) != 1 || len(call.Args) != 1 {
@@ -68,8 +68,8 @@ func (c *checker) class(o *checked) *checked {
 	return o
 }
 
-// understood marks the latest use of o's definition as recognised, undoing its count in
-// other.
+// understood records that the latest use of o's definition was recognised, so that it no
+// longer counts in o.other.
 func (c *checker) understood(o *checked) {
 	if c.dry {
 		o.other--
@@ -148,7 +148,6 @@ func (c *checker) replicatedHint() string {
 	return "write function " + m.of + ".replicated:" + m.name + "(...), or call a replicated method"
 }
 
-// rootName returns the variable at the start of a path.
 func rootName(e ast.Expr) string {
 	for {
 		switch x := e.(type) {

@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Boxes converts short-lived numbers to Lua values with one allocation for many, as gopher-lua's
-// interpreter does. A number allocated on its own would share a 16-byte block with short strings,
-// and stay in memory for as long as they do.
+// Boxes converts short-lived numbers to Lua values, allocating them in batches as
+// gopher-lua's interpreter does. A number allocated on its own would share a 16-byte block
+// with short strings, and stay in memory for as long as they do.
 type Boxes struct{ free []float64 }
 
 // Number returns f as a lua.LNumber.

@@ -16,8 +16,9 @@ type literal struct {
 	value lua.LValue
 }
 
-// value compiles e to a single value in register to, which is either a variable's or the
-// first free one (and stays free). to is written only after all of e's operands are read.
+// value compiles e to a single value in the register to, which must be a variable's
+// register or the first free one. It does not reserve the register, and writes to it only
+// after all of e's operands have been read.
 func (f *function) value(e ast.Expr, to int) {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -94,8 +95,9 @@ func (f *function) next(e ast.Expr) int {
 	return f.take(1, e.Line())
 }
 
-// register returns a register with e's value: a local variable's own, or the next free one.
-// As in Lua 5.1, a variable is thus read only after the other operands are evaluated.
+// register returns a register that holds e's value. A local variable is used in place, so,
+// as in Lua 5.1, it is read only after the other operands have been evaluated. Any other
+// expression is compiled into the next free register.
 func (f *function) register(e ast.Expr) int {
 	if id, ok := e.(*ast.IdentExpr); ok {
 		if p, i := f.find(id.Value, e.Line()); p == local {
@@ -178,7 +180,7 @@ func (f *function) fold(e *ast.ArithmeticOpExpr) lua.LValue {
 	if f.d.Operators[e.Operator] != nil {
 		return nil
 	}
-	b, ok := f.constantOf(e.Rhs).(lua.LNumber) // first, since it is the short operand in a + b + c
+	b, ok := f.constantOf(e.Rhs).(lua.LNumber) // check the right operand first: in a + b + c, the left one is a long chain
 	if !ok {
 		return nil
 	}
@@ -218,8 +220,9 @@ func (f *function) operator(fn lua.LValue, to, line int, operands ...ast.Expr) {
 	f.move(to, base, line)
 }
 
-// pair compiles two values into the next registers. A variable on the left is read last, as
-// it would be by an instruction with both as operands.
+// pair compiles two operands into the next two registers. If left is a local variable, it
+// is copied after right has been evaluated, which is when a binary instruction would read
+// it.
 func (f *function) pair(left, right ast.Expr, line int) {
 	first := f.free
 	a := f.register(left)
@@ -232,7 +235,6 @@ func (f *function) pair(left, right ast.Expr, line int) {
 	}
 }
 
-// binary is like operator, for two operands.
 func (f *function) binary(fn lua.LValue, operator string, to, line int, left, right ast.Expr) {
 	base := f.take(1, line)
 	f.load(fn, base, line)
@@ -317,7 +319,8 @@ func flag(b bool) int {
 	return 0
 }
 
-// when compiles e as a condition and returns the jumps taken if its truth value equals is.
+// when compiles e as a condition. It returns the jumps that are taken if e is true (when
+// the argument is true) or false (when it is false).
 func (f *function) when(e ast.Expr, is bool) []int {
 	free := f.free
 	defer func() { f.free = free }()
@@ -358,7 +361,7 @@ func (f *function) when(e ast.Expr, is bool) []int {
 	return []int{f.jump(line)}
 }
 
-// keep is like when, but also stores e's value in register to if it jumps.
+// keep is like when, but the code also stores e's value in the register to before it jumps.
 func (f *function) keep(e ast.Expr, to int, is bool) []int {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -431,9 +434,11 @@ func (f *function) varargs(e ast.Expr, n int) {
 	f.emit(lua.OP_VARARG, f.free, n+1, 0, e.Line())
 }
 
-// list compiles expressions into the next registers; open reports whether the last one
-// yields a variable number of values. The values of "..." pass through Dialect.Rest, since
-// one instruction would copy any number of them. If copied is set, so do a call's results.
+// list compiles expressions into the next registers. open reports whether the last
+// expression yields a variable number of values.
+//
+// The values of "..." are passed through Dialect.Rest so that copying them can be charged.
+// If copied is set, the same applies to the results of a final call.
 func (f *function) list(l []ast.Expr, copied bool) (open bool) {
 	for i, e := range l {
 		if i < len(l)-1 || !many(e) {
@@ -506,8 +511,8 @@ func (f *function) call(e *ast.FuncCallExpr, n int) {
 	f.free = base
 }
 
-// written returns a call's arguments. For Writers, the first is guarded like an assignment
-// target.
+// written returns a call's arguments. If the callee is one of Writers, the first argument
+// is wrapped in a Dialect.Target check, like the target of an assignment.
 func (f *function) written(e *ast.FuncCallExpr) []ast.Expr {
 	if f.d.Target == nil || e.Func == nil || len(e.Args) == 0 || !Writers[Path(e.Func)] {
 		return e.Args
@@ -609,7 +614,8 @@ func (f *function) table(e *ast.TableExpr) {
 	}
 }
 
-// layoutOf returns one letter per field; last is true if the fields end the constructor.
+// layoutOf returns the layout string for Dialect.Table, with one letter per field. last is
+// true if the fields end the constructor.
 func layoutOf(fields []*ast.Field, last bool) string {
 	layout := make([]byte, len(fields))
 	for i, field := range fields {

@@ -17,8 +17,8 @@ var foreignSigns = []struct{ sign, use string }{
 	{"**", "write ^"},
 }
 
-// foreignForms lists constructs from other languages and their Lua equivalents. One applies
-// if the parser stopped inside it or next to it.
+// foreignForms lists constructs from other languages and their Lua equivalents. An entry
+// applies if the syntax error is inside or next to its match.
 var foreignForms = []struct {
 	form *regexp.Regexp
 	use  string
@@ -38,10 +38,8 @@ var (
 	foreignField = regexp.MustCompile(`[{,]\s*["']?\w+["']?\s*:\s*["']?\w*["']?`)
 	// foreignBlock matches a Python block header, but not the end of a label (::top::).
 	foreignBlock = regexp.MustCompile(`\b(if|elif|elseif|else|while|for|try)\b(?:[^;]*?[^:;])??:(?:\s|$)`)
-	// luaBlock matches the end of a Lua block header.
-	luaBlock = regexp.MustCompile(`\b(?:then|do)\b`)
-	// firstWord matches the keyword that may start a block.
-	firstWord = regexp.MustCompile(`^\w+`)
+	luaBlock     = regexp.MustCompile(`\b(?:then|do)\b`)
+	firstWord    = regexp.MustCompile(`^\w+`)
 	// notCode matches strings and comments, including unterminated long ones.
 	notCode = regexp.MustCompile(`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|(?:--)?\[(?:\[(?s:.*?)(?:\]\]|\z)|=+\[(?s:.*?)(?:\]=+\]|\z))|--[^\n]*`)
 )
@@ -87,8 +85,8 @@ func SignHint(source string, line, column int) string {
 		return ""
 	}
 	code := lastLines(lines[:line])
-	begin := len(code) - len(lines[line-1]) // start of the line
-	first := begin + column - 1             // start of the token
+	begin := len(code) - len(lines[line-1])
+	first := begin + column - 1
 	last := first
 	for first > begin && isWord(code[first]) && isWord(code[first-1]) {
 		first--

@@ -9,10 +9,11 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// A function holds the state of compiling one function. Variable i occupies register i
-// while it is in scope, and temporaries follow the variables. Calls, "..." and loop
-// iterations clobber the registers after their results, so they are compiled at the top of
-// the used registers and moved from there.
+// A function holds the compiler's state for one Lua function. Local variable i occupies
+// register i while it is in scope, and temporaries follow the variables.
+//
+// Calls, "..." and loop iterations overwrite the registers above their results. They are
+// therefore compiled into the first free registers, and their results are then moved.
 type function struct {
 	proto *lua.FunctionProto
 	d     *Dialect
@@ -32,7 +33,6 @@ type function struct {
 	uses     map[*ast.AttrGetExpr]Use
 }
 
-// A variable is a local variable in scope.
 type variable struct {
 	name     string
 	captured bool // captured by a closure, so it must be closed at the end of its block
@@ -72,7 +72,7 @@ func (f *function) body(chunk []ast.Stmt, last int) {
 	f.shorten()
 	p := f.proto
 	p.NumUpvalues = uint8(len(f.upvalues))
-	p.NumUsedRegisters++     // a tail call loses the last register
+	p.NumUsedRegisters++     // one spare, because gopher-lua's tail calls lose the last register
 	if len(f.operands) > 0 { // stored as an unused constant, since FunctionProto has no field for them
 		p.Constants = append(p.Constants, &lua.LUserData{Value: f.operands})
 	}
@@ -120,7 +120,6 @@ func (f *function) emitBx(op, a, bx, line int) int {
 
 func (f *function) here() int { return len(f.proto.Code) }
 
-// take reserves n registers.
 func (f *function) take(n, line int) int {
 	r := f.free
 	f.free += n
@@ -136,8 +135,8 @@ func (f *function) reach(n, line int) {
 	f.proto.NumUsedRegisters = max(f.proto.NumUsedRegisters, uint8(n))
 }
 
-// movesMax limits the moves merged into one instruction, which the budget counts once and
-// which has 9 bits for their number.
+// movesMax limits the moves that are merged into one instruction. The limit is small
+// because the merged instruction is charged as a single step.
 const movesMax = 16
 
 // move copies a register. Consecutive moves are merged into one instruction.
@@ -174,7 +173,6 @@ func (f *function) constant(v lua.LValue, line int) int {
 	return i
 }
 
-// load puts a constant into a register.
 func (f *function) load(v lua.LValue, to, line int) {
 	f.reach(to+1, line)
 	switch v {
@@ -236,7 +234,6 @@ func (f *function) find(name string, line int) (place, int) {
 	return outer, len(f.upvalues) - 1
 }
 
-// A block is a lexical scope.
 type block struct {
 	vars   int // number of variables in the enclosing scopes
 	gotos  int // number of unresolved gotos when it began
@@ -252,9 +249,9 @@ type label struct {
 // breakName is the implicit label after each loop.
 const breakName = "break"
 
-// A jumpOut is an unresolved goto. It reserves two instructions, because the jump must
-// first close any captured variable that it leaves, and that is not known until the label's
-// block ends.
+// A jumpOut is a goto whose label has not been resolved yet. It reserves two instructions:
+// one to close the captured variables that go out of scope, and the jump itself. Whether
+// any were captured is not known until the label's block ends.
 type jumpOut struct {
 	name     string
 	pc, line int
@@ -262,7 +259,6 @@ type jumpOut struct {
 	captured bool // a variable in a block that has ended was captured
 }
 
-// jumpTo emits a goto to the named label.
 func (f *function) jumpTo(name string, line int) {
 	f.gotos = append(f.gotos, jumpOut{name, f.emit(lua.OP_NOP, 0, 0, 0, line), line, len(f.vars), false})
 	f.emit(lua.OP_NOP, 0, 0, 0, line)

@@ -33,39 +33,43 @@ import (
 // A Dialect supplies the environment-specific parts of the language. Its functions are
 // embedded in the code as constants, and called instead of or in addition to instructions.
 type Dialect struct {
-	// Table builds a table from a constructor: (layout, values...). The layout has one
-	// letter per field; see Item.
+	// Table builds a table from a constructor. Its first Lua argument is a layout string
+	// with one letter per field (see Item), and the fields' keys and values follow.
 	Table lua.LValue
-	// More continues a long constructor: (table, items so far, layout, values...). It
-	// returns nothing.
+	// More adds further fields of a long constructor. Its Lua arguments are the table, the
+	// number of list items so far, and then the same as for Table. It returns nothing.
 	More lua.LValue
 	// Concat implements the .. operator for two or more operands.
 	Concat lua.LValue
-	// Bound converts a bound of a numeric for to a number: (value, description).
+	// Bound converts a bound of a numeric for loop to a number. Its Lua arguments are the
+	// value and a description for error messages.
 	Bound lua.LValue
 
 	// Operators optionally overrides + - * / % ^ # == < <= > >=. A comparison with an
 	// operand that cannot be a long string always uses the instruction.
 	Operators map[string]lua.LValue
 
-	// Closure is called with each new function. Rest is called with the values of "..." or
-	// of a call wherever an unbounded number is copied, and returns them. Both may be nil.
+	// Closure is called with each newly created function. Rest is called wherever the code
+	// copies any number of values from "..." or from a call, and must return its arguments.
+	// Both may be nil.
 	Closure, Rest lua.LValue
 
 	// Tail, if not nil, is called without arguments before each tail call.
 	Tail lua.LValue
 
-	// Receiver is called with a method call's receiver and the method's name. It returns
-	// the receiver, or raises a better error than the call would. Target does the same,
-	// with the path, for a in an assignment to a.b.c or in a Writers call on a or a.b. Both
+	// Receiver is called before a method call, with the receiver and the method's name. It
+	// returns the receiver, or raises a clearer error than the call would.
+	//
+	// Target is the equivalent for writes, and is called with the variable a and the path:
+	// before an assignment to a.b.c, and before a or a.b is passed to one of Writers. Both
 	// may be nil.
 	Receiver, Target lua.LValue
 
 	// Known returns the constant value of table.name, or of the global name if table is "".
-	// It returns nil unless scripts cannot change the value.
+	// It must return nil for any value that scripts can change.
 	Known func(table, name string) lua.LValue
 
-	// Arg gives the table arg to vararg functions that do not use "...".
+	// Arg enables Lua 5.0's implicit table arg in vararg functions that do not use "...".
 	Arg bool
 
 	// Uses makes the code record the information that UseOf reports.

@@ -22,8 +22,9 @@ type operand struct {
 // Called is the operand number of a call's callee. Other operands are numbered from 1.
 const Called = 0
 
-// Operand describes operand n of the innermost Lua function's current instruction. place is
-// like "script:line:column: " and what is like " (field 'x')"; each is empty if unknown.
+// Operand describes operand n of the innermost Lua function's current instruction, for
+// error messages. place has the form "script:line:column: ", and what has the form " (field
+// 'x')". Each is empty if unknown.
 func Operand(L *lua.LState, n int) (place, what string) {
 	const levelsMax = 8 // Go frames between the instruction and the caller
 	for level := 0; level < levelsMax; level++ {
@@ -76,7 +77,6 @@ func OperandAt(p *lua.FunctionProto, pc, n int) (place, what string) {
 	return place, what
 }
 
-// findOperand returns operand n of an instruction, or the zero value.
 func findOperand(p *lua.FunctionProto, pc, n int) (found operand) {
 	if len(p.Constants) == 0 {
 		return found
@@ -104,8 +104,8 @@ func (f *function) works(n int, operands ...ast.Expr) {
 	}
 }
 
-// quoted truncates and quotes a name for an error message, since building one is not
-// charged.
+// quoted quotes a name for an error message. It truncates the name, because scripts are not
+// charged for building error messages.
 func quoted(name string) string {
 	const nameMax = 64
 	if len(name) > nameMax {
@@ -177,7 +177,8 @@ func placesOf(chunk []ast.Stmt, tokens []ast.Token) places {
 	return p
 }
 
-// isOperator holds the tree's strings that are not names: operators, and "" for no method.
+// isOperator is the set of strings in the syntax tree that are not names: the operators,
+// and the empty method name of a plain call.
 var isOperator = map[string]bool{"": true, "and": true, "or": true, "+": true, "-": true, "*": true, "/": true, "%": true, "^": true,
 	"==": true, "~=": true, "<": true, "<=": true, ">": true, ">=": true}
 
@@ -215,7 +216,7 @@ func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 				return
 			}
 		}
-		*tokens = nil // out of sync: omit further columns, rather than report wrong ones or rescan for each name
+		*tokens = nil // the tree and the tokens disagree: omit the remaining columns rather than report wrong ones
 	}
 }
 

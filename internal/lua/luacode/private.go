@@ -85,7 +85,6 @@ func pcOf(d *lua.Debug) int {
 	return *(*int)(unsafe.Add(*(*unsafe.Pointer)(unsafe.Pointer(d)), pcAt))
 }
 
-// field returns a pointer to v's field at the given offset.
 func field[F, T any](v *T, at uintptr) *F { return (*F)(unsafe.Add(unsafe.Pointer(v), at)) }
 
 // Array returns a table's array part, with LNil in the holes. It must not be modified.
@@ -124,7 +123,7 @@ func open(L *lua.LState) **lua.Upvalue { return field[*lua.Upvalue](L, openAt) }
 // Forget discards the open upvalues left by aborted functions. L's stack must be empty.
 func Forget(L *lua.LState) { *open(L) = nil }
 
-// Shared returns the number of open upvalues, up to most.
+// Shared returns the number of open upvalues. It stops counting at most.
 func Shared(L *lua.LState, most int) (n int) {
 	for uv := *open(L); uv != nil && n < most; uv = *field[*lua.Upvalue](uv, nextAt) {
 		n++
@@ -143,9 +142,12 @@ func closeShared(L *lua.LState) {
 	*open(L) = nil
 }
 
-// PCall is like L.PCall, but works around two bugs. Without a handler, an error closes the
-// upvalues of all running functions, including pcall's callers, which continue. With a
-// handler it closes none, so surviving closures read whatever occupies the stack later.
+// PCall is like L.PCall, but works around two bugs in gopher-lua:
+//
+//   - Without a handler, an error closes the upvalues of all running functions, including
+//     the callers of pcall, which are still using them.
+//   - With a handler, an error closes none, so surviving closures later read unrelated
+//     stack slots.
 func PCall(L *lua.LState, nargs, nret int, handler lua.LValue) error {
 	shared, handled := open(L), field[bool](L, handledAt)
 	outer, was := *shared, *handled

@@ -24,8 +24,8 @@ func (f *function) statements(list []ast.Stmt, repeat bool) {
 	}
 }
 
-// label declares a label. At the end of a block, its variables are already out of scope, so
-// a goto may skip their declarations.
+// label declares a label. If the label ends a block, the block's variables are already out
+// of scope there, so a goto may skip their declarations.
 func (f *function) label(s *ast.LabelStmt, atEnd bool) {
 	b := &f.blocks[len(f.blocks)-1]
 	for _, l := range b.labels {
@@ -40,7 +40,6 @@ func (f *function) label(s *ast.LabelStmt, atEnd bool) {
 	b.labels = append(b.labels, l)
 }
 
-// block compiles statements in a new scope.
 func (f *function) block(list []ast.Stmt, line int) {
 	f.open()
 	f.statements(list, false)
@@ -304,7 +303,6 @@ func (f *function) set(t target, from int) {
 	}
 }
 
-// setValue assigns the value of an expression.
 func (f *function) setValue(t target, e ast.Expr) {
 	switch {
 	case t.field:
@@ -342,8 +340,8 @@ func (f *function) assign(s *ast.AssignStmt) {
 	}
 }
 
-// spare saves a copy of the variable v if earlier targets use it as their table or key,
-// since v is assigned before them.
+// spare handles a multiple assignment in which earlier targets use the variable v as their
+// table or key. It makes them use a copy of v, because v is assigned first.
 func (f *function) spare(targets []target, v target) {
 	if v.field || v.place != local {
 		return

@@ -20,7 +20,6 @@ func (w *matcher) itemEnd(p int) (int, error) {
 	return p + 1, nil
 }
 
-// slot returns the cache slot for the set at p.
 func (w *matcher) slot(p int) *set { return &w.sets[p%setSlots] }
 
 // one reports whether the byte at s matches the single-character item [p, end). After
@@ -50,8 +49,8 @@ func (w *matcher) one(s, p, end int) bool {
 // setSteps is the charge for filling a set, plus one step per character.
 const setSteps = 16
 
-// compile finds the end of the set at p as Lua 5.1 does (the first character,
-// after a ^, is part of the set even if it is a ]) and fills b.
+// compile finds the end of the set that starts at p, and fills b. As in Lua 5.1, the first
+// character after the [ or [^ belongs to the set even if it is a ].
 func (w *matcher) compile(b *set, p int) error {
 	end := p + 1
 	if w.at(end) == '^' {
@@ -102,7 +101,6 @@ func (w *matcher) fill(b *set) {
 	}
 }
 
-// addClass adds the bytes of the class %class.
 func (b *set) addClass(class byte) {
 	if !hasClass(class) {
 		b.add(class)

@@ -25,7 +25,6 @@ const (
 // formatFlagsMax is Lua 5.1's limit: enough for each of "-+ #0" once.
 const formatFlagsMax = 5
 
-// A spec is one parsed conversion, from the % to the verb.
 type spec struct {
 	minus, plus, space, alt, zero bool
 	width, precision              int // precision is -1 when absent
@@ -111,7 +110,6 @@ func twoDigits(s string, i int) (next, v int) {
 	return next, v
 }
 
-// append formats argument i and adds it to b.
 func (sp *spec) append(b *builder, args Args, i int) error {
 	switch sp.verb {
 	case 's', 'q':
@@ -214,7 +212,6 @@ func toUint(f float64) uint64 {
 	return uint64(int64(f))
 }
 
-// sign returns a number's sign prefix.
 func (sp *spec) sign(negative bool) string {
 	switch {
 	case negative:
@@ -266,7 +263,7 @@ func (sp *spec) float(b *builder, buf []byte, f float64) error {
 	if negative {
 		f = -f
 	} else if f == 0 {
-		f = 0 // not -0
+		f = 0 // replace -0 with 0
 	}
 	switch {
 	case verb == 'g' && sp.alt:
@@ -316,7 +313,6 @@ func (sp *spec) padNumber(b *builder, prefix, digits string) error {
 	return sp.pad(b, prefix+digits)
 }
 
-// pad adds s padded with spaces to the width.
 func (sp *spec) pad(b *builder, s string) error {
 	spaces := ""
 	if n := sp.width - len(s); n > 0 {

@@ -175,7 +175,7 @@ func (p *jsonParser) space() {
 	}
 }
 
-// peek returns the next byte after white space, 0 at the end.
+// peek skips white space and returns the next byte, or 0 at the end of the input.
 func (p *jsonParser) peek() byte {
 	p.space()
 	if p.i < len(p.s) {
@@ -262,7 +262,6 @@ func (p *jsonParser) key(keys jsonKeys) error {
 	return p.h.Key(k)
 }
 
-// value parses a scalar, or opens an array or object.
 func (p *jsonParser) value() (opened bool, err error) {
 	switch c := p.peek(); {
 	case c == '[':
@@ -330,7 +329,7 @@ func (p *jsonParser) number() error {
 		return p.fail(at, "number out of range")
 	}
 	if numeral := p.s[at:end]; p.exact && math.Abs(f) >= 1<<53 && !strings.ContainsAny(numeral, ".eE") {
-		if err := p.meter.Steps(len(numeral)); err != nil { // the check prints f in full
+		if err := p.meter.Steps(len(numeral)); err != nil { // charge for CheckInteger, which formats all digits of f
 			return err
 		}
 		if err := CheckInteger(numeral); err != nil {

@@ -61,7 +61,6 @@ func newMatcher(m Meter, s, p string) *matcher {
 	return w
 }
 
-// search tries to match at each position, starting with at.
 func (w *matcher) search(at int, anchored bool) (Match, bool, error) {
 	for {
 		match, ok, err := w.matchAt(at)
@@ -75,8 +74,8 @@ func (w *matcher) search(at int, anchored bool) (Match, bool, error) {
 	}
 }
 
-// fail charges the pending steps, so that invalid patterns are not free, and returns err
-// unless that exhausts the budget.
+// fail charges the pending steps, so that invalid patterns are not free. It returns the
+// Meter's error if that exhausts the budget, and otherwise err.
 func (w *matcher) fail(err error) error {
 	if e := w.steps.flush(); e != nil {
 		return e
@@ -153,7 +152,7 @@ func (w *matcher) item(s, p int) (int, int, bool, error) {
 	return w.single(s, p)
 }
 
-// at returns the byte of the pattern at p, 0 at its end.
+// at returns the pattern's byte at p, or 0 at the end of the pattern.
 func (w *matcher) at(p int) byte {
 	if p < len(w.p) {
 		return w.p[p]
@@ -301,8 +300,8 @@ func (w *matcher) balance(s, p int) (int, int, bool, error) {
 	return 0, 0, false, nil
 }
 
-// frontier matches %f[set]: the byte before s is not in the set, the one at s
-// is; both ends of the subject count as a NUL byte.
+// frontier matches %f[set], which requires that the byte at s is in the set and the byte
+// before it is not. Positions outside the subject count as NUL bytes.
 func (w *matcher) frontier(s, p int) (int, int, bool, error) {
 	if w.at(p) != '[' {
 		return 0, 0, false, errPatternFrontier
@@ -322,8 +321,8 @@ func (w *matcher) frontier(s, p int) (int, int, bool, error) {
 	return s, end, !b.has(before) && b.has(here), nil
 }
 
-// backReference matches the text of capture c again. A position capture has
-// none and fails, as in Lua 5.1.
+// backReference matches the text of capture c again. A position capture has no text and
+// never matches, as in Lua 5.1.
 func (w *matcher) backReference(s, p int, c byte) (int, int, bool, error) {
 	i := int(c) - '1'
 	if i < 0 || i >= len(w.captures) || w.captures[i].End == endOpen {

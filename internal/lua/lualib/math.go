@@ -66,8 +66,8 @@ func logSpecial(x float64) (float64, bool) {
 	return 0, false
 }
 
-// logFrom is the first row of logTable, in 128ths: the mantissa is between
-// 0.707 and 1.415.
+// logFrom is the argument of logTable's first row, in 128ths. The table covers mantissas
+// from 0.707 to 1.415.
 const logFrom = 90
 
 // logDD returns the logarithm of a finite x > 0. With x = 2^k * m and c the table entry
@@ -207,7 +207,6 @@ func coshDD(x float64) dd {
 	return p.add(n).half()
 }
 
-// expPair returns e^x and e^-x.
 func expPair(x float64) (p, n dd) {
 	p, k := expDD(dd{hi: x})
 	p = dd{math.Ldexp(p.hi, k), math.Ldexp(p.lo, k)}

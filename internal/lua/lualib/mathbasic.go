@@ -87,8 +87,9 @@ func Fmod(x, y float64) float64 {
 	case a < b:
 		return x
 	}
-	// With a = m * 2^e and b = n * 2^k for integers m and n, shift in the powers of two as
-	// many bits at a time as cannot overflow (at least eleven).
+	// Write a = m * 2^e and b = n * 2^k for integers m and n. The loop multiplies m by
+	// 2^(e-k) modulo n, shifting by as many bits at a time as cannot overflow (at least
+	// 11).
 	m, e := mantissa(a)
 	n, k := mantissa(b)
 	for m %= n; e > k && m != 0; {

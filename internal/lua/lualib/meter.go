@@ -32,7 +32,6 @@ type stepper struct {
 	pending int
 }
 
-// step adds n steps and charges when a batch is full.
 func (c *stepper) step(n int) error {
 	c.pending += n
 	if c.pending < meterBatch {

@@ -113,9 +113,9 @@ func ReadNumber(m Meter, s string) (f float64, ok bool, err error) {
 	return f, ok, nil
 }
 
-// These constants model strconv's slow path, which keeps up to decimalDigitsMax digits and
-// repeatedly multiplies or divides them all by a power of two with about decimalShift
-// digits, until the decimal point is in position.
+// These constants model the cost of strconv's slow path. It keeps up to decimalDigitsMax
+// digits, and repeatedly shifts all of them by about decimalShift decimal places until the
+// decimal point is in position.
 const (
 	decimalDigitsMax = 800
 	decimalPointMax  = 330 // larger exponents overflow or underflow immediately
@@ -172,7 +172,8 @@ func decimalExponent(s string) int {
 	return n
 }
 
-// accepted tolerates range errors, for which strconv returns infinity or zero like strtod.
+// accepted reports whether a strconv error can be ignored. On a range error strconv returns
+// infinity or zero, as C's strtod does.
 func accepted(err error) bool { return err == nil || errors.Is(err, strconv.ErrRange) }
 
 // isDecimal reports whether s is digits[.digits][e[sign]digits] with at least
@@ -258,8 +259,8 @@ func ParseBase(s string, base int) (float64, bool) {
 	return f, true
 }
 
-// uintFloat rounds v to the nearest number. The halves are exact and the
-// product is a power of two, so only the addition rounds.
+// uintFloat rounds v to the nearest float64. Both 32-bit halves convert exactly and are
+// scaled by a power of two, so only the addition rounds.
 func uintFloat(v uint64) float64 {
 	return float64(float64(uint32(v>>32))*(1<<32)) + float64(uint32(v))
 }
@@ -299,7 +300,7 @@ func Integer(f float64) (int64, bool) {
 	return i, float64(i) == f
 }
 
-// clampMax bounds what ClampInt returns, so that a length can be added to it.
+// clampMax bounds ClampInt's result, so that adding a length to it cannot overflow.
 const clampMax = 1 << 53
 
 // ClampInt converts an integer argument, such as string.sub's. It truncates the fraction,

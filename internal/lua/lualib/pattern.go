@@ -2,8 +2,8 @@ package lualib
 
 import "strings"
 
-// Pattern errors use Lua 5.1's messages. As there, they are raised only when the matcher
-// reaches the invalid part, so a match that fails earlier is not an error.
+// Pattern errors use Lua 5.1's messages. As in Lua, they are raised only when the matcher
+// reaches the invalid part of the pattern.
 const (
 	errPatternEnds     Error = "malformed pattern (ends with '%')"
 	errPatternSet      Error = "malformed pattern (missing ']')"
@@ -43,7 +43,7 @@ const (
 // number Start+1.
 func (c Capture) IsPosition() bool { return c.End == endPosition }
 
-// Copy returns a charged copy of the captured text, for passing to a script.
+// Copy returns a copy of the captured text for passing to a script, and charges m for it.
 func (c Capture) Copy(m Meter, s string) (string, error) { return part(m, s, c.Text(s)) }
 
 // Text returns the captured text without copying it, or "" for a position. Use Copy for a
@@ -72,11 +72,14 @@ func (m Match) Values() []Capture {
 }
 
 // Find implements string.find. It returns the first match of pattern in s at or after init,
-// which counts from 1, or from the end if negative, and is clamped to the end. The pattern
-// is a literal string if plain is set or it has no special characters (")" is not one).
+// which counts from 1, or from the end if negative. An init beyond the end means the end.
+//
+// The pattern is searched for literally if plain is set or if it has no special characters.
+// As in Lua 5.1, ")" does not count as special.
 func Find(m Meter, s, pattern string, init int64, plain bool) (Match, bool, error) {
 	if !plain {
-		// The whole pattern is scanned here, even if matching reads only one character.
+		// Charge for scanning the whole pattern, even if matching then reads only one
+		// character.
 		if err := m.Steps(len(pattern) / plainBytesPerStep); err != nil {
 			return Match{}, false, err
 		}
@@ -103,7 +106,8 @@ func startOf(s string, init int64) int {
 	return int(min(max(relative(init, n)-1, 0), n))
 }
 
-// findPlain charges for one pass over the bytes, which is close to strings.Index's cost.
+// findPlain searches for literal text. It charges for one pass over the bytes, which is
+// close to the cost of strings.Index.
 func findPlain(m Meter, s, text string, from int) (Match, bool, error) {
 	if err := m.Steps(1 + (len(s)-from+len(text))/plainBytesPerStep); err != nil {
 		return Match{}, false, err
@@ -153,8 +157,8 @@ func (g *Gmatch) Next(m Meter) (Match, bool, error) {
 }
 
 // Gsub replaces the first maxN matches of pattern in s, or all if maxN is negative, and
-// returns the result and the number of matches. repl returns each replacement, or keep to
-// leave the match unchanged. The work is linear in the text matched and built.
+// returns the result and the number of matches. repl returns each replacement, or sets keep
+// to leave the match unchanged. The work is linear in the text matched and built.
 func Gsub(m Meter, s, pattern string, repl func(Match) (text string, keep bool, err error), maxN int64) (string, int, error) {
 	anchored := pattern != "" && pattern[0] == '^'
 	if anchored {
@@ -217,7 +221,6 @@ type builder struct {
 	buf   []byte
 }
 
-// shortText is a builder's initial capacity.
 const shortText = 48
 
 func (b *builder) add(x, y string) error {
@@ -228,7 +231,7 @@ func (b *builder) add(x, y string) error {
 	if err := b.meter.Bytes(n); err != nil {
 		return err
 	}
-	if b.buf == nil && n > 0 { // saves most results the first few reallocations
+	if b.buf == nil && n > 0 { // avoids the first few reallocations
 		b.buf = make([]byte, 0, max(n, shortText))
 	}
 	b.buf = append(b.buf, x...)

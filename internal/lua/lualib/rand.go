@@ -20,7 +20,6 @@ func NewRand(seeds ...uint64) Rand {
 	return r
 }
 
-// splitMix is the output function of SplitMix64, a bijection.
 func splitMix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -1,7 +1,7 @@
 package lualib
 
 // elementBytes is the charge per element of MergeSort's buffer. It is the size of a Lua
-// value on 64-bit platforms, and is charged on all.
+// value on 64-bit platforms, and is the same on all platforms so that replicas agree.
 const elementBytes = 16
 
 // MergeSort stably sorts a by less. It makes at most n*ceil(log2 n) comparisons whatever
@@ -24,7 +24,8 @@ func MergeSort[T any](m Meter, a []T, less func(a, b T) (bool, error)) error {
 				return err
 			}
 			if err := merge(dst[lo:hi], src[lo:mid], src[mid:hi], less); err != nil {
-				// src is intact; dst may contain duplicates.
+				// Restore a from src: the interrupted merge may have left duplicates in
+				// dst.
 				copy(a, src)
 				return err
 			}

@@ -7,10 +7,10 @@ func Sub(m Meter, s string, i, j int64) (string, error) {
 	return part(m, s, slice(s, i, j))
 }
 
-// part returns a charged copy of p, a substring of s. Without the copy, a short substring
-// would keep all of s alive, so a tiny state could pin any amount of memory. The length of
-// s does not bound that if s is itself a substring, so only s as a whole is returned
-// uncopied.
+// part returns a copy of p, a substring of s, and charges m for it. Without the copy, a
+// short substring would keep all of s alive, so a tiny state could pin any amount of
+// memory. Even a short s may be part of a longer string, so the copy is skipped only if p
+// is all of s.
 func part(m Meter, s, p string) (string, error) {
 	switch len(p) {
 	case len(s):
@@ -85,7 +85,8 @@ func Rep(m Meter, s string, n int64) (string, error) {
 	return strings.Repeat(s, int(n)), nil
 }
 
-// tooLarge gives the Meter the chance to report its own limit first.
+// tooLarge returns the error for an oversized result. The Meter's own limit error takes
+// precedence over ErrStringTooLarge.
 func tooLarge(m Meter) error {
 	if err := m.Bytes(int(^uint(0) >> 1)); err != nil {
 		return err

@@ -41,7 +41,6 @@ func Tan(x float64) float64 {
 	return s.div(c).round()
 }
 
-// sinCosDD returns sine and cosine of a finite x.
 func sinCosDD(x float64) (sin, cos dd) {
 	r, quadrant := dd{hi: math.Abs(x)}, 0
 	if r.hi > math.Pi/4 {
@@ -228,7 +227,7 @@ func Atan2(y, x float64) float64 {
 	case a == inf && b == inf:
 		angle = ddHalfPi.half()
 	case a == 0 || b == inf:
-		// 0, or pi if x is negative
+		// The result is 0, or pi if x is negative.
 	case b == 0 || a == inf:
 		return math.Copysign(ddHalfPi.hi, y)
 	default:
@@ -238,7 +237,7 @@ func Atan2(y, x float64) float64 {
 		case d > 64:
 			angle = ddHalfPi
 		case d < -64 && left:
-			// rounds to pi
+			// The result rounds to pi.
 		case d < -64:
 			return y / x
 		default:

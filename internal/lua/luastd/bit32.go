@@ -37,7 +37,7 @@ var bit32Functions = map[string]moduleFunction{
 func word(h Host, l *lua.LState, n int) uint32 {
 	f := math.RoundToEven(Number(h, l, n))
 	h.Must(h.Steps(1))
-	if !(math.Abs(f) < 1<<63) { // the conversion would depend on the CPU
+	if !(math.Abs(f) < 1<<63) { // converting such a value to an integer gives CPU-dependent results
 		h.BadArgument(n, "number has no integer representation")
 	}
 	return uint32(int64(f))
@@ -80,7 +80,6 @@ func shiftArithmetic(x uint32, n int) uint32 {
 	return uint32(int32(x) >> n)
 }
 
-// bitField reads the arguments field and width, starting at argument n.
 func bitField(h Host, l *lua.LState, n int) (first int64, mask uint32) {
 	first, width := Int(h, l, n), OptInt(h, l, n+1, 1)
 	switch {

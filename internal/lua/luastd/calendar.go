@@ -9,8 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// timeFunctions is the syncsh.time module. It uses package time only for UTC arithmetic:
-// not its clock, nor its parser, whose leniency varies between Go releases.
+// timeFunctions is the syncsh.time module. It uses Go's time package only for UTC
+// arithmetic. It never reads the clock, and it avoids time.Parse, whose leniency varies
+// between Go releases.
 var timeFunctions = map[string]moduleFunction{"date": timeDate, "time": timeTime, "format": timeFormat, "parse": timeParse}
 
 // These Unix times bound the years 0000 to 9999, which RFC 3339 can represent.

@@ -16,13 +16,13 @@ import (
 // A Host is the environment in which a function runs: the state machine or a client.
 type Host interface {
 	lualib.Meter
-	// Call is lua.LState.Call.
+	// Call calls a function on the stack, like lua.LState.Call.
 	Call(nargs, nresults int)
 	// Place returns "script:line: " for a level of the stack, or "" if it is not a Lua function.
 	Place(level int) string
 	// Memory charges for memory other than strings.
 	Memory(bytes int) error
-	// Must raises err, from lualib or the budget, unless it is nil.
+	// Must raises err, an error from lualib or from the Meter, unless it is nil.
 	Must(err error)
 	// Raise raises a value; Throw raises a message prefixed with the script position.
 	Raise(v lua.LValue)
@@ -34,8 +34,8 @@ type Host interface {
 	BadArgument(n int, text string)
 	// TypeName returns type(v).
 	TypeName(v lua.LValue) string
-	// Show returns tostring(v) for a value other than a string or number, without
-	// __tostring.
+	// Show returns tostring(v) for a value that is neither a string nor a number. It
+	// ignores __tostring.
 	Show(v lua.LValue) string
 	// Metamethod returns v's metamethod for event, or LNil.
 	Metamethod(v lua.LValue, event string) lua.LValue
@@ -78,10 +78,12 @@ func Strings(host func(*lua.LState) Host) Library { return library(host, stringF
 // Math returns the math library, without the random functions.
 func Math(host func(*lua.LState) Host) Library { return library(host, mathFunctions) }
 
-// Basics returns assert, error, select, tostring, tonumber and these operators: ".." for
-// two or more values; "%" and "^"; "add", "sub", "mul", "div" and "unm" for operands that
-// are not all numbers; and "for", which converts a loop bound to a number: (value,
-// description).
+// Basics returns assert, error, select, tostring, tonumber and these operators:
+//
+//   - ".." concatenates two or more values.
+//   - "%" and "^" handle all operands.
+//   - "add", "sub", "mul", "div" and "unm" handle operands that are not all numbers.
+//   - "for" implements luacode.Dialect.Bound.
 func Basics(host func(*lua.LState) Host) Library {
 	return library(host, map[string]Function{
 		"assert": assert, "error": raise, "select": choose, "tostring": toString, "tonumber": toNumber,

@@ -81,7 +81,6 @@ func hashHMAC(h ModuleHost, l *lua.LState) int {
 	return pushHex(h, l, mac.Sum(nil))
 }
 
-// alphabet returns the base64 encoding selected by the second argument.
 func alphabet(h Host, l *lua.LState) *base64.Encoding {
 	switch l.Get(2) {
 	case lua.LNil:
@@ -108,7 +107,7 @@ func base64Decode(h ModuleHost, l *lua.LState) int {
 	}
 	h.Must(h.Bytes(len(s) / 4 * 3))
 	b, err := encoding.DecodeString(s)
-	if err != nil { // Go's message may differ between builds
+	if err != nil { // don't include err: its text may differ between Go releases
 		h.BadArgument(1, "invalid base64")
 	}
 	return Push(l, lua.LString(b))

@@ -9,7 +9,6 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// concat implements the .. operator over all its arguments.
 func concat(h Host, l *lua.LState) int {
 	n := l.GetTop()
 	total, numbers := 0, 0
@@ -37,8 +36,8 @@ func concat(h Host, l *lua.LState) int {
 	return Push(l, lua.LString(buf))
 }
 
-// ChargeConcat charges for joining strings and numbers into at most size bytes. A number costs
-// less than in tostring, because it gets no string of its own.
+// ChargeConcat charges for concatenating strings and numbers into at most size bytes. A
+// number costs less here than in tostring, because no separate string is allocated for it.
 func ChargeConcat(m lualib.Meter, size, numbers int) error {
 	if err := m.Steps(TextSteps / 2 * numbers); err != nil {
 		return err
@@ -73,7 +72,6 @@ func concatValues(h Host, l *lua.LState, n int) int {
 	return Push(l, right)
 }
 
-// binary returns the metamethod for a binary operator.
 func binary(h Host, a, b lua.LValue, event string) lua.LValue {
 	if f := h.Metamethod(a, event); f != lua.LNil {
 		return f

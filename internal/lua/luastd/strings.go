@@ -13,7 +13,6 @@ var stringFunctions = map[string]Function{
 	"match": stringMatch, "rep": stringRep, "reverse": text1(lualib.Reverse), "sub": stringSub, "upper": text1(lualib.Upper),
 }
 
-// pushText pushes the result of a lualib function, or raises its error.
 func pushText(h Host, l *lua.LState, s string, err error) int {
 	h.Must(err)
 	return Push(l, lua.LString(s))
@@ -67,7 +66,6 @@ func stringChar(h Host, l *lua.LState) int {
 	return Push(l, lua.LString(b))
 }
 
-// capture converts a capture to a Lua value.
 func capture(h Host, s string, c lualib.Capture) lua.LValue {
 	if c.IsPosition() {
 		return lua.LNumber(c.Start + 1)
@@ -168,7 +166,6 @@ func replacement(h Host, v lua.LValue) (text string, keep bool, err error) {
 	return s, false, nil
 }
 
-// formatArgs are the arguments of string.format.
 type formatArgs struct {
 	h Host
 	l *lua.LState

@@ -77,7 +77,6 @@ func compared(h Host, v lua.LValue) {
 	h.Must(h.Steps(entrySteps + len(s)/compareBytes))
 }
 
-// bounds are the options of table.range.
 type bounds struct {
 	from, to lua.LValue // inclusive; LNil if unbounded
 	above    lua.LValue // first key after those with the prefix; LNil if none
@@ -121,7 +120,8 @@ func is[T lua.LValue](v lua.LValue) bool {
 	return ok
 }
 
-// successor returns the smallest string greater than all with the prefix, or LNil if none.
+// successor returns the smallest string that is greater than every string with the given
+// prefix, or LNil if there is none.
 func successor(prefix lua.LString) lua.LValue {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
@@ -131,7 +131,6 @@ func successor(prefix lua.LString) lua.LValue {
 	return lua.LNil
 }
 
-// start returns the key at which the iteration begins.
 func (b *bounds) start() lua.LValue {
 	switch {
 	case !b.reverse:

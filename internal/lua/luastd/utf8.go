@@ -122,7 +122,7 @@ func utf8Offset(h ModuleHost, l *lua.LState) int {
 		for i--; i > 0 && continues(s, i); i-- {
 		}
 	}
-	for i > 0 && continues(s, i) { // n was 0: the start of this character
+	for i > 0 && continues(s, i) { // n was 0: move back to the start of the current character
 		i--
 	}
 	h.Must(h.Steps(int(max(i-start, start-i) / TextBytes)))

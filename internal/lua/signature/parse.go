@@ -12,10 +12,10 @@ const nestingMax = 20
 // An annotation is a comment line that starts with @, or with | to continue a union.
 type annotation struct {
 	tag     string  // without the @; "|" for a continuation; empty if not an annotation
-	fields  []Field // param, vararg and field have one, return one or more
+	fields  []Field // one for @param, @vararg and @field; one or more for @return
 	at      int     // offset of a param's name
-	name    string  // class, alias, enum
-	typ     Type    // alias, enum, |; for class and field, a Map of the other keys
+	name    string  // name declared by @class, @alias or @enum
+	typ     Type    // type of an alias, enum or continuation; for a class or field, a Map of the unnamed keys
 	parents []string
 	generic []string // type parameters that generic and class declare for later lines
 	used    []use    // type names that it refers to
@@ -28,7 +28,6 @@ type use struct {
 	at   int
 }
 
-// parser reads one line.
 type parser struct {
 	text    string
 	at      int
@@ -142,7 +141,8 @@ func (p *parser) field(name string) Field {
 	return f
 }
 
-// returns reads "number value, string? why # remark".
+// returns parses the results of a @return annotation, such as "number value, string? why #
+// remark".
 func (p *parser) returns() []Field {
 	var list []Field
 	for {
@@ -170,7 +170,6 @@ func (p *parser) remark() string {
 	return strings.TrimSpace(strings.TrimLeft(p.rest(), "#@ "))
 }
 
-// union reads a type.
 func (p *parser) union() Type {
 	p.nesting++
 	defer func() { p.nesting-- }()
@@ -254,7 +253,6 @@ func (p *parser) single() Type {
 	return p.named()
 }
 
-// named reads a type that begins with a name.
 func (p *parser) named() Type {
 	at := p.at
 	name := p.word()
@@ -309,8 +307,8 @@ func (p *parser) table() Type {
 	return t
 }
 
-// function parses (a: number, b?: string): boolean, string, after the opening parenthesis.
-// Functions exist only on clients, so the details are discarded.
+// function parses a function type such as fun(a: number): boolean, starting after the
+// opening parenthesis. Functions exist only on clients, so the details are discarded.
 func (p *parser) function() Type {
 	for !p.take(")") && p.fault == nil {
 		if !p.take("...") {
@@ -333,7 +331,6 @@ func (p *parser) function() Type {
 	return Type{Kind: Function}
 }
 
-// quoted parses a string literal type.
 func (p *parser) quoted(rest string) Type {
 	end := strings.IndexByte(rest[1:], rest[0])
 	if end < 0 {
@@ -352,7 +349,6 @@ func (p *parser) quoted(rest string) Type {
 	return Type{Kind: Literal, Text: string(b), Value: value}
 }
 
-// number parses a numeric literal type.
 func (p *parser) number(rest string) Type {
 	n := 1
 	for n < len(rest) && (isDigit(rest[n]) || rest[n] == '.' && n+1 < len(rest) && isDigit(rest[n+1])) {
@@ -375,7 +371,7 @@ func (p *parser) rest() string {
 	return p.text[min(p.at, len(p.text)):]
 }
 
-// take consumes what if it comes next, and reports whether it did.
+// take consumes the given text if it comes next, and reports whether it did.
 func (p *parser) take(what string) bool {
 	ok := strings.HasPrefix(p.rest(), what)
 	if ok {
@@ -401,7 +397,7 @@ func (p *parser) isWord() bool {
 	return rest != "" && isLetter(rest[0])
 }
 
-// name parses a required word; what describes it in the error.
+// name parses a required word. The argument describes that word in the error message.
 func (p *parser) name(what string) string {
 	if !p.isWord() {
 		p.fail("%s is missing", what)

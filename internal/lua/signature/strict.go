@@ -8,9 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Strict reads the annotations of a strict object. It rejects whatever would leave an
-// argument unchecked, or a private method public, without the author's knowledge. Its
-// errors begin with script:line:column.
+// Strict reads the annotations of a strict object. It rejects any mistake that would
+// silently leave an argument unchecked or a private method public. Its errors begin with
+// script:line:column.
 type Strict struct {
 	Types Types
 	lines map[string][]string // by script
@@ -94,9 +94,8 @@ func (s *Strict) Contract(script string, line int, params []string) (c Contract,
 	return c, err
 }
 
-// each validates the annotations with the wanted tags in a range of lines, and passes them
-// to visit, which may return an error message. A continuation (|) inherits the previous
-// tag.
+// each validates the wanted annotations in a range of lines and passes them to visit, which
+// may return an error message. A continuation line (|) has the previous line's tag.
 func (s *Strict) each(script string, from, to int, wanted func(tag string) bool, visit func(tag string, a annotation) string) error {
 	tag, generic := "", map[string]bool{}
 	for i := from; i < to; i++ {
@@ -140,9 +139,9 @@ func (s *Strict) each(script string, from, to int, wanted func(tag string) bool,
 	return nil
 }
 
-// Detached reports a @param or @private that is meant for a method but does not apply to
-// it, because a line separates them or the function is defined elsewhere. methods is the
-// set of lines on which methods are defined.
+// Detached returns an error for a @param or @private annotation that is not attached to a
+// method, because another line separates them or the function is defined elsewhere. methods
+// is the set of lines on which methods are defined.
 func (s *Strict) Detached(script string, methods map[int]bool) error {
 	tag, tagLine := "", 0
 	for i, line := range s.lines[script] {
