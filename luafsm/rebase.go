@@ -21,7 +21,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
 	if last := max(uint64(m.index), ring.last, timer); skip > serialMax/2 || last > serialMax/2-skip {
-		return fmt.Errorf("luafsm: cannot skip %d after %d: too few numbers that Lua holds exactly would remain", skip, last)
+		return fmt.Errorf("luafsm: cannot advance indexes and ids by %d from %d: they would come too close to 2^53, the limit of exact integers in Lua", skip, last)
 	}
 	m.begin()
 	events := m.store.Section(sectionEvents)

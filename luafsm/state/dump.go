@@ -186,7 +186,7 @@ func readDumpHead(r io.Reader) error {
 // dumpError converts a premature EOF to ErrDump and returns other errors unchanged.
 func dumpError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: truncated", ErrDump)
+		return fmt.Errorf("%w: the input is truncated", ErrDump)
 	}
 	return err
 }
@@ -233,7 +233,7 @@ func (rs *restorer) sections() error {
 			return fmt.Errorf("%w: %w", ErrDump, err)
 		}
 		if n := len(rs.s.sections); n > 0 && name <= last {
-			return fmt.Errorf("%w: sections out of order", ErrDump)
+			return fmt.Errorf("%w: sections are not sorted by name", ErrDump)
 		}
 		last = name
 		t := rs.s.Section(name)
@@ -241,7 +241,7 @@ func (rs *restorer) sections() error {
 			return err
 		}
 		if t.Count(nil) == 0 {
-			return fmt.Errorf("%w: empty section", ErrDump)
+			return fmt.Errorf("%w: a section is empty", ErrDump)
 		}
 		rs.s.sum = rs.s.sum.add(t.contribution())
 	}
@@ -274,7 +274,7 @@ func (rs *restorer) table(t *Table, depth int) error {
 			return err
 		}
 		if !last.less(k) || i > 0 && i <= t.Len(nil)+1 {
-			return fmt.Errorf("%w: key out of order", ErrDump)
+			return fmt.Errorf("%w: table keys are not in canonical order", ErrDump)
 		}
 		last = k
 		v, err := rs.value(t, k, depth)
@@ -301,7 +301,7 @@ func (rs *restorer) tableHead(t *Table) (n, m uint64, err error) {
 		err = codec.ErrRange
 	}
 	if err != nil && !errors.Is(err, ErrDump) {
-		err = fmt.Errorf("%w: table: %w", ErrDump, err)
+		err = fmt.Errorf("%w: reading a table header: %w", ErrDump, err)
 	}
 	return n, m, err
 }
@@ -329,7 +329,7 @@ func (rs *restorer) key(t *Table) (k key, i int, err error) {
 		k, i, err = t.keyOf(v)
 	}
 	if err != nil {
-		return k, 0, fmt.Errorf("%w: key: %w", ErrDump, err)
+		return k, 0, fmt.Errorf("%w: reading a key: %w", ErrDump, err)
 	}
 	return k, i, nil
 }
@@ -350,7 +350,7 @@ func (rs *restorer) value(t *Table, k key, depth int) (v lua.LValue, err error) 
 		return &sub.ud, nil
 	}
 	if v, err = rs.scalar(); err != nil {
-		return nil, fmt.Errorf("%w: value: %w", ErrDump, err)
+		return nil, fmt.Errorf("%w: reading a value: %w", ErrDump, err)
 	}
 	t.h.sum = t.h.sum.add(scalar(placeOf(k), v))
 	return v, nil

@@ -611,7 +611,7 @@ func (c *checker) assign(e, value ast.Expr) {
 	case l == nil && o != nil && o.fields[id.Value]:
 		c.report(id.Value, id.Line(), "assignment to global '%s'; write self.%s, or declare it local", id.Value, id.Value)
 	case l == nil:
-		c.report(id.Value, id.Line(), "assignment to global '%s'; write local, or keep data in self", id.Value)
+		c.report(id.Value, id.Line(), "assignment to global '%s'; declare it local, or keep data in self", id.Value)
 	case l.fn.chunk && !c.fn.chunk:
 		c.report(id.Value, id.Line(), "assignment to top-level variable '%s'; keep data in self", id.Value)
 		if !c.dry {
