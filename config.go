@@ -53,12 +53,12 @@ type Config struct {
 
 	Observer        bool          // never vote: serve reads and forward calls
 	Priority        int           // leadership moves to the healthy voter with the highest priority
-	LeaseReads      bool          // serve client.Lease reads without a round trip; on all nodes or none
+	LeaseReads      bool          // serve client.Lease reads without a round trip; set on all nodes or none
 	ElectionTimeout time.Duration // default: derived from the measured round trips
 
 	Durability       string          // "fsync" (default with a Dir), "async" or "memory"
 	FlushInterval    time.Duration   // for "async" durability; default 100 ms
-	SnapshotEntries  int             // take a snapshot after this many entries; default: by cost
+	SnapshotEntries  int             // take a snapshot after this many entries; the default adapts to measured costs
 	SnapshotInterval time.Duration   // maximum time between snapshots
 	History          persist.History // how much old log to keep in Dir for `syncsh at`
 

@@ -70,7 +70,7 @@ new cluster.`,
 				err = f.eval(ctx, v, args[1])
 			case f.json:
 				err = printJSON(momentOf(m))
-			} // otherwise a REPL follows, which handles signals itself
+			} // Otherwise the REPL starts after this callback, because it handles signals itself.
 			if err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ func (f *pastFlags) node(v *luafsm.Version) *past.Node {
 	return past.NewNode(f.data, v, func(object, text string) { fmt.Fprintf(tty.Stderr, "%s: %s\n", object, text) })
 }
 
-// eval evaluates Lua on a version as the REPL would.
+// eval evaluates Lua on the past state v, as the REPL would.
 func (f *pastFlags) eval(ctx context.Context, v *luafsm.Version, text string) error {
 	var in io.Reader = strings.NewReader(text)
 	if text == "-" {

@@ -75,7 +75,8 @@ func backupDestination(arg string) (store backup.Store, name string, err error) 
 	return nil, "", nil
 }
 
-// backupToStore backs up to a temporary file and uploads it. An empty name is generated.
+// backupToStore backs up to a temporary file and uploads it. If name is empty, it generates
+// one.
 func backupToStore(ctx context.Context, c *client.Client, store backup.Store, name string, bar *tty.Bar) (info client.BackupInfo, location string, err error) {
 	if name != "" {
 		if err := requireAbsent(ctx, store, name); err != nil {

@@ -52,9 +52,9 @@ func storeError(ctx context.Context, err error) error {
 	return usage("%v", err)
 }
 
-// foundBackup is the resolved argument of verify or restore.
+// foundBackup is the backup that the argument of `syncsh verify` or `restore` refers to.
 type foundBackup struct {
-	location string // for messages
+	location string // the path or URL to show in messages
 	path     string // local path
 	remove   func() // deletes the file if it was downloaded
 }

@@ -31,7 +31,7 @@ func barFS(bar *tty.Bar, what, path string, logPasses, snapshotPasses uint64) pe
 	size, toRead := uint64(0), uint64(0)
 	for _, file := range files {
 		st, err := os.Stat(file)
-		if err != nil { // as above
+		if err != nil { // the error is reported when the file is read
 			continue
 		}
 		switch n := uint64(st.Size()); {

@@ -86,7 +86,6 @@ acknowledged calls.`,
 	return cmd
 }
 
-// showBench shows the elapsed time, the call rate and the error count.
 func showBench(bar *tty.Bar, duration time.Duration, p bench.Progress) {
 	bar.Show("bench", min(float64(p.Elapsed)/float64(duration), 1), fmt.Sprintf("%d of %d s  %.0f calls/s  %d errors",
 		int(p.Elapsed.Seconds()), int(duration.Seconds()), p.PerSecond, p.Errors))

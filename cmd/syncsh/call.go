@@ -66,13 +66,14 @@ Put -- before arguments that start with a dash.`,
 	return cmd
 }
 
-// prefetched returns the description received on connecting if the call can rely on it,
-// which saves a linearizable read. A local method needs the current script. A follower's
-// description may be stale, so it is used only for queries whose arguments are all strings,
-// which type annotations can't change.
+// prefetched returns the description of the objects that was received on connecting, which
+// saves a linearizable read. It returns nil if the call can't rely on that copy.
+//
+// A local method needs the current script. A follower's copy may be stale, so it is used
+// only for queries with string arguments, which no type annotation converts.
 func prefetched(ctx context.Context, c *client.Client, object, method string, args []lua.LValue) (*command.Description, error) {
 	d, fromLeader, err := c.Prefetched(ctx)
-	if client.CodeOf(err) == client.CodeTimeout { // other errors leave time to request a description
+	if client.CodeOf(err) == client.CodeTimeout { // after any other error, there is still time to request a description
 		return nil, err
 	}
 	m, err := api.FindMethod(&d, object, method)

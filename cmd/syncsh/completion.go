@@ -106,12 +106,10 @@ func (f *clientFlags) completeMember(cmd *cobra.Command, args []string, _ string
 	})
 }
 
-// completeScripts completes Lua file names.
 func completeScripts(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return []cobra.Completion{"lua"}, cobra.ShellCompDirectiveFilterFileExt
 }
 
-// completeFlag registers a fixed set of completions for a flag.
 func completeFlag(cmd *cobra.Command, flag string, values ...cobra.Completion) {
 	err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 	if err != nil { // unknown flag: a programming error

@@ -119,7 +119,6 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	return nil
 }
 
-// unifiedDiff returns the diff from the deployed scripts to the given ones.
 func unifiedDiff(deployed *command.Description, given []command.Script) string {
 	var all []byte
 	for _, s := range given {

@@ -26,8 +26,9 @@ func usage(format string, args ...any) error {
 	return &shell.UsageError{Text: fmt.Sprintf(format, args...)}
 }
 
-// failUnless ends a command that has already printed its findings. It returns err if that
-// is not nil, and otherwise, unless well is true, an error that exits silently with 1.
+// failUnless returns the result of a command that has already printed its findings. It
+// returns err if that is not nil. Otherwise, if well is false, it returns an error that
+// makes the process exit with 1 and print nothing more.
 func failUnless(well bool, err error) error {
 	if err == nil && !well {
 		return &shell.ExitError{Code: exitFailed}

@@ -37,10 +37,9 @@ type clientFlags struct {
 	read    string
 	within  time.Duration
 	json    bool
-	oneShot bool // see client.Config
+	oneShot bool // the connection serves one call; see client.Config.OneShot
 }
 
-// readModes maps the values of --read to read modes.
 var readModes = map[string]client.Mode{"linearizable": client.Linearizable, "lease": client.Lease, "bounded": 0, "stale": client.Stale}
 
 func addClientFlags(cmd *cobra.Command) *clientFlags {
@@ -69,7 +68,6 @@ stale sees the connected node's local state`)
 	return f
 }
 
-// checkRead validates --read, --stale and --max-staleness.
 func (f *clientFlags) checkRead(fs *pflag.FlagSet) error {
 	_, known := readModes[f.read]
 	switch {
@@ -122,7 +120,7 @@ func dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, first // the last error may be just the deadline
+			return nil, first // the last error may say only that the deadline passed
 		case <-time.After(dialRetryPause):
 		}
 	}
@@ -262,7 +260,7 @@ func flagError(err error) string {
 
 // startError converts configuration and environment errors at startup to usage errors.
 func startError(err error) error {
-	var network *net.OpError // the address can't be listened on
+	var network *net.OpError // listening on the address failed
 	refused := []error{node.ErrConfig, node.ErrRefused, persist.ErrIdentity, persist.ErrLocked, persist.ErrUnfinished, gossip.ErrBadConfig, gossip.ErrPortInUse,
 		syscall.EADDRINUSE, syscall.EADDRNOTAVAIL, os.ErrPermission, os.ErrNotExist, syscall.ENOTDIR, syscall.EROFS, syscall.ENAMETOOLONG}
 	if errors.As(err, &network) || slices.ContainsFunc(refused, func(r error) bool { return errors.Is(err, r) }) {
@@ -271,9 +269,8 @@ func startError(err error) error {
 	return err
 }
 
-// damageAdvice is the remedy for a corrupt data directory. An older copy would be worse
-// than an empty directory: the member would have forgotten votes and entries that others
-// rely on.
+// damageAdvice is the remedy for a corrupt data directory. It rules out restoring an older
+// copy, because the member would forget votes and entries that others rely on.
 const damageAdvice = "this member can't continue: replace it with a new one that has an empty directory, " +
 	"or restore a copy of the directory made after it last stopped; if no other member has the data, see 'syncsh restore'"
 

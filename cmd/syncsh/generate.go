@@ -89,8 +89,8 @@ value without one can have any type.` + fromFiles
 	return cmd
 }
 
-// describeFor fetches the cluster's description. Unless all is set, it includes only enough
-// instances to determine whether there are many.
+// describeFor fetches the description of the cluster's objects. Unless all is set, it lists
+// only enough instances for generate.Classes to decide whether each gets a class.
 func describeFor(ctx context.Context, c *client.Client, mode client.Mode, all bool) (command.Description, error) {
 	if all {
 		return c.Describe(ctx)

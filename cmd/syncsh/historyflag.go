@@ -9,7 +9,6 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// historyUnits are the units that `syncsh node --history` accepts.
 var historyUnits = []struct {
 	suffix string
 	age    time.Duration

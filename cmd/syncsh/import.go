@@ -24,7 +24,6 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// importFlags are the flags specific to `syncsh import`.
 type importFlags struct {
 	transfer.Options
 	delimiter, resume string
@@ -156,7 +155,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 			return err
 		}
 	}
-	if ctx.Err() != nil { // an interrupt exits silently, so print the advice here
+	if ctx.Err() != nil { // main prints no error after an interrupt, so print the advice here
 		fmt.Fprintf(tty.Stderr, "syncsh: %s\n", resumeAdvice(l.Applied, stopped))
 		return shell.ErrInterrupted
 	}
@@ -215,7 +214,7 @@ func newImportProgress(l *transfer.Loader, in *countedFile, json bool) *importPr
 }
 
 func (p *importProgress) show(quiet bool) {
-	if p.from.Line != 0 && p.loader.Applied > command.SessionWindow { // a short import needs no such advice
+	if p.from.Line != 0 && p.loader.Applied > command.SessionWindow { // skip this advice for a short import
 		p.bar.Clear()
 		fmt.Fprintf(tty.Stderr, "syncsh: if this process is killed, --resume %v continues without repeating a row\n", p.from)
 		p.from.Line = 0

@@ -137,9 +137,9 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 // summary is a data directory as `syncsh inspect --json` prints it.
 type summary struct {
 	Path      string           `json:"path"`
-	InUse     bool             `json:"in_use"` // by a running node
+	InUse     bool             `json:"in_use"` // a running node holds the directory
 	Identity  identityView     `json:"identity"`
-	HardState *hardStateView   `json:"hard_state"` // null: unknown
+	HardState *hardStateView   `json:"hard_state"` // null if unknown
 	Log       logView          `json:"log"`
 	Segments  []segmentView    `json:"segments"`
 	Snapshots []snapshotView   `json:"snapshots"`
@@ -147,7 +147,7 @@ type summary struct {
 	Torn      *restore.Torn    `json:"torn"`
 	Damage    []restore.Damage `json:"damage"`
 	Notes     []string         `json:"notes"`
-	State     *usageView       `json:"state,omitempty"` // in the newest snapshot
+	State     *usageView       `json:"state,omitempty"` // size of the state in the newest snapshot
 }
 
 type identityView struct {
@@ -190,7 +190,7 @@ func hardStateOf(hs raft.HardState) *hardStateView {
 
 // logView describes the log after the newest snapshot.
 type logView struct {
-	First   uint64 `json:"first"` // 0: no entries
+	First   uint64 `json:"first"` // 0 if there are no entries
 	Last    uint64 `json:"last"`  // set even if there are no entries
 	Entries int    `json:"entries"`
 	// AtLeast is set if corrupt or missing data may hide further entries.
@@ -270,7 +270,6 @@ func summaryOf(c *persist.Contents) *summary {
 	return s
 }
 
-// write prints the summary as text.
 func (s *summary) write(w io.Writer) error {
 	fmt.Fprintf(w, "data directory %s\n", s.Path)
 	if s.InUse {

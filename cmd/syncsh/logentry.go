@@ -135,7 +135,6 @@ func (l *logEntry) write(w io.Writer) {
 	}
 }
 
-// logRange selects the log entries to print.
 type logRange struct {
 	from, to uint64
 	json     bool

@@ -69,7 +69,6 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 	return cmd
 }
 
-// addLogin reads a connection string, tests it and saves it.
 func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	text, err := readSecretly(ctx, "connection string: ")
 	if err != nil {
@@ -261,7 +260,7 @@ func writeLogins(logins []client.Target) error {
 // replaceFile atomically replaces file with text, through a synced temporary file. The new
 // file has the owner and mode of like, or mode 0600 if like is nil.
 func replaceFile(file, text string, like os.FileInfo) error {
-	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // 0600
+	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // created with mode 0600
 	if err != nil {
 		return err
 	}

@@ -20,10 +20,10 @@ const (
 type logWriter struct {
 	lines   chan logLine
 	bytes   atomic.Int64 // total size of the queued lines
-	dropped atomic.Int64 // since the last report
+	dropped atomic.Int64 // lines dropped since the last report
 }
 
-// logLine is either text or, from flush, a channel to close.
+// A logLine is a line of text, or a marker from flush whose channel the writer closes.
 type logLine struct {
 	text    []byte
 	reached chan struct{}

@@ -53,7 +53,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		m, err := findMember(ctx, c, args[0])
 		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == idDigits && do(c, ctx, args[0]) == nil {
-			m, err = client.Member{Name: args[0], ID: args[0]}, nil // already removed, as the leader confirms
+			m, err = client.Member{Name: args[0], ID: args[0]}, nil // the leader confirms that this id was already removed
 		} else if err == nil {
 			err = memberError(do(c, ctx, m.ID), m)
 		}
@@ -128,7 +128,7 @@ func pickPair(members []client.Member, names []string) (old, learner client.Memb
 		case m.Role == "learner" && learner.ID == "":
 			learner = m
 		default:
-			old.ID = "" // more than two
+			old.ID = "" // more than two members have this name
 		}
 	}
 	if old.ID == "" || learner.ID == "" {

@@ -19,7 +19,7 @@ import (
 const (
 	migrationPoll     = 100 * time.Millisecond
 	migrationProgress = time.Second // interval between progress lines
-	migrationsShown   = 5           // maximum listed by status
+	migrationsShown   = 5           // most migrations that `syncsh status` lists
 	migrationsWait    = time.Second // timeout for listing them: status must work without a quorum
 )
 
@@ -79,7 +79,6 @@ func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *clie
 	}
 }
 
-// progress formats the progress of a migration.
 func progress(m client.Migration) string {
 	verb, at := "migrating", ""
 	if m.Error != "" {

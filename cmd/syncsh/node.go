@@ -62,7 +62,7 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 		ValidArgsFunction: completeScripts,
 		PreRunE:           func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags()) },
 		RunE: func(cmd *cobra.Command, files []string) error {
-			if cmd.Flags().Changed("key-file") && f.conf.KeyFile == "" { // perhaps an unset shell variable
+			if cmd.Flags().Changed("key-file") && f.conf.KeyFile == "" { // an unset shell variable must not turn authentication off
 				return usage("--key-file must not be empty")
 			}
 			if err := f.backups.check(cmd.Flags()); err != nil {
@@ -124,7 +124,6 @@ func (f *nodeFlags) flushLog(err error) error {
 	return err
 }
 
-// prepare completes the configuration from the flags.
 func (f *nodeFlags) prepare() error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
@@ -191,7 +190,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	err = startUnlocked(ctx, lockWaitMax,
 		func() (err error) { n, err = service.Start(ctx, f.conf); return err },
 		func(err error) { f.conf.Logger.Debug("waiting for the data directory", "why", err) })
-	if errors.Is(err, context.Canceled) { // signal during startup
+	if errors.Is(err, context.Canceled) { // a signal interrupted the startup
 		return nil
 	}
 	if err != nil {

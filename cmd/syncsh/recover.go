@@ -79,7 +79,8 @@ func (f *recoverFlags) run() error {
 	var old *persist.Contents
 	unused := []restore.Damage{} // corrupt snapshots that are skipped
 	if !begun {
-		// Inspect deeply, so that the plan never relies on a corrupt snapshot.
+		// Check the snapshots' contents too, so that the plan never relies on a corrupt
+		// one.
 		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "check", f.data, 1, 2), Deep: true})
 		bar.Clear()
 		if err != nil {
@@ -123,7 +124,6 @@ func (f *recoverFlags) run() error {
 	return nil
 }
 
-// writePlan describes what recovery will do.
 func writePlan(w io.Writer, c *persist.Contents) {
 	var voters []string
 	for _, m := range c.Configuration().Members {
@@ -155,7 +155,6 @@ func writePlan(w io.Writer, c *persist.Contents) {
 	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
 }
 
-// confirmed prompts for confirmation and reports whether the user typed yes.
 func confirmed(in io.Reader) bool {
 	fmt.Fprint(tty.Stderr, "Type yes to continue: ")
 	line, err := bufio.NewReader(in).ReadString('\n')

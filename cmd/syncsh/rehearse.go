@@ -102,7 +102,6 @@ func failsNow(r *past.Rehearsal) bool {
 	return false
 }
 
-// writeRehearsal prints a rehearsal as text.
 func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)

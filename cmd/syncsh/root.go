@@ -63,7 +63,7 @@ Exit codes:
 			if err != nil {
 				return startError(damageError(err))
 			}
-			defer func() { err = cmp.Or(e.Close(), err) }() // a node failure is the cause of any other error
+			defer func() { err = cmp.Or(e.Close(), err) }() // if the node failed, that explains any other error
 			report, err := deployFirst(cmd.Context(), e.Client, given)
 			if err != nil {
 				return err

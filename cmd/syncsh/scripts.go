@@ -106,7 +106,6 @@ func printSources(list []client.Script, asJSON bool) error {
 	return err
 }
 
-// completeDeployed completes the names of deployed scripts.
 func (f *clientFlags) completeDeployed(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return f.completeWith(cmd, func(ctx context.Context, c *client.Client) []cobra.Completion {
 		d, _ := c.Describe(ctx)
@@ -135,7 +134,6 @@ func listLibrary(json bool) error {
 	return w.Flush()
 }
 
-// firstSentence returns the first sentence of a script's leading doc comment.
 func firstSentence(source string) string {
 	var words []string
 	for line := range strings.Lines(source) {

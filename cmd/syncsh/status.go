@@ -22,8 +22,8 @@ import (
 // waitPause is the polling interval of --wait. Each poll queries every member.
 const waitPause = 100 * time.Millisecond
 
-// joinSeconds is how long --wait gives a node with startup files to find the leader. One that
-// stays partitioned must not hold up the wait.
+// joinSeconds is how long --wait waits for a node with startup files to find the leader.
+// After that the node is ignored, so that a partitioned node can't block the wait.
 const joinSeconds = 10
 
 func newStatus() *cobra.Command {
@@ -119,7 +119,6 @@ func beforeUpgrade(ctx context.Context, c *client.Client) bool {
 	return err == nil && s.Machine == 1
 }
 
-// showReady prints whether the connected node is ready, and fails if it is not.
 func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 	s, err := c.NodeStatus(ctx)
 	if err != nil {

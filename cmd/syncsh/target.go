@@ -47,7 +47,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 		return conf, usage("--connect must not contain a secret, because 'ps' shows it to all users on this host; "+
 			"put the connection string in SYNCSH_CONNECT, or save it with 'syncsh login' and use -c syncsh://%s@%s", to.User, strings.Join(to.Addrs, ","))
 	}
-	if t.keyFile == "" && to.User == "" { // an explicit user overrides the variable, which may be meant for a node
+	if t.keyFile == "" && to.User == "" { // --connect with a user overrides the variable, which may be set for a local node
 		t.keyFile = os.Getenv("SYNCSH_KEY_FILE")
 	}
 	switch {

@@ -18,8 +18,8 @@ type usageView struct {
 }
 
 // measure returns the size of the state in a snapshot. It streams the snapshot, so it is
-// safe to run next to a node that is short of memory. It returns nil if the snapshot is
-// unreadable, which is left to verify to report.
+// safe to run next to a node that is short of memory. It returns nil for an unreadable
+// snapshot; `syncsh verify` reports the cause.
 func measure(r *persist.SnapshotReader, err error) *usageView {
 	if err != nil {
 		return nil

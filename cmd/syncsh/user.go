@@ -66,7 +66,7 @@ none of the object's state, watches or events.`,
 			return usage("%v", err)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			members, err := c.Members(ctx) // before AddUser: a failure after it would lose the secret
+			members, err := c.Members(ctx) // ask first: a failure after AddUser would lose the new secret
 			if err != nil {
 				return err
 			}
@@ -139,7 +139,7 @@ func newUserList() *cobra.Command {
 			return err
 		}
 		if f.json {
-			return printJSON(append([]client.UserInfo{}, users...)) // [], not null
+			return printJSON(append([]client.UserInfo{}, users...)) // print [] rather than null
 		}
 		w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "USER\tPERMISSIONS")

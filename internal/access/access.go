@@ -22,7 +22,7 @@ import (
 type Right uint8
 
 const (
-	None   Right = iota // granted to every user: request the status
+	None   Right = iota // granted to every user; enough to request the status
 	Read                // query, watch and list objects
 	Call                // call replicated methods
 	Deploy              // deploy, check, create and drop
@@ -74,9 +74,9 @@ type User struct {
 	Rights Rights
 }
 
-// Login identifies the sender of a command as NAME:KEY, where KEY is a prefix of the public
-// key. A lagging node may accept a secret that has since been replaced, or a name that has
-// been reassigned; KEY lets the replicas detect that.
+// Login returns the string that identifies u as the sender of a command: NAME:KEY, where
+// KEY is a prefix of the public key. KEY lets replicas reject a command that a lagging node
+// accepted with a secret that has since been replaced.
 func (u User) Login() string { return u.Name + ":" + string(u.appendKey(nil)) }
 
 func (u User) appendKey(b []byte) []byte {

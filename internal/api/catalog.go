@@ -22,7 +22,7 @@ type Catalog struct {
 	command.CatalogResult // immutable
 	// Index is the log index at which the catalog was read.
 	Index uint64
-	Old   bool // read from a node that lacks the Catalog query
+	Old   bool // the node is too old to support the Catalog query
 
 	mu    sync.Mutex
 	found map[string]*command.Object // overrides the description; a nil entry means no such object
@@ -36,8 +36,8 @@ func ReadCatalog(query QueryFunc, names ...string) (*Catalog, error) {
 	return new(Catalog).read(query, names)
 }
 
-// Update returns a catalog that is current for the scripts and for one object. It is c
-// itself unless the scripts have changed.
+// Update returns a catalog in which the scripts and the named object are up to date. It
+// returns c itself unless the scripts have changed.
 func (c *Catalog) Update(query QueryFunc, name string) (*Catalog, error) {
 	if c.Old {
 		return c.ReadAll(query)
@@ -77,8 +77,9 @@ func (c *Catalog) hasScript(name string) bool {
 	return slices.ContainsFunc(c.Scripts, func(s command.Script) bool { return s.Name == name })
 }
 
-// extend reads a catalog that includes c's scripts and those of the named objects. This is
-// needed because a user only receives the scripts of described objects that they may read.
+// extend reads a catalog that includes c's scripts and those of the named objects. It is
+// needed because a user with limited permissions receives only the scripts of the objects
+// in each response.
 func (c *Catalog) extend(query QueryFunc, names []string) (*Catalog, error) {
 	next, err := ReadCatalog(query, names...)
 	if err != nil || next.Code != c.Code {
@@ -102,7 +103,7 @@ func (c *Catalog) ReadAll(query QueryFunc) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Old && len(r.Values) == 1 { // no values: nothing has changed
+	if c.Old && len(r.Values) == 1 { // an empty result means that nothing has changed
 		return c, nil
 	}
 	d, err := decodeDescription(r)
@@ -118,7 +119,7 @@ func (c *Catalog) Remember(name string, o *command.Object) {
 		return
 	}
 	if o != nil {
-		if p, ok := c.Description.Object(o.Prototype); ok && p.Doc == o.Doc { // share the memory
+		if p, ok := c.Description.Object(o.Prototype); ok && p.Doc == o.Doc { // share the prototype's copies to save memory
 			o.Methods, o.Doc = p.Methods, p.Doc
 		}
 	}

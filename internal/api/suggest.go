@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// Suggest returns "; did you mean 'x'?" for the candidate closest to name, or "" if none
-// is.
+// Suggest returns "; did you mean 'x'?" for the candidate closest to name, or "" if no
+// candidate is close.
 func Suggest(name string, candidates []string) string {
 	best, _ := Closest(name, candidates)
 	if best == "" {

@@ -29,9 +29,9 @@ type language struct {
 	head    string
 	modules string // names of the runtime's modules
 	join    func(modules string) string
-	export  string // format that gives a class of the runtime its public name
-	// reserved lists the words that can't name a class. Adding one renames the class of any
-	// object with that name, so the runtime uses qualified names where it can.
+	export  string // format of the line that exports a runtime class under its public name
+	// reserved lists the words that can't name a class. Adding a word would rename existing
+	// users' classes, so the runtime avoids new global names where it can.
 	reserved string
 	keywords string // words that can't name a parameter or a method
 	dunder   bool   // names that start with two underscores are special
@@ -73,7 +73,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 		modules += " recipes"
 	}
 	c.WriteString(l.head + l.join(modules))
-	classes := make([]string, len(objects)) // objects get first pick of names, before records
+	classes := make([]string, len(objects)) // name the objects first, so that records can't take their names
 	for i, o := range objects {
 		classes[i] = c.class(o.Name)
 	}
@@ -84,12 +84,12 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 	for i := 0; i < len(c.order); i++ { // writing a record may append to c.order
 		l.writeRecord(c, c.records[c.order[i]], c.types[c.order[i]].Fields)
 	}
-	for i, o := range objects { // last, so that their names displace no other
+	for i, o := range objects { // async classes come last, so that they take no other class's name
 		if l.writeAsync != nil {
 			l.writeAsync(c, classes[i], o, c.methods(o, signatures))
 		}
 	}
-	for _, name := range []string{"Mirror", "LocalNode"} { // not reserved: an object's class may already have the name
+	for _, name := range []string{"Mirror", "LocalNode"} { // these names are not reserved, because an object's class may already use them
 		fmt.Fprintf(c, l.export, name, c.class(name))
 	}
 	return []byte(strings.ToValidUTF8(strings.ReplaceAll(c.String(), "\x00", " "), "\uFFFD")) // script comments may contain arbitrary bytes
@@ -297,8 +297,8 @@ func quoted(text string) string {
 	return string(b)
 }
 
-// returns is the runtime's "returns" argument: 1 for a single value, and otherwise the
-// minimum length of a list of values.
+// returns computes the "returns" argument of the generated call: 1 if the method has a
+// single result, and otherwise the minimum number of results.
 func (m method) returns() int {
 	n := len(m.results)
 	switch more := n > 0 && m.results[n-1].Name == "..."; {
@@ -310,7 +310,6 @@ func (m method) returns() int {
 	return max(n, 1)
 }
 
-// indented adds the prefix with to each line of text.
 func indented(text, with string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

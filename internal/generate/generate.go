@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instancesMax is the most instances that get their own classes. A program may know a few
-// by name; larger numbers are data, and use their prototypes' classes.
+// instancesMax is the maximum number of instances that get a class each. If there are more,
+// programs are unlikely to refer to them by name, so only prototypes get classes.
 const instancesMax = 20
 
 // Classes returns the objects that get classes when the user does not name any.
@@ -25,7 +25,6 @@ func Classes(objects []command.Object) []command.Object {
 	return objects
 }
 
-// prototypes returns the objects that are not instances.
 func prototypes(objects []command.Object) (defined []command.Object) {
 	for _, o := range objects {
 		if o.Prototype == "" {

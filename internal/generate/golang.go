@@ -192,7 +192,7 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 		switch {
 		case f.Name == "...":
 			typ, dst = "[]"+g.typeOf(f.Type), "syncshRest{&%s}"
-		case typ == "*time.Duration": // nil is returned as 0
+		case typ == "*time.Duration": // an absent duration is returned as 0, not as a pointer
 			typ = typ[1:]
 		}
 		results, values = append(results, result+" "+typ), append(values, result)
@@ -307,7 +307,7 @@ func (g *goFile) structOf(fields []signature.Field) string {
 			continue
 		}
 		if !goNilable(typ) && typ[0] != '*' && g.types.Resolve(f.Type).Kind == signature.Record {
-			typ = "*" + typ // classes may contain each other
+			typ = "*" + typ // use a pointer, because record types may be recursive
 		}
 		if strings.TrimPrefix(typ, "*") == "time.Duration" {
 			tag += ",seconds"

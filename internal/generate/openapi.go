@@ -99,7 +99,6 @@ func define(schemas map[string]Schema, t signature.Type, types signature.Types) 
 	}
 }
 
-// operationOf returns the operation that calls a method.
 func operationOf(object string, m command.Method, s signature.Signature, types signature.Types) *operation {
 	op := &operation{
 		ID:          object + "." + m.Name,
@@ -168,7 +167,6 @@ func values(fields []signature.Field, types signature.Types) Schema {
 	return s
 }
 
-// session is the operation that opens a session for idempotency keys.
 var session = operation{
 	ID:         "session",
 	Summary:    "Open a session for idempotency keys",
@@ -181,7 +179,8 @@ var session = operation{
 	},
 }
 
-// mirror is the stream of a whole object: an OpenAPI path cannot have a variable number of segments.
+// mirror is the operation that streams a whole object. Streams of its parts are not listed,
+// because an OpenAPI path can't have a variable number of segments.
 var mirror = operation{
 	ID:          "mirror",
 	Summary:     "Load an object's state and follow its changes",

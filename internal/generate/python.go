@@ -189,7 +189,6 @@ func pyParam(p param) string {
 	return p.name + ": " + typ
 }
 
-// pyResults returns the type of a method's result.
 func (c *client) pyResults(m method) string {
 	switch {
 	case len(m.results) == 0:

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// The runtimes are modules, for their readers and for linters. A client gets them as one file.
+// sources holds the client runtimes, split into modules for readability and linting. They
+// are concatenated into each generated client.
 //
 //go:embed python/*.py typescript/*.ts
 var sources embed.FS
@@ -23,7 +24,8 @@ var (
 	pyImport = regexp.MustCompile(`(?m)^(import \S+|from \S+ import .*)\n`)
 	pyHeader = regexp.MustCompile(`^"""(.*)"""\n+`)
 	tsImport = regexp.MustCompile(`(?m)^(import .*|/\* eslint-.*)\n`)
-	// tsInternal matches exports meant only for other modules: functions and _names.
+	// tsInternal matches the exports that only the runtime's own modules use: functions,
+	// and names that start with an underscore.
 	tsInternal = regexp.MustCompile(`(?m)^export (function |\w+ _)`)
 )
 
@@ -37,7 +39,7 @@ func source(name string) string {
 
 // joinPython concatenates modules, moving their standard library imports to the top.
 func joinPython(modules string) string {
-	imports, body := map[string]bool{"from typing import Literal, TypedDict\n": true}, "" // for the generated types
+	imports, body := map[string]bool{"from typing import Literal, TypedDict\n": true}, "" // the generated types need these
 	for name := range strings.FieldsSeq(modules) {
 		text := source("python/" + name + ".py")
 		for _, line := range pyImport.FindAllString(text, -1) {

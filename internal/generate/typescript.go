@@ -101,7 +101,6 @@ const tsConsume = `
   }
 `
 
-// tsResults returns the type of a method's result.
 func (c *client) tsResults(m method) string {
 	switch {
 	case len(m.results) == 0:

@@ -40,8 +40,8 @@ func CheckExact(v any, as Shape) error {
 	return nil
 }
 
-// DependsOnShape reports whether a Shape could change how the next value of r is written. If
-// not, it has read the value.
+// DependsOnShape reports whether a Shape could change how the next value of r is written.
+// If it returns false, r has advanced past the value.
 func DependsOnShape(r *codec.Reader, exact bool) bool {
 	n, kind := 0, r.Peek()
 	switch ahead := *r; {

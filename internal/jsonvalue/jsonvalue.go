@@ -96,7 +96,8 @@ func under(as Shape, key any) Shape {
 	return as.Under(key)
 }
 
-// ErrStrict is returned by AppendStrict, wrapped.
+// ErrStrict is wrapped by the error that AppendStrict returns for a value without a plain
+// JSON form.
 var ErrStrict = errors.New("can't be written as JSON")
 
 // AppendStrict is like Append, but fails if the value needs one of the $ forms.
@@ -148,7 +149,6 @@ func appendValue(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 	return b
 }
 
-// specialName returns the name of a non-finite number.
 func specialName(f float64) string {
 	for name, special := range specials {
 		if f == special {
@@ -215,7 +215,8 @@ func appendArray(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 	return appendElements(b, r, n, false, depth, s, as)
 }
 
-// appendElements writes n values as an array; with keys, each follows a key that is dropped.
+// appendElements writes n values as an array. If keys is set, the input has a key before
+// each value, which is skipped.
 func appendElements(b []byte, r *codec.Reader, n int, keys bool, depth int, s style, as Shape) []byte {
 	each := under(as, nil)
 	b = append(b, '[')
@@ -271,7 +272,8 @@ func appendMap(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 	return append(b, '}')
 }
 
-// appendPairs writes n entries as a $map. Those of an array have the implicit keys 1..n.
+// appendPairs writes n entries as a $map. If array is set, the input has no keys, and 1..n
+// are used.
 func appendPairs(b []byte, r *codec.Reader, n int, array bool, depth int, s style, as Shape) []byte {
 	each := under(as, nil)
 	b = append(b, `{"$map":[`...)
@@ -331,7 +333,7 @@ func isObject(r *codec.Reader, s style) bool {
 			!isText && s == exactStyle,
 			n == 1 && s != strictStyle && (key == numberKey || key == bytesKey || key == mapKey):
 			return false
-		case !isText: // these sort before string keys
+		case !isText: // non-string keys sort first, so they are recorded before any collision
 			if texts == nil {
 				texts = map[string]bool{}
 			}
@@ -373,7 +375,7 @@ func (p parser) parse(text []byte) (any, error) {
 		}
 		return nil, err
 	}
-	if d.InputOffset() == int64(len(text)) { // Token would grow the buffer to find the end
+	if d.InputOffset() == int64(len(text)) { // skip Token, which would allocate to look for trailing data
 		return p.plain(v)
 	}
 	if _, err := d.Token(); err != io.EOF {

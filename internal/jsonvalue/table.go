@@ -40,7 +40,7 @@ func NewTable(size, length int, array bool, keys iter.Seq[[]byte], exact bool) *
 	return t
 }
 
-// areNames is isObject for a table that is too large to keep its keys in memory.
+// areNames is like isObject, for a table that is too large to keep its keys in memory.
 func areNames(keys iter.Seq[[]byte], size int, s style) bool {
 	mixed, suspects := false, map[string]bool{} // string keys that could collide with a number or boolean key
 	for key := range keys {

@@ -59,11 +59,11 @@ const (
 // cluster. It does not close conn on failure.
 func Dial(conn net.Conn, c *Credentials) (*Conn, error) { return DialWith(conn, c, nil) }
 
-// DialWith is like Dial, but saves a round trip by sending first along with the proof. The
-// peer is not yet authenticated at that point, so first must not be confidential.
+// DialWith is like Dial, but saves a round trip by sending the bytes in first together with
+// the proof. They must not be confidential, because the peer is not yet authenticated.
 func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	t := tls.Client(conn, &tls.Config{
-		InsecureSkipVerify: true, // the proofs take the place of certificates
+		InsecureSkipVerify: true, // peers authenticate with key proofs, not certificates; see the package comment
 		MinVersion:         tls.VersionTLS13, NextProtos: []string{alpn}, DynamicRecordSizingDisabled: true,
 	})
 	e, err := handshake(t)

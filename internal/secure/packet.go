@@ -53,7 +53,8 @@ func (p *Packets) SetKeys(keys Keys) {
 	}
 }
 
-// Seal returns the packet sealed under each key: a node with any of the keys can open one.
+// Seal returns one encrypted copy of packet per key, so that a node with any of the keys
+// can decrypt one of them.
 func (p *Packets) Seal(packet []byte) [][]byte {
 	p.mu.Lock()
 	own := p.own

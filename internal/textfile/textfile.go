@@ -18,7 +18,7 @@ var (
 
 const (
 	bom        = "\xef\xbb\xbf"
-	sniffBytes = 4 // the longest signature
+	sniffBytes = 4 // length of the longest signature that sniff checks
 )
 
 // Clean returns text without its byte order mark, or one of the package's errors.
@@ -29,8 +29,8 @@ func Clean(text []byte) ([]byte, error) {
 	return bytes.TrimPrefix(text, []byte(bom)), nil
 }
 
-// NewReader is Clean for a stream. It waits for more than the first byte only if
-// that byte can start a signature, so it does not stall interactive input.
+// NewReader is like Clean, for a stream. It waits for more than one byte only if the first
+// could begin a byte order mark or gzip header, so it does not stall interactive input.
 func NewReader(r io.Reader) (*bufio.Reader, error) {
 	in := bufio.NewReader(r)
 	start, err := in.Peek(1)

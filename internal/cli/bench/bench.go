@@ -36,8 +36,8 @@ const (
 	// Latencies are in microseconds, to three significant digits, up to latencyMax.
 	latencyMax    = int64(10 * time.Minute / time.Microsecond)
 	latencyDigits = 3
-	// pauseRefused is how long a slot waits after its call is rejected without effect.
-	// Otherwise a run without a leader would spin on rejections.
+	// pauseRefused is the pause before a call is reissued after the cluster rejected it.
+	// Without it, the benchmark would spin while there is no leader.
 	pauseRefused = 10 * time.Millisecond
 )
 
@@ -66,9 +66,9 @@ type Options struct {
 // Progress is a periodic update on a run.
 type Progress struct {
 	Elapsed      time.Duration
-	Acknowledged uint64  // so far
+	Acknowledged uint64  // total since the start
 	PerSecond    float64 // since the last Progress
-	Errors       uint64  // so far
+	Errors       uint64  // total since the start
 }
 
 const progressPeriod = 200 * time.Millisecond
@@ -130,7 +130,6 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return report, nil
 }
 
-// run is the state of a running benchmark.
 type run struct {
 	o       Options
 	op      wire.Op
@@ -268,7 +267,6 @@ func (r *run) value(ctx context.Context) (v float64, skip string) {
 	return 0, fmt.Sprintf("%s.get does not return a single number", r.o.Object)
 }
 
-// load runs the calls and collects their results.
 func (r *run) load(ctx context.Context) *Report {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Duration)
 	defer cancel()
@@ -344,7 +342,6 @@ func (r *run) lastError() error {
 	return nil
 }
 
-// watch reports progress until ctx is done.
 func (r *run) watch(ctx context.Context) {
 	if r.o.Progress == nil {
 		<-ctx.Done()

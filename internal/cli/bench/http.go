@@ -43,7 +43,6 @@ func (w *worker) post(ctx context.Context, addr string, transport *http.Transpor
 	}
 }
 
-// failed counts calls that were not acknowledged.
 func (w *worker) failed(n int, err error) {
 	if err == nil {
 		return

@@ -118,7 +118,8 @@ func AtStart(ctx context.Context, c *client.Client, node string, scripts []comma
 func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
 
 // Warnings returns the warnings that a deploy would report. They all concern pending
-// timers, so the dry run is skipped if there are none. Errors are left to the deploy.
+// timers, so the dry run is skipped if no timer is pending. Errors are ignored, because the
+// deploy itself reports them.
 func Warnings(ctx context.Context, d Deployer, scripts []command.Script) []string {
 	c, ok := d.(interface {
 		Timers(context.Context) (client.TimerList, error)

@@ -45,8 +45,8 @@ func WithModules(given []command.Script, script command.Script, dir string) ([]c
 }
 
 // nameModules renames each module in given to the name under which it is required or
-// deployed. Deploying lib/money.lua as money.lua would leave the module lib.money
-// unchanged. It returns the directory in which to look for each script's modules.
+// deployed: lib/money.lua must become lib.money.lua to replace the module lib.money. It
+// returns the directory in which to look for each script's modules.
 func nameModules(given []command.Script, files, deployed []string) (dirs []string) {
 	known := slices.Clone(deployed)
 	for i, s := range given {
@@ -70,7 +70,6 @@ func nameModules(given []command.Script, files, deployed []string) (dirs []strin
 	return dirs
 }
 
-// onlyModule reports whether a script is a module that defines no object.
 func onlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObjects(s.Source) }
 
 // AsDeployed renames the modules among files to match their deployed names. given must be

@@ -50,8 +50,8 @@ func WithRequired(list []command.Script, s command.Script, find func(name string
 }
 
 // Previous returns the sources that the last deploy of the named scripts replaced,
-// including any of their modules that the same deploy replaced. d must be fetched before
-// the call.
+// including any of their modules that the same deploy replaced. The caller must fetch d
+// first, so that Over can detect a concurrent deploy.
 func Previous(ctx context.Context, c *client.Client, d *command.Description, names []string) (scripts []command.Script, err error) {
 	list, err := c.Deployments(ctx, true)
 	if err != nil {

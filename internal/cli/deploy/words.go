@@ -80,7 +80,7 @@ func (w Words) note(node any) {
 // DefinesObjects reports whether a script defines objects, and so must be deployed.
 func DefinesObjects(source string) bool {
 	w, err := WordsOf(source)
-	if err != nil { // guess; the deploy will report the syntax error
+	if err != nil { // guess from the text; the deploy will report the syntax error
 		return strings.Contains(source, ".replicated:") || strings.Contains(source, ".query:")
 	}
 	return len(w.Objects) > 0

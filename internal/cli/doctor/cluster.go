@@ -28,7 +28,6 @@ const (
 	pingTries   = 3
 )
 
-// cluster checks the members of a running cluster.
 func cluster(ctx context.Context, o Options) []Check {
 	at := strings.Join(o.Client.Addrs, ",")
 	var keys secure.Keys
@@ -109,7 +108,6 @@ func health(s *client.Status) Check {
 	return c
 }
 
-// alarms returns a failed check for each alarm that a node has raised.
 func alarms(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		for _, a := range n.Alarms {
@@ -149,7 +147,6 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 	return checks
 }
 
-// ping sends gossip pings to a member over UDP.
 func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 	c := Check{Name: "reach", Of: name + " " + addr + "/udp", Status: OK}
 	var trip time.Duration
@@ -212,7 +209,6 @@ func clocks(nodes []client.StatusNode) Check {
 	return c
 }
 
-// versions checks that all members run the same build and machine version.
 func versions(nodes []client.StatusNode) Check {
 	c := Check{Name: "versions", Status: OK}
 	builds := groups(nodes, func(n client.StatusNode) string { return n.Version })
@@ -232,7 +228,6 @@ func versions(nodes []client.StatusNode) Check {
 	return c
 }
 
-// architectures checks that all members have the same CPU architecture.
 func architectures(nodes []client.StatusNode) Check {
 	c := Check{Name: "architectures", Status: OK}
 	archs := groups(nodes, func(n client.StatusNode) string { return n.Arch })

@@ -101,7 +101,6 @@ func measure(files persist.FS, dir string) (took []time.Duration, err error) {
 	return took, nil
 }
 
-// judge rates the measured sync latencies.
 func judge(data string, took []time.Duration) Check {
 	slices.Sort(took)
 	median, worst := took[len(took)/2], took[len(took)-1]
@@ -118,7 +117,6 @@ func judge(data string, took []time.Duration) Check {
 	return c
 }
 
-// space checks the free disk space.
 func space(dir, data string) Check {
 	free, err := freeBytes(dir)
 	if err != nil {

@@ -53,7 +53,7 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 			columns = append(columns, column{index: i, name: name, typ: typeString, decimal: decimal})
 		}
 	}
-	// find looks up a column, falling back to a case-insensitive match, which it renames.
+	// find looks up a column. If only the case differs, it matches and renames the column.
 	find := func(name string) (int, bool) {
 		if i, ok := byName[name]; ok {
 			return i, true
@@ -138,7 +138,7 @@ func typeOf(t signature.Type, declared signature.Types, depth int) string {
 	return typeString
 }
 
-// omits reports whether a cell stands for nil.
+// omits reports whether a cell is empty and so is left out of the row's table.
 func (c *column) omits(cell string) bool {
 	return c.typ != typeString && !c.required && strings.TrimSpace(cell) == ""
 }

@@ -22,7 +22,7 @@ type csvFile struct {
 	key     column // the Options.Key column; index is -1 if there is none
 	from    int
 	note    func(string)
-	total   bool // a row of totals was reported
+	total   bool // the warning about a row of totals has been printed
 }
 
 func csvRows(file io.Reader, sample []byte, o Options) (Rows, error) {
@@ -51,14 +51,14 @@ func (f *csvFile) next() (Row, error) {
 			f.line, _ = f.reader.FieldPos(0)
 		case errors.Is(err, io.EOF):
 			return Row{}, err
-		default: // the rows up to f.line were returned
+		default: // a read error: resume after the last row that was returned
 			return Row{}, &RowError{f.line + 1, err}
 		}
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a quote left open?", errRowSize)}
 		}
-		// Report an unclosed quote in a skipped row if it would swallow rows to be
-		// imported.
+		// Skip blank rows, repeated headers and rows before the resume line. A syntax error
+		// is not skipped if it extends past that line, as an unclosed quote can.
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && (filled(cells) == 0 || f.repeatsHeader(cells)) {
 			continue
 		}

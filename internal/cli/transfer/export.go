@@ -27,11 +27,11 @@ type Export struct {
 	Index uint64
 }
 
-// table is the version of a table that is exported.
+// table reads one version of the table that is being exported.
 type table struct {
 	size int
-	// peek visits the entries without releasing the version. entries iterates over them for
-	// the final pass.
+	// peek visits the entries and keeps the version open for another pass. entries is the
+	// last pass: it returns one entry per call.
 	peek    func(yield func(command.Entry) error) error
 	entries func() (command.Entry, error)
 	close   func()
@@ -63,7 +63,7 @@ func (x *Export) open() (*table, error) {
 	it := c.Iterate(q, page)
 	entries := func() (command.Entry, error) {
 		e, err := it.Next()
-		x.Index = max(x.Index, it.Index()) // it may have resumed on a later version
+		x.Index = max(x.Index, it.Index()) // after a failover, the iterator may continue on a newer version
 		return e, err
 	}
 	return &table{page.Size, peek, entries, c.Close}, nil
@@ -90,7 +90,6 @@ func (x *Export) wholePage() (page command.TablePage, err error) {
 	return page, nil
 }
 
-// each calls write for the entries of t.
 func (x *Export) each(t *table, write func(command.Entry) error) error {
 	for done := 1; ; done++ {
 		e, err := t.entries()

@@ -25,7 +25,8 @@ const (
 	valueColumn = "value"
 	// columnsMax is the most columns that spreadsheets can open.
 	columnsMax = 16384
-	// surveysMax bounds the column scans, which restart if the version is lost.
+	// surveysMax limits the attempts to collect the column names. An attempt fails if the
+	// node no longer has the version of the state that it was reading.
 	surveysMax = 5
 )
 
@@ -55,7 +56,7 @@ func (x *Export) CSV(w io.Writer) error {
 		}
 		for name, value := range fieldsOf(e.Value) {
 			i := position[string(name)]
-			if i == 0 { // the iterator has resumed on a newer version
+			if i == 0 { // the field was added after the header was written
 				return fmt.Errorf("the export is incomplete: %v, and a field %q was added since", scan.ErrLost, name)
 			}
 			if cells[i], err = cellOf(value); err != nil {
@@ -141,8 +142,8 @@ func cellOf(value []byte) (string, error) {
 	return string(text), err
 }
 
-// inert prefixes an apostrophe to text that a spreadsheet would run as a formula. Some
-// trim spaces first, and some accept the full-width signs.
+// inert prefixes an apostrophe to text that a spreadsheet would run as a formula. It allows
+// for spreadsheets that trim leading spaces or accept full-width signs.
 func inert(text string) string {
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }))
 	if strings.ContainsRune("=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 {

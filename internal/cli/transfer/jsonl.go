@@ -28,7 +28,7 @@ func jsonRows(file io.Reader, o Options) Rows {
 	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
 	return func() (Row, error) {
 		for lines.Scan() {
-			text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(bom))) // files may be concatenated
+			text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(bom))) // concatenated files can have a byte order mark on any line
 			if line++; len(text) == 0 || line < o.From {
 				continue
 			}

@@ -27,7 +27,7 @@ type layout struct {
 	headerLine int
 	header     []string
 
-	titles   []record // above the header
+	titles   []record // title rows above the header
 	fitting  int      // sample records as wide as the header, including the header
 	unfit    int      // sample records below the header with a different width
 	detached bool     // a blank line follows the header
@@ -80,7 +80,7 @@ func (l *layout) records(sample []byte, firstLine int) (records []record) {
 	r := l.reader(bytes.NewReader(sample))
 	for r.LazyQuotes = true; len(records) < sampleRecords; {
 		cells, err := r.Read()
-		if err != nil || len(sample) == sampleBytes && r.InputOffset() == sampleBytes { // truncated
+		if err != nil || len(sample) == sampleBytes && r.InputOffset() == sampleBytes { // the sample may end in the middle of this record
 			break
 		}
 		if line, _ := r.FieldPos(0); line >= firstLine && filled(cells) > 0 {
@@ -90,8 +90,8 @@ func (l *layout) records(sample []byte, firstLine int) (records []record) {
 	return records
 }
 
-// findHeader takes the first record as the header, unless titles precede one that fits
-// the rows below it or has the key column.
+// findHeader chooses the header record. By default that is the first one. Leading title
+// rows are skipped if the record after them is as wide as most of the rows below it.
 func (l *layout) findHeader(records []record, o *Options) {
 	at := slices.IndexFunc(records, func(r record) bool { return r.line == o.HeaderLine })
 	if o.HeaderLine == 0 {
@@ -125,7 +125,7 @@ func (l *layout) take(records []record, at int) bool {
 		}
 	}
 	l.detached = at+1 < len(records) && records[at+1].line > head.line+1
-	if l.padded { // the reader ignores quotes that follow a space
+	if l.padded { // csv.Reader kept the quotes, because a space preceded them
 		for i, name := range l.header {
 			l.header[i] = strings.Trim(name, `"`)
 		}

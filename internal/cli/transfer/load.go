@@ -17,8 +17,8 @@ import (
 const (
 	// windowBytesMax bounds the rows in flight, which are kept for retries.
 	windowBytesMax = 8 << 20
-	// The window shrinks while calls queue for longer than queueDelayMax, so that a slow
-	// method neither times out nor holds up other clients.
+	// queueDelayMax is the queueing delay above which the loader keeps fewer calls in
+	// flight, so that a slow method neither times out nor delays other clients.
 	queueDelayMax = 100 * time.Millisecond
 	// rowsAhead is the number of rows parsed ahead of sending.
 	rowsAhead = 16
@@ -91,7 +91,7 @@ type Loader struct {
 
 	session  uint64
 	acked    uint64 // sequence number preceding that of window[0]
-	window   []Row  // sent and not known to be applied
+	window   []Row  // rows sent but not yet known to be applied
 	bytes    int    // total size of the rows in window
 	size     int    // current limit on len(window)
 	sizeMax  int
@@ -223,7 +223,7 @@ func (l *Loader) send(i int) {
 	})
 }
 
-// attemptTimeout leaves time to try other nodes.
+// attemptTimeout returns the timeout of one attempt, which leaves time to try other nodes.
 func (l *Loader) attemptTimeout() time.Duration { return max(l.Timeout/3, min(l.Timeout, time.Second)) }
 
 // take processes a response and reports whether its call was applied.
@@ -241,8 +241,8 @@ func (l *Loader) take(a answer) bool {
 }
 
 // record notes the outcome of an attempt and reports whether the call was applied. If so,
-// all earlier calls were too. CodeForgotten counts as applied: the cluster forgets only
-// results that were acknowledged, in this case by the run being resumed.
+// all earlier calls were too. CodeForgotten also means applied: the cluster forgets a
+// result only after a client, here the interrupted import, has acknowledged it.
 func (l *Loader) record(serial uint64, err error) bool {
 	if code := client.CodeOf(err); err != nil && code != command.CodeHappened && code != command.CodeForgotten {
 		if code.Outcome() == command.Unknown {

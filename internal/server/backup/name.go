@@ -60,8 +60,8 @@ func scheduled(files []File, cluster string) (names []Name) {
 	return names
 }
 
-// expired returns the files to delete now that the verified backup is stored: the cluster's
-// oldest scheduled backups in excess of keep, and its interrupted uploads.
+// expired returns the files to delete after the backup named verified has been stored: the
+// cluster's oldest scheduled backups in excess of keep, and its interrupted uploads.
 func expired(files []File, verified Name, keep int) (doomed []string) {
 	older := slices.DeleteFunc(scheduled(files, verified.Cluster), func(n Name) bool { return n.String() == verified.String() || n.Index > verified.Index })
 	for _, n := range older[:max(len(older)-(keep-1), 0)] {
@@ -98,10 +98,11 @@ func Newest(files []File) (name string, clusters int) {
 }
 
 // Rivals returns each cluster's last backup, newest first, or nil if newest is clearly the
-// one to restore. That is the case if its cluster could be the successor of all the others:
-// a restored cluster starts after its source has stopped, and at a higher index. A cluster
-// that was bootstrapped empty by mistake, or ran alongside production as a drill, fails the
-// test.
+// one to restore.
+//
+// It is clearly the one if its cluster could have been restored from all the others: its
+// backups begin after theirs end, at a higher index. That rules out a cluster that was
+// bootstrapped empty by mistake, or that ran alongside production as a drill.
 func Rivals(files []File, newest string) []Name {
 	chosen, ok := parseName(newest)
 	if !ok {

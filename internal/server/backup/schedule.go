@@ -15,7 +15,7 @@ import (
 const (
 	DefaultEvery = time.Hour
 	DefaultKeep  = 24
-	EveryMin     = time.Second // the resolution of a backup's name
+	EveryMin     = time.Second // backup names have a resolution of one second
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 	pollMax = 30 * time.Second
 	// retryMax caps the backoff after failures: each attempt may cost a snapshot.
 	retryMax = 10 * time.Minute
-	// An attempt raises the alarm once it has outlasted the interval and slowAfter, and is
-	// abandoned once it has outlasted the interval and attemptTimeout.
+	// A running backup raises the alarm after slowAfter, and is abandoned after
+	// attemptTimeout. Both are extended to Schedule.Every if that is longer.
 	slowAfter      = time.Minute
 	attemptTimeout = 2 * time.Hour
 	// clockTolerance is how far in the future another node's timestamp may be.
@@ -60,7 +60,7 @@ func (s *Schedule) Run(ctx context.Context, n *node.Node) {
 	poll := time.NewTicker(s.pollInterval())
 	defer poll.Stop()
 	for {
-		if status, err := clusterStatus(ctx, n); err == nil { // other alarms cover a node that has no status
+		if status, err := clusterStatus(ctx, n); err == nil { // if the status is unavailable, other alarms report it
 			s.step(ctx, status, time.Now())
 		}
 		select {
@@ -157,7 +157,8 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 	}
 	stored := scheduled(files, cluster)
 	if len(stored) > 0 && s.backoff == 0 {
-		// A node that has since stopped, or this one before a restart, may have taken it.
+		// The store may hold a newer backup than s.last, taken by a node that has since
+		// stopped or by this node before a restart.
 		if newest := stored[len(stored)-1]; s.Store.Location(newest.String()) != s.last.Location && newest.Index >= s.last.Index {
 			s.last = s.statusOf(newest)
 			if s.checkedThisInterval(now) {

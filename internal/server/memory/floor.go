@@ -30,7 +30,7 @@ func KeepHeapFloor() {
 	var adjust func(was int)
 	adjust = func(was int) {
 		percent := gcPercent(liveBytes(), floor)
-		if percent != was { // setting it stops the world
+		if percent != was { // SetGCPercent stops the world, so avoid needless calls
 			debug.SetGCPercent(percent)
 		}
 		runtime.AddCleanup(new(*byte), adjust, percent) // the object is already garbage, so adjust runs after the next collection

@@ -32,11 +32,12 @@ const (
 	// outsideBytes allows for memory that counts towards a limit but that the Go runtime
 	// doesn't track: the program's code and data, and thread stacks.
 	outsideBytes = 64 << 20
-	// runtimePercent is the runtime's share of the rest. The remainder covers
-	// fragmentation, and allocations that overshoot the soft limit.
+	// runtimePercent is the share of the memory, after outsideBytes, that the Go runtime
+	// may use. The rest covers fragmentation and allocations that overshoot the soft limit.
 	runtimePercent = 80
-	// mappedPercent replaces runtimePercent under an rlimit. Those count address space,
-	// which the runtime never unmaps, including gaps too small for a large allocation.
+	// mappedPercent replaces runtimePercent under an rlimit. It is lower because rlimits
+	// count address space, which the runtime never unmaps, even where it is too fragmented
+	// to reuse.
 	mappedPercent = 60
 )
 

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reservedStep rounds the address space in use, which differs a little between starts.
+// reservedStep is the unit to which the address space in use is rounded down, so that the
+// result is the same at every start.
 const reservedStep = 128 << 20
 
 // fromRlimits returns the memory that ulimit -d and ulimit -v leave for the heap.

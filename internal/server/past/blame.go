@@ -22,8 +22,8 @@ type Changed struct {
 	// large to report.
 	Path, Value []byte
 	Many        bool
-	// Migrated is set if the command completed a stepwise migration, and so stands for all
-	// its changes.
+	// Migrated is set if the command completed a stepwise migration. All changes of that
+	// migration are attributed to it.
 	Migrated bool
 
 	entry raft.Entry // log entry that contains the command
@@ -80,7 +80,8 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 }
 
 // startWhole is like start, but skips snapshots taken during a stepwise migration of the
-// object, which lack the earlier values. It stops at a gap in the log.
+// object, because they lack the values from before it. It does not go back past a gap in
+// the log.
 func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error) {
 	m, err := p.start(at)
 	for err == nil && m.Migrating(object) {

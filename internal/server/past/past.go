@@ -116,8 +116,8 @@ func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {
 // nothing discards a result.
 func nothing(int, []byte) {}
 
-// play applies log entries to m up to index to, calling each, if set, after every entry. If
-// to falls inside an entry, m can't be replayed any further.
+// play applies log entries to m up to the index to. If each is set, it is called after
+// every entry. If the target index falls inside a batch, m can't be replayed any further.
 func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
 	if m.Index() >= to {
 		return nil
@@ -182,10 +182,9 @@ func (p *Past) played(n uint64) {
 	}
 }
 
-// expect resets the progress and sets its total.
 func (p *Past) expect(n uint64) { p.done, p.total = 0, n }
 
-// cut returns e truncated after index to.
+// cut returns a copy of the batch e without the commands after the index to.
 func cut(e raft.Entry, to raft.Index) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if err != nil {
@@ -273,7 +272,7 @@ func (p *Past) Check(ctx context.Context, index uint64) error {
 	from := m.Index()
 	p.expect(uint64(next.Index - from))
 	if err := p.play(ctx, m, next.Index, nil); err != nil {
-		return ctx.Err() // likewise for a gap after index
+		return ctx.Err() // a gap in the log is not a mismatch either
 	}
 	p.compare(from, m, want.Digest())
 	return nil

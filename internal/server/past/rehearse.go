@@ -21,7 +21,7 @@ type Rehearsal struct {
 	// migrated copy, and states were not compared.
 	Migrates bool
 	Untried  uint64    // calls skipped because the scripts could not run yet or an object was migrating
-	Report   []string  // output of deploying the scripts at To
+	Report   []string  // report of deploying the scripts on the state at index To
 	Methods  []*Method // sorted by name
 }
 
@@ -54,7 +54,6 @@ const (
 	OtherState  Kind = "other state"
 )
 
-// kinds is the order in which differences are reported.
 var kinds = []Kind{FailsNow, WorksNow, OtherError, OtherResult, OtherState}
 
 // A Difference groups calls that differ in the same way, with the first as an example.
@@ -68,9 +67,9 @@ type Difference struct {
 	Was, Is []byte // encoded results
 }
 
-// Rehearse replays the calls between two indexes, and also runs each with the given scripts
-// and the modules that they require as of index to. It first tries deploying the scripts on
-// the state at to, and fails if that deploy or its migrations fail.
+// Rehearse replays the calls between two indexes, and also runs each call with the given
+// scripts. Modules that they require are taken from the state at the end index. Rehearse
+// fails if the scripts can't be deployed on that state, or if their migrations fail.
 func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to uint64) (*Rehearsal, error) {
 	end, err := p.At(ctx, to)
 	if err != nil {
@@ -128,13 +127,12 @@ func fired(tick luafsm.Outcome) bool {
 // postponed reports whether a call was rejected because of a stepwise migration.
 func postponed(call luafsm.Outcome) bool { return decode(call.Result).Code == command.CodeOverloaded }
 
-// tryDeploy returns the report of a dry run of a deploy.
 func tryDeploy(m *luafsm.Machine, scripts []command.Script) (report []string, err error) {
 	return reportOf(m.DryRun(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), nil))
 }
 
-// deployWhole deploys scripts and runs their stepwise migrations to the end, for which the
-// recorded log has no ticks.
+// deployWhole deploys scripts and runs their stepwise migrations to completion, because the
+// recorded log has no ticks that would advance them.
 func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (err error) {
 	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
 	results := luafsm.Results{Each: func(_ int, result []byte) { err = decode(result).Err() }}
@@ -156,8 +154,9 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	return end
 }
 
-// deployedCopy returns a copy of m with the scripts deployed, or nil if they can't be deployed
-// on its state. It waits for running migrations, which the copy would finish in its own way.
+// deployedCopy returns a copy of m with the scripts deployed, or nil if they can't be
+// deployed on its state. It also returns nil while a migration is running, because the copy
+// would finish that migration differently.
 func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*luafsm.Machine, error) {
 	if running, _ := m.Migrations(); running > 0 {
 		return nil, nil
@@ -182,9 +181,9 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	return second, nil
 }
 
-// beside replays the log on m and on a copy with the scripts deployed, whose state evolves on
-// its own. The copy is made as soon as the deploy works: early history may lack the machine
-// version or the objects that the scripts need.
+// beside replays the log both on m and on a copy of m that has the scripts deployed. The
+// copy is made at the first index where the deploy succeeds, because early history may lack
+// the machine version or the objects that the scripts need.
 func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) error {
 	second, err := p.deployedCopy(ctx, m, scripts)
 	if err != nil {
@@ -198,7 +197,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		real[index] = was
 	})
 	migrating, _ := m.Migrations()
-	stepped := migrating > 0 // once set, ticks fire different timers on the two state machines
+	stepped := migrating > 0 // after a stepwise migration, ticks are not comparable: they fire different timers
 	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		if c, _ := command.Decode(cmd); !stepped || c.Kind != command.Tick {
 			compare(index, cmd, &now, real[index])
@@ -234,7 +233,8 @@ func changesCode(e raft.Entry) bool {
 }
 
 // redeployed returns a copy of e whose deploys use the new scripts instead of those with
-// the same names. It omits postponed calls, because their retries appear later in the log.
+// the same names. It omits calls that a migration rejected, because their retries appear
+// later in the log.
 func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
@@ -261,7 +261,6 @@ func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.O
 	return e
 }
 
-// reportOf decodes the report lines from a deploy's result.
 func reportOf(result []byte) (report []string, err error) {
 	r := decode(result)
 	if err := r.Err(); err != nil {

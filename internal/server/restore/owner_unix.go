@@ -28,8 +28,8 @@ func keepOwner(dir string) func() error {
 	}
 }
 
-// chownTree does not follow links, because the owner could have planted one that leaves
-// dir.
+// chownTree gives root's files in dir to owner. It does not follow links, because the owner
+// could have planted one that points outside dir.
 func chownTree(dir string, owner *syscall.Stat_t) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

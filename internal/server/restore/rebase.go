@@ -10,10 +10,12 @@ import (
 )
 
 // A restored or recovered cluster must not reissue identifiers that the lost cluster issued
-// after the state was saved. How far that cluster got is unknown, so identifiers skip ahead
-// by the state's age times a rate that no cluster reaches. The skip grows with time, so a
-// second restore of the same backup starts above the first. Lua prints 14 digits, which the
-// full rate would exhaust in months, so a lower rate applies after a week.
+// after the state was saved. Their number is unknown, so identifiers skip ahead by the
+// state's age times a rate that no cluster reaches. The skip grows with time, so a second
+// restore of the same backup starts above the first.
+//
+// Lua prints only 14 digits of a number. The full rate would exceed that within months, so
+// a lower rate applies after a week.
 const (
 	skipPerMs     = 5_000
 	skipPerMsLate = 100
@@ -24,8 +26,7 @@ const (
 // skipEpoch is the assumed time of a state whose clock is unset or in the future.
 var skipEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// indexesToSkip returns how far to advance identifiers for a state with the log clock
-// taken.
+// indexesToSkip returns how far to advance identifiers for a state saved at the time taken.
 func indexesToSkip(taken, now time.Time) uint64 {
 	if now = now.Add(skipClockSkew); taken.Before(skipEpoch) || !taken.Before(now) {
 		taken = skipEpoch

@@ -24,7 +24,7 @@ func (s *Service) runStartup(ctx context.Context) {
 	}
 	if c != nil && ctx.Err() == nil {
 		s.node.StartupFailed(err)
-		// The linearizable read also brings this node's state up to the deploy.
+		// This linearizable read also waits until the local node has applied the deploy.
 		before, _, _ = c.DescribeSince(ctx, client.Linearizable, 0)
 	}
 	if ctx.Err() == nil {
@@ -57,7 +57,7 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 		switch client.CodeOf(err).Retry() {
 		case command.Never:
 			return c, err
-		case command.Anywhere: // a full disk may persist, and reads still work
+		case command.Anywhere: // the cause, such as a full disk, may last; serve reads in the meantime
 			s.node.StartupFailed(err)
 			s.markReady()
 		}
@@ -67,14 +67,15 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 	}
 }
 
-// offer makes one deploy attempt. At machine version 1 it blocks until every member runs a
-// newer build, so readiness must not wait for it: that would stall a rolling upgrade.
+// offer makes one deploy attempt. At machine version 1 the attempt blocks until every
+// member runs a newer build. The node is then marked ready early, because waiting would
+// stall a rolling upgrade.
 func (s *Service) offer(ctx context.Context, c *client.Client) error {
 	old := func() bool {
 		status, err := c.NodeStatus(ctx)
 		return err == nil && status.Machine < command.Startup.Since()
 	}
-	if old() { // a new cluster also starts at version 1, but has no scripts until it upgrades
+	if old() { // a new cluster also starts at version 1, but has no scripts yet and must wait
 		if d, _, err := c.DescribeSince(ctx, client.Linearizable, 0); err == nil && len(d.Scripts) > 0 && old() {
 			s.markReady()
 		}
@@ -91,8 +92,8 @@ func (s *Service) offer(ctx context.Context, c *client.Client) error {
 	})
 }
 
-// awaitCorrection clears the alarm once a deploy has changed one of the startup scripts.
-// Offering them again could undo that deploy.
+// awaitCorrection clears the alarm once another deploy has changed one of the startup
+// scripts. It does not resubmit them, because that could undo the correction.
 func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before *client.Description) {
 	for known := uint64(0); pause(ctx, deployRetry); {
 		d, index, err := c.DescribeSince(ctx, client.Stale, known)

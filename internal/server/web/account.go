@@ -24,7 +24,7 @@ type account struct {
 	// Guarded by server.mu:
 	open int // requests in flight
 	idle *time.Timer
-	bulk *client.Client // see bulkClient
+	bulk *client.Client // client for long batches; see bulkClient
 
 	mu       sync.Mutex // guards deployed
 	deployed *deployed

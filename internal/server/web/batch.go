@@ -14,7 +14,7 @@ import (
 
 const (
 	// linesMax is the maximum number of lines in flight per batch. It also limits the
-	// length of a batch with an idempotency key, because a session can have no more
+	// length of a batch with an idempotency key, because a session allows only this many
 	// unacknowledged calls.
 	linesMax = command.SessionWindow
 	// bulkLines is the number of lines from which a batch uses the account's bulk client.
@@ -93,7 +93,7 @@ type batch struct {
 	ctx     context.Context // like request, plus the request's timeout
 
 	a     *account
-	via   *client.Client // see job.via
+	via   *client.Client // nil means the account's shared client
 	o     *options
 	by    time.Time
 	rest  []byte     // lines not yet started
@@ -109,7 +109,7 @@ type batch struct {
 	refreshed   map[string]*description // descriptions fetched for this batch, by object
 	refreshErr  error
 	served      bool  // at least one line has reached the cluster
-	unavailable error // why no line has reached the cluster
+	unavailable error // set while every line has failed to reach the cluster
 }
 
 func (b *batch) run(w http.ResponseWriter, r *http.Request) {
@@ -147,7 +147,7 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 		case b.unavailable != nil && b.written == b.n:
 			writeProblem(w, b.unavailable)
 			return
-		case b.unavailable != nil && b.written <= linesMax: // hold the output: the status code is undecided
+		case b.unavailable != nil && b.written <= linesMax: // don't write yet: the whole request may still fail with an error status
 		case b.written == b.n:
 			answers.send(w, out)
 		case len(out) >= chunkBytes, slow && len(out) > 0 && len(b.ended) == 0:
@@ -195,9 +195,8 @@ func (b *batch) note(l *line) {
 	}
 }
 
-// refresh fetches an object's description, at most once per batch. After the first fetch
-// the node is as current as the batch's read mode requires, so later ones can be stale
-// reads.
+// refresh fetches an object's description, at most once per batch. Only the first fetch
+// uses the batch's read mode. It brings the node up to date, so later ones are stale reads.
 func (b *batch) refresh(object string) (*description, error) {
 	if d := b.refreshed[object]; d != nil || b.refreshErr != nil {
 		return d, b.refreshErr
@@ -216,7 +215,6 @@ func (b *batch) replaced(j *job) bool {
 	return err == nil && d != j.d
 }
 
-// begin starts the next line.
 func (b *batch) begin() {
 	l := b.line(b.begun)
 	l.n = b.begun
@@ -225,7 +223,6 @@ func (b *batch) begin() {
 	b.start(l)
 }
 
-// start parses a line and submits its job.
 func (b *batch) start(l *line) {
 	b.open++
 	end := func(res client.Result, err error) {

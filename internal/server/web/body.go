@@ -27,10 +27,11 @@ const (
 	chunkBytes = 16 << 10
 	// sendBytes is how much of a response the client must read within each writeTimeout.
 	sendBytes = 64 << 10
-	// largeBytes is the size above which a response needs room in the budget.
+	// largeBytes is the size above which a response is dropped if the memory budget is
+	// full.
 	largeBytes = 64 << 10
-	// arrivingTimeout is the time allowed for the received part of a body to double in
-	// size.
+	// arrivingTimeout is the time within which the received part of a request body must
+	// double in size, so that a slow sender can't hold memory indefinitely.
 	arrivingTimeout = time.Minute
 )
 

@@ -42,7 +42,6 @@ func (c *call) take(body any) error {
 	return nil
 }
 
-// order converts named arguments to positional ones.
 func (c *call) order(m command.Method) error {
 	if c.named == nil {
 		return nil
@@ -291,7 +290,6 @@ func (r returned) shape(i int) jsonvalue.Shape {
 	return shapeOf(signature.Signature{Params: r.fields}.Param(i).Type, r.types)
 }
 
-// writeResult writes a job's result as the response.
 func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) error {
 	b, err := appendResult(nil, res, j.returns)
 	if err != nil {

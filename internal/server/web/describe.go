@@ -46,7 +46,7 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 		if d := known.described[object]; d != nil {
 			return d, nil
 		}
-		if _, listed := known.catalog.Object(object); !listed { // the caller will retry, so skip the search for a suggestion
+		if _, listed := known.catalog.Object(object); !listed { // the caller retries with fresh set, so an empty description is enough
 			return &description{Description: new(command.Description), signatures: known.signatures}, nil
 		}
 		return known.describe(object), nil

@@ -93,7 +93,6 @@ func truth(is bool) float64 {
 	return 0
 }
 
-// node writes the metrics for the node's status and its view of the members.
 func (m *metrics) node(s *client.NodeStatus) {
 	m.values("syncsh_build_info", "gauge", "The node's name and version.", map[string]float64{labels("node", s.Name, "version", s.Version): 1})
 	m.gauge("syncsh_has_leader", "1 if the node knows a leader or is the leader.", truth(s.Leader != ""))
@@ -153,7 +152,6 @@ func (m *metrics) memory(holders []client.HolderUsage) {
 	m.values("syncsh_memory_shed_total", "counter", "Rejections and evictions by each holder.", shed)
 }
 
-// calls writes the call counters and the latency histogram.
 func (m *metrics) calls(c *wire.Calls) error {
 	calls, failed := map[string]float64{}, map[string]float64{}
 	var buckets [wire.LatencyBuckets]uint64

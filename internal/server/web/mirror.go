@@ -15,7 +15,8 @@ import (
 // heartbeatMin is the shortest progress interval that a mirror may request.
 const heartbeatMin = 100 * time.Millisecond
 
-// mirror is the additional state of a stream that serves a mirror.
+// mirror is the extra state of a stream that keeps a client's local copy of a value
+// current.
 type mirror struct {
 	cluster string // cluster that the client's value came from; empty if unknown
 	index   uint64 // log index that the client has reached
@@ -85,8 +86,9 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	return func() { streams.Delete(name) }
 }
 
-// loadMirror implements load for a mirror. The value comes from a linearizable read, so it
-// can be older than the client's only if the cluster was restored or replaced.
+// loadMirror sends a mirror's initial value. It fails if the value is older than the
+// client's copy: the read is linearizable, so the cluster must have been restored or
+// replaced.
 func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
 	m, cluster := st.mirror, ""
 	if n := st.a.server.node; n != nil {
@@ -97,7 +99,7 @@ func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]
 	}
 	m.cluster = cluster
 	err := pages(st.pages(index, m.stream))
-	st.open = false // each page is a complete message, and after a failed write all later writes fail too
+	st.open = false // pages are complete messages; if a write failed, no later one can succeed
 	return err
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// writeJSON writes v as a single-line JSON response.
 func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) error {
 	var b bytes.Buffer
 	if err := api.WriteJSON(&b, v); err != nil {

@@ -41,9 +41,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	if err != nil {
 		return nil, badArgument("malformed query string: %v", err)
 	}
-	// TypeScript clients from release 0.1 write large integers such as 2^60 with
-	// JavaScript's rounded digits, and don't announce it. They are recognised by the
-	// spelling of their timeout.
+	// TypeScript clients from release 0.1 send large integers such as 2^60 with
+	// JavaScript's rounded digits. They don't identify themselves, so they are recognised
+	// by how they spell their timeout.
 	o.rounds = !o.exact && q.Get("timeout") == "3000ms" && (r.URL.Path == "/v1/calls" || strings.HasPrefix(r.URL.Path, "/v1/watch/"))
 	read, within := q.Get("read"), time.Second
 	for name, given := range q {
@@ -150,8 +150,8 @@ func parseKey(text string) (*key, error) {
 	return k, nil
 }
 
-// stamp assigns j the session and the nth sequence number from k. It does nothing for a nil
-// key or a query.
+// stamp adds k's session to the command of j, with k's sequence number plus n. It does
+// nothing for a nil key or a query.
 func (k *key) stamp(j *job, n int) {
 	if k != nil && j.op != wire.OpQuery {
 		j.payload = command.AppendIn(nil, j.payload, k.session, k.serial+uint64(n), k.serial-1)

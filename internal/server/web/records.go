@@ -143,7 +143,7 @@ func whole(p node.Page) []byte {
 
 // pages returns an encoder that turns each page of a mirror's initial value into a message.
 func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, error) {
-	r, inList := &record{exact: st.o.exact}, false // inList: the previous page belonged to an array
+	r, inList := &record{exact: st.o.exact}, false // inList is set if the previous page belonged to an array
 	return func(p node.Page) ([]byte, error) {
 		r.b = append(r.b[:0], "data: ["...)
 		empty := "{}"
@@ -157,7 +157,7 @@ func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, er
 				return r.b, r.err
 			}
 			r.raw(empty).raw("},")
-		} else if p.First { // emit this table's entry in its parent, deferred until it was known to be an array or a map
+		} else if p.First { // add this nested table to its parent, now that it is known to be an array or a map
 			path := slices.Concat(st.path, p.Path)
 			if r.raw(`{"kind":"page","path":`).list(path[:len(path)-1]); !inList {
 				r.raw(`,"keys":`).list(path[len(path)-1:])

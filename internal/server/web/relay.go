@@ -60,7 +60,7 @@ func (st *stream) relay(ctx context.Context) error {
 			return err
 		case e.Kind == client.WatchValue:
 			do(func() error { return st.relayValue(e) })
-		case e.Kind != client.WatchLagged: // the client sends what was missed next
+		case e.Kind != client.WatchLagged: // a lag notice needs no record: the missed updates follow it
 			send(updateOf(e))
 		}
 	}

@@ -53,11 +53,11 @@ type Server struct {
 	// node is nil for a server from OfClient, where all requests act as the client's user.
 	node *node.Node
 
-	members *client.Client // see memberClient
-	self    *client.Client // see selfClient
+	members *client.Client // queries all nodes; see memberClient
+	self    *client.Client // queries only this node; see selfClient
 	mu      sync.Mutex
 	users   map[string]*account
-	logins  map[string]access.User // by Authorization header
+	logins  map[string]access.User // verified users, by Authorization header
 	bodies  bodies
 	answers answers
 	calls   atomic.Int64 // calls in flight
@@ -106,7 +106,7 @@ func (s *Server) Serve(l net.Listener) error {
 // Close closes all connections and the clients that the server opened.
 func (s *Server) Close() {
 	s.http.Close()
-	s.stop() // after closing, so that no client mistakes a partial batch for a complete response
+	s.stop() // close first, so that no client mistakes a partial batch for a complete response
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, a := range s.users {
@@ -133,7 +133,6 @@ func webConn(c net.Conn) *node.WebConn {
 	return w
 }
 
-// routes returns the handler for all API routes.
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for pattern, serve := range map[string]handler{
@@ -220,8 +219,8 @@ func surplus(r *http.Request) bool {
 	return conn != nil && conn.Surplus
 }
 
-// getsIn reports whether a request is served even on a surplus connection. That holds for
-// monitoring, and for an administrator's requests other than streams.
+// getsIn reports whether a request is served even on a connection beyond the node's limit.
+// Monitoring requests are, and so are an administrator's requests other than streams.
 func (a *account) getsIn(r *http.Request) bool {
 	return slices.Contains([]string{"/metrics", "/v1/status", "/v1/members"}, r.URL.Path) ||
 		a.user.Rights.Allow(access.Need{Right: access.Admin}) && !isStream(r)

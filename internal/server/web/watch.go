@@ -24,10 +24,10 @@ const (
 	reconnectAfter = "retry: 1000\n"
 	// progressEvery is the default interval at which a topic's cursor and a mirror advance.
 	progressEvery = time.Second
-	// Messages are paced. Each one adds messageCost to a virtual clock shared by all
-	// streams. When that clock is more than burst ahead of real time, a stream pauses after
-	// its message, for at most gatherMax, while updates accumulate. An idle node therefore
-	// sends immediately, and a busy one batches.
+	// Messages are paced so that an idle node sends updates immediately and a busy one
+	// batches them. Each message advances a virtual clock, shared by all streams, by
+	// messageCost. When that clock is more than burst ahead of real time, the stream pauses
+	// for up to gatherMax.
 	messageCost = 50 * time.Microsecond
 	burst       = 20 * time.Millisecond
 	gatherMax   = 100 * time.Millisecond
@@ -60,10 +60,10 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) er
 	return st.serve(r.Context())
 }
 
-// comeBack responds to an EventSource with an empty stream instead of a 503, and reports
-// whether it did. An EventSource only reconnects after a 200. The stream must not end with
-// a blank line: that would be a message without an id, and the browser would forget the
-// last id.
+// comeBack responds to a browser's EventSource with an empty stream instead of a 503,
+// because it reconnects only after a 200. It reports whether it responded.
+//
+// The stream must not end with a blank line, or the browser would forget its last event id.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	later := problemOf(err).Status == http.StatusServiceUnavailable
 	if !later || r.Header.Get("Accept") != "text/event-stream" || !isStream(r) {
@@ -151,7 +151,7 @@ func (st *stream) serve(ctx context.Context) (err error) {
 	return nil
 }
 
-// errMoreEvents ends a watch that has replayed only some of the retained events.
+// errMoreEvents makes follow restart a watch to fetch the next batch of retained events.
 var errMoreEvents = errors.New("more events to replay")
 
 // follow streams from the local node, restarting the watch whenever it can be resumed.
@@ -214,7 +214,7 @@ func (st *stream) watch(ctx context.Context) error {
 			break
 		}
 		var n int
-		if n, err = st.send(updates); n > 0 && n < sendBytes/2 { // after a large message, more is probably waiting
+		if n, err = st.send(updates); n > 0 && n < sendBytes/2 { // don't pause after a large message: more updates are probably waiting
 			sleep(ctx, st.a.server.pacer.pause())
 		}
 	}
@@ -288,7 +288,7 @@ func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 	case err != nil:
 	case st.spec.Topic != "" && seq > st.spec.After:
 		err = st.advance(seq)
-	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // send is called once a second
+	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // allow for send being called only once a second
 		err = st.flush([]byte(":\n\n"))
 	}
 	return bytes, err
@@ -359,7 +359,7 @@ func (st *stream) flush(text []byte) error {
 // interrupt fails the write in progress, and all later ones.
 func (st *stream) interrupt() {
 	st.interrupted.Store(true)
-	_ = st.control.SetWriteDeadline(time.Unix(1, 0)) // the next write sees the flag
+	_ = st.control.SetWriteDeadline(time.Unix(1, 0)) // a deadline in the past aborts a blocked write
 }
 
 // A pacer is the virtual clock shared by all streams; see messageCost.

@@ -76,8 +76,8 @@ func openBrowser(t *testing.T, url string, width, height int, dark bool) *browse
 	go func() { defer close(read); b.read(from) }()
 	t.Cleanup(func() {
 		b.do("Browser.close", nil, nil)
-		stuck := time.AfterFunc(patience, func() { cmd.Process.Kill() }) //nolint:errcheck // it has ended
-		cmd.Wait()                                                       //nolint:errcheck // it was told to end
+		stuck := time.AfterFunc(patience, func() { cmd.Process.Kill() })
+		cmd.Wait()
 		stuck.Stop()
 		to.Close()
 		<-read
@@ -121,7 +121,7 @@ func (b *browser) read(from *os.File) {
 			return
 		}
 		var m message
-		json.Unmarshal([]byte(strings.TrimSuffix(text, "\x00")), &m) //nolint:errcheck // it has no id then
+		json.Unmarshal([]byte(strings.TrimSuffix(text, "\x00")), &m)
 		if c := b.answers[m.ID]; c != nil {
 			c <- m
 			delete(b.answers, m.ID)

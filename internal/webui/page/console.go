@@ -25,7 +25,8 @@ const (
 	lookEvery = time.Second
 	// lookTimeout limits a status or state request, since a node may be unreachable.
 	lookTimeout = 3 * time.Second
-	// stateBytesMax limits the size of a state that a page displays, and so keeps polling.
+	// stateBytesMax limits the size of an object's state that a page displays, because the
+	// page fetches it on every poll.
 	stateBytesMax = 256 << 10
 	// pagesMax limits the open pages. Opening another one closes the oldest.
 	pagesMax = 8
@@ -56,7 +57,7 @@ type tab struct {
 	*play.Prompt
 	objectsIndex uint64 // log index of the objects last sent to the page
 	idle         *time.Timer
-	refreshed    atomic.Int64 // when its completion last read the objects, in Unix seconds
+	refreshed    atomic.Int64 // when the objects were last read for completion, in Unix seconds
 }
 
 // NewConsole returns a Console, which the caller must close.
@@ -122,7 +123,7 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		return errors.New("elsewhere")
 	}
 	a.World = r.World
-	p.idle.Reset(c.idleMax + lookTimeout) // the page is silent while it waits for a response
+	p.idle.Reset(c.idleMax + lookTimeout) // extend the timeout, because the page does not poll while it waits
 	defer p.idle.Reset(c.idleMax)
 	switch r.Op {
 	case "new", "move":
@@ -142,7 +143,7 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		if now := time.Now().Unix(); p.refreshed.Swap(now) != now {
 			ctx, cancel := context.WithTimeout(ctx, shell.CompleteTimeout)
 			defer cancel()
-			_ = p.Refresh(ctx) // after an error, the objects that are already known will do
+			_ = p.Refresh(ctx) // on failure, complete from the objects that are already known
 		}
 		h := p.Hint(r.Text)
 		a.Hint = &h
@@ -210,7 +211,6 @@ func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	return nil
 }
 
-// health summarises the cluster's status for the page's header.
 func health(v *top.View, why string) string {
 	text := string(v.Health)
 	text = strings.ToUpper(text[:min(len(text), 1)]) + text[min(len(text), 1):]

@@ -351,7 +351,7 @@ func TestStrangersPage(t *testing.T) {
 			reached.Add(1)
 		}
 		w.WriteHeader(answer.Code)
-		w.Write(answer.Body.Bytes()) //nolint:errcheck // the browser tells
+		w.Write(answer.Body.Bytes())
 	}))
 	defer s.Close()
 	stranger := httptest.NewServer(http.NotFoundHandler())

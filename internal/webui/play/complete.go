@@ -17,7 +17,8 @@ type Hint struct {
 // moreMax limits the number of completions.
 const moreMax = 50
 
-// Hint returns a hint for the text before the cursor. It may block until time advances.
+// Hint returns a hint for the text before the cursor. In a simulation, it may block until
+// virtual time advances.
 func (p *Prompt) Hint(before string) Hint {
 	before = before[max(len(before)-inputBytesMax, 0):]
 	word, candidates := shell.Completer{Session: p.session, Cluster: p.cluster}.Candidates(before)

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// moveMax limits the real time spent simulating per request, so that clicks stay
+	// moveMax limits the real time spent simulating per request, so that the page stays
 	// responsive.
 	moveMax = 40 * time.Millisecond
 	// messagesMax limits the network messages buffered between polls.
@@ -37,8 +37,9 @@ const (
 // errEnded is returned after a game has been closed.
 var errEnded = errors.New("this cluster has been stopped")
 
-// A game is a simulated cluster with a prompt. The prompt's session goroutine owns the
-// simulation and steps it while tasks wait. Other goroutines send it functions via orders.
+// A game is a simulated cluster with a prompt. The goroutine of the prompt's shell.Session
+// owns the simulation and advances it while Lua code is waiting. Other goroutines send it
+// functions to run through the orders channel.
 type game struct {
 	*lab.World
 	*logs
@@ -51,7 +52,7 @@ type game struct {
 	// Only the owning goroutine may access the remaining fields.
 	until    time.Duration // virtual time at which to stop
 	deadline time.Time     // real time at which to stop
-	moved    func()        // called on stopping; nil while paused
+	moved    func()        // called when the simulation reaches until or deadline; nil while paused
 	messages []lab.Message
 	described
 }
@@ -105,7 +106,8 @@ type world struct{ *game }
 
 func (w world) After(d time.Duration, f func()) (stop func()) { return w.World.After(d, f).Stop }
 
-// Step advances the simulation, or waits for an order once the requested time is reached.
+// Step advances the simulation. Once the requested time is reached, it waits for the next
+// function from orders and runs it.
 func (w world) Step() bool {
 	g := w.game
 	if g.moved != nil {
@@ -122,7 +124,7 @@ func (w world) Step() bool {
 	case <-g.ctx.Done():
 		return false
 	}
-	return true // let the session handle the order's effects first
+	return true // let the session react to the order before time advances
 }
 
 // do runs f on the owning goroutine and waits for it to return.
@@ -169,7 +171,8 @@ func (g *game) best() (node string, applied raft.Index) {
 	return node, applied
 }
 
-// describe reads the description directly, so that the page shows only the user's traffic.
+// describe reads the description of the objects straight from a node, bypassing the
+// simulated network, so that the page shows only the user's traffic.
 func (g *game) describe() (command.Result, error) {
 	node, applied := g.best()
 	if node != "" && g.described.at != applied {

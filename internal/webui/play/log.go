@@ -21,7 +21,8 @@ const (
 	rowBytesMax = 200
 )
 
-// A place identifies a log command. Nodes may differ at an index until it is committed.
+// A place identifies a command in the log. It includes the term, because nodes may hold
+// different commands at an uncommitted index.
 type place struct {
 	index raft.Index
 	term  raft.Term
@@ -170,7 +171,7 @@ func (l *logs) rows(nodes []lab.Node) []Row {
 			on[i] = l.disks[n].on(p, committed)
 		}
 		if strings.Trim(string(on), ".") == "" {
-			delete(l.texts, p) // overwritten everywhere
+			delete(l.texts, p) // every node has overwritten this entry
 			continue
 		}
 		t := l.texts[p]
@@ -192,7 +193,6 @@ func (d *disk) on(p place, committed bool) byte {
 	return '.'
 }
 
-// forget drops the rows that are too old to be shown.
 func (l *logs) forget(last raft.Index) {
 	if last < rowsMax {
 		return

@@ -97,7 +97,7 @@ func (g *page) leader() string {
 // rows are the log as text.
 func (g *page) rows() string {
 	var rows []Row
-	json.Unmarshal(g.last.Log, &rows) //nolint:errcheck // it is empty then
+	json.Unmarshal(g.last.Log, &rows)
 	var b strings.Builder
 	for _, r := range rows {
 		fmt.Fprintf(&b, "%d %s %s\n", r.Index, r.Text, r.On)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// inputInstructions is the budget of one input and the timers it starts: about a
-	// second.
+	// inputInstructions is the instruction budget of one input and the timers that it
+	// starts. It lasts about a second.
 	inputInstructions = 10_000_000
 	// inputBytesMax limits the size of an input, and inputsMax the number of queued inputs.
 	inputBytesMax = 64 << 10
@@ -108,7 +108,6 @@ func (p *Prompt) Close() {
 	p.ended.Wait()
 }
 
-// output turns the session's writes into lines.
 type output struct {
 	p    *Prompt
 	kind string
@@ -208,7 +207,6 @@ func (p *Prompt) run() {
 	}
 }
 
-// one executes a single input.
 func (p *Prompt) one(ctx context.Context, text string) {
 	var err error
 	p.session.Allow(inputInstructions)
