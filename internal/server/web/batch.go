@@ -39,11 +39,7 @@ type line struct {
 
 // postCalls handles POST /v1/calls. The body has one call per line, and the response one
 // result per line, by default in the same order.
-func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
 	if err != nil {

@@ -175,11 +175,7 @@ func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	}
 }
 
-func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	c := call{object: r.PathValue("object"), method: r.PathValue("method")}
 	body, release, err := s.bodies.read(w, r)
 	defer release()
@@ -200,12 +196,9 @@ func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account) er
 }
 
 // getCall handles GET /v1/call/OBJECT/METHOD/ARG..., which only accepts queries.
-func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	c := call{object: r.PathValue("object"), method: r.PathValue("method")}
+	var err error
 	if c.segments, err = pathSegments(r, 5); err != nil {
 		return err
 	}
@@ -258,11 +251,7 @@ func problemCode(err error) client.Code {
 	return code
 }
 
-func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	path, err := o.pathValues(r, 4)
 	if err != nil {
 		return err

@@ -22,10 +22,7 @@ const (
 
 // getMetrics handles GET /metrics. It exports the connected node's status and the call
 // counts behind `syncsh top`, without contacting any other node.
-func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account) error {
-	if _, err := optionsOf(r); err != nil {
-		return err
-	}
+func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account, _ *options) error {
 	ctx, cancel := context.WithTimeout(r.Context(), selfTimeout)
 	defer cancel()
 	res, err := a.client.Exec(ctx, wire.OpStatus, client.Stale, wire.AppendStatusAsk(nil, wire.AskCalls))

@@ -30,13 +30,10 @@ type syncer struct {
 	sync func(index uint64)
 }
 
-func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r, "heartbeat")
-	if err != nil {
-		return err
-	}
+func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	st := newStream(w, r, a, o)
 	heartbeat := progressEvery
+	var err error
 	if text := r.URL.Query().Get("heartbeat"); text != "" {
 		if heartbeat, err = time.ParseDuration(text); err != nil || heartbeat < heartbeatMin || heartbeat > pulse {
 			return badArgument("invalid heartbeat=%s: expected a duration from %v to %v", text, heartbeatMin, pulse)
@@ -57,10 +54,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account) e
 }
 
 // postSync handles POST /v1/sync/STREAM?index=N.
-func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account) error {
-	if _, err := optionsOf(r, "index"); err != nil {
-		return err
-	}
+func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, _ *options) error {
 	index, err := strconv.ParseUint(r.URL.Query().Get("index"), 10, 53)
 	if err != nil {
 		return badArgument("invalid index=%s: expected a log index", r.URL.Query().Get("index"))

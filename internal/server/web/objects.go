@@ -27,11 +27,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, status int, v any) error {
 	return s.answers.reply(w, status, "application/json", b.Bytes())
 }
 
-func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	res, err := a.wait(r.Context(), &job{op: wire.OpPropose, payload: command.AppendOpen(nil), keyed: true, by: time.Now().Add(o.timeout)})
 	if err != nil {
 		return err
@@ -45,15 +41,15 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account)
 	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
 }
 
-func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account) error {
-	return s.deploy(w, r, a, func(body []byte) ([]client.Script, error) {
+func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	return s.deploy(w, r, a, o, func(body []byte) ([]client.Script, error) {
 		return []client.Script{{Name: r.PathValue("name"), Source: string(body)}}, nil
 	})
 }
 
 // postScripts handles POST /v1/scripts, which deploys several scripts atomically.
-func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account) error {
-	return s.deploy(w, r, a, func(body []byte) ([]client.Script, error) {
+func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	return s.deploy(w, r, a, o, func(body []byte) ([]client.Script, error) {
 		v, release, err := s.bodies.parse(body, &options{})
 		defer release()
 		if err != nil {
@@ -76,11 +72,7 @@ func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account)
 	})
 }
 
-func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, read func([]byte) ([]client.Script, error)) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, o *options, read func([]byte) ([]client.Script, error)) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
 	if err != nil {
@@ -107,11 +99,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, read
 	}{report, res.Index})
 }
 
-func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
 	d, _, err := a.client.DescribeSince(ctx, o.mode, 0)
@@ -121,11 +109,7 @@ func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account) 
 	return s.writeJSON(w, http.StatusOK, api.ScriptList(d))
 }
 
-func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
 	d, _, err := a.client.DescribeSince(ctx, o.mode, 0)
@@ -144,7 +128,7 @@ func (s *Server) getOpenAPI(w http.ResponseWriter, r *http.Request, a *account) 
 }
 
 // putObject handles PUT /v1/objects/OBJECT with a body such as {"prototype":"counter"}.
-func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) error {
+func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
 	if err != nil {
@@ -157,19 +141,15 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account) e
 	if err != nil || !ok || len(fields) != 1 {
 		return cmp.Or[error](err, badArgument(`request body must name the prototype, such as {"prototype":"counter"}`))
 	}
-	return a.manage(w, r, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
+	return a.manage(w, r, o, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
 }
 
-func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account) error {
-	return a.manage(w, r, command.AppendDrop(nil, 0, 0, r.PathValue("object")))
+func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	return a.manage(w, r, o, command.AppendDrop(nil, 0, 0, r.PathValue("object")))
 }
 
 // manage executes a command that has no results.
-func (a *account) manage(w http.ResponseWriter, r *http.Request, payload []byte) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (a *account) manage(w http.ResponseWriter, r *http.Request, o *options, payload []byte) error {
 	j := &job{op: wire.OpPropose, payload: payload, by: time.Now().Add(o.timeout)}
 	o.key.stamp(j, 0)
 	if _, err := a.wait(r.Context(), j); err != nil {
@@ -181,11 +161,7 @@ func (a *account) manage(w http.ResponseWriter, r *http.Request, payload []byte)
 }
 
 // getStatus handles GET /v1/status. The response matches `syncsh status --json`.
-func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	c, err := s.memberClient()
 	if err != nil {
 		return err
@@ -203,11 +179,7 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account) e
 }
 
 // getMembers handles GET /v1/members. The response matches `syncsh members --json`.
-func (s *Server) getMembers(w http.ResponseWriter, r *http.Request, _ *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getMembers(w http.ResponseWriter, r *http.Request, _ *account, o *options) error {
 	c, err := s.memberClient()
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -64,11 +65,8 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 				err = badArgument("max-staleness requires read=bounded")
 			}
 		default:
-			err = badArgument("unknown option %q: valid options are values, read, max-staleness, timeout%s", name, strings.Join(append([]string{""}, others...), ", "))
-			for _, other := range others {
-				if name == other {
-					err = nil
-				}
+			if !slices.Contains(others, name) {
+				err = badArgument("unknown option %q: valid options are values, read, max-staleness, timeout%s", name, strings.Join(append([]string{""}, others...), ", "))
 			}
 		}
 		if err != nil {

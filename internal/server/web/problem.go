@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,10 +74,7 @@ func problemOf(err error) *problem {
 	if !errors.As(err, &e) {
 		return badArgument("%v", err)
 	}
-	status := statuses[e.Code]
-	if status == 0 { // unknown code from a newer node
-		status = http.StatusInternalServerError
-	}
+	status := cmp.Or(statuses[e.Code], http.StatusInternalServerError) // a newer node may send an unknown code
 	p := refuse(status, e.Code.String(), "%s", e.Message)
 	if p.Trace = e.Traceback; e.Code == client.CodeScript || e.Code == client.CodeBudget {
 		p.Index = e.Index

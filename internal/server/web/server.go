@@ -135,35 +135,31 @@ func webConn(c net.Conn) *node.WebConn {
 
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
-	for pattern, serve := range map[string]handler{
-		"POST /v1/call/{object}/{method}":          s.postCall,
-		"GET /v1/call/{object}/{method}/{args...}": s.getCall,
-		"GET /v1/call/{object}/{method}":           s.getCall,
-		"GET /v1/state/{object}/{path...}":         s.getState,
-		"GET /v1/state/{object}":                   s.getState,
-		"GET /v1/watch":                            s.getWatch,
-		"GET /v1/watch/{object}":                   s.getWatch,
-		"GET /v1/watch/{object}/{path...}":         s.getWatch,
-		"GET /v1/mirror/{object}":                  s.getMirror,
-		"GET /v1/mirror/{object}/{path...}":        s.getMirror,
-		"POST /v1/sync/{stream}":                   s.postSync,
-		"POST /v1/calls":                           s.postCalls,
-		"POST /v1/session":                         s.postSession,
-		"PUT /v1/scripts/{name}":                   s.putScript,
-		"POST /v1/scripts":                         s.postScripts,
-		"GET /v1/objects":                          s.getObjects,
-		"GET /v1/openapi.json":                     s.getOpenAPI,
-		"PUT /v1/objects/{object}":                 s.putObject,
-		"DELETE /v1/objects/{object}":              s.deleteObject,
-		"GET /v1/users":                            s.getUsers,
-		"PUT /v1/users/{name}":                     s.putUser,
-		"DELETE /v1/users/{name}":                  s.deleteUser,
-		"GET /v1/status":                           s.getStatus,
-		"GET /v1/members":                          s.getMembers,
-		"GET /metrics":                             s.getMetrics,
-	} {
-		mux.Handle(pattern, s.asUser(serve))
-	}
+	mux.Handle("POST /v1/call/{object}/{method}", s.asUser(s.postCall))
+	mux.Handle("GET /v1/call/{object}/{method}/{args...}", s.asUser(s.getCall))
+	mux.Handle("GET /v1/call/{object}/{method}", s.asUser(s.getCall))
+	mux.Handle("GET /v1/state/{object}/{path...}", s.asUser(s.getState))
+	mux.Handle("GET /v1/state/{object}", s.asUser(s.getState))
+	mux.Handle("GET /v1/watch", s.asUser(s.getWatch, "topic", "from"))
+	mux.Handle("GET /v1/watch/{object}", s.asUser(s.getWatch, "topic", "from"))
+	mux.Handle("GET /v1/watch/{object}/{path...}", s.asUser(s.getWatch, "topic", "from"))
+	mux.Handle("GET /v1/mirror/{object}", s.asUser(s.getMirror, "heartbeat"))
+	mux.Handle("GET /v1/mirror/{object}/{path...}", s.asUser(s.getMirror, "heartbeat"))
+	mux.Handle("POST /v1/sync/{stream}", s.asUser(s.postSync, "index"))
+	mux.Handle("POST /v1/calls", s.asUser(s.postCalls))
+	mux.Handle("POST /v1/session", s.asUser(s.postSession))
+	mux.Handle("PUT /v1/scripts/{name}", s.asUser(s.putScript))
+	mux.Handle("POST /v1/scripts", s.asUser(s.postScripts))
+	mux.Handle("GET /v1/objects", s.asUser(s.getObjects))
+	mux.Handle("GET /v1/openapi.json", s.asUser(s.getOpenAPI))
+	mux.Handle("PUT /v1/objects/{object}", s.asUser(s.putObject))
+	mux.Handle("DELETE /v1/objects/{object}", s.asUser(s.deleteObject))
+	mux.Handle("GET /v1/users", s.asUser(s.getUsers))
+	mux.Handle("PUT /v1/users/{name}", s.asUser(s.putUser))
+	mux.Handle("DELETE /v1/users/{name}", s.asUser(s.deleteUser))
+	mux.Handle("GET /v1/status", s.asUser(s.getStatus))
+	mux.Handle("GET /v1/members", s.asUser(s.getMembers))
+	mux.Handle("GET /metrics", s.asUser(s.getMetrics))
 	mux.HandleFunc("GET /livez", s.getLive)
 	mux.HandleFunc("GET /readyz", s.getReady)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -190,16 +186,20 @@ func (s *Server) routes() http.Handler {
 
 // A handler serves an authenticated request. If it returns an error, it must not have
 // written a response.
-type handler func(w http.ResponseWriter, r *http.Request, a *account) error
+type handler func(w http.ResponseWriter, r *http.Request, a *account, o *options) error
 
-// asUser wraps serve with authentication, the connection limit and error reporting.
-func (s *Server) asUser(serve handler) http.Handler {
+// asUser wraps serve with authentication, the connection limit, option parsing and error
+// reporting. others lists the query parameters that serve accepts besides the common ones.
+func (s *Server) asUser(serve handler, others ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a, err := s.account(r)
 		if err == nil {
 			defer a.release()
 			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
-				err = serve(w, r, a)
+				var o *options
+				if o, err = optionsOf(r, others...); err == nil {
+					err = serve(w, r, a, o)
+				}
 			}
 		}
 		if s.node != nil && problemCode(err) == client.CodeOverloaded {

@@ -10,11 +10,7 @@ import (
 )
 
 // getUsers handles GET /v1/users. The response matches `syncsh user list --json`.
-func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
 	users, err := a.client.Users(ctx)
@@ -27,11 +23,7 @@ func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account) er
 // putUser handles PUT /v1/users/NAME with a body such as {"rights":["call:counter"]}. Each
 // request issues a new secret, so it takes no idempotency key: a client that loses the
 // response simply retries.
-func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r)
-	if err != nil {
-		return err
-	}
+func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
 	if err != nil {
@@ -61,6 +53,6 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account) err
 }
 
 // deleteUser handles DELETE /v1/users/NAME.
-func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account) error {
-	return a.manage(w, r, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
+func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
 }

@@ -35,13 +35,10 @@ const (
 
 // getWatch handles GET /v1/watch/OBJECT/FIELD/KEY... and GET /v1/watch?topic=TOPIC. The
 // response is a stream of server-sent events.
-func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account) error {
-	o, err := optionsOf(r, "topic", "from")
-	if err != nil {
-		return err
-	}
+func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	st := newStream(w, r, a, o)
 	q := r.URL.Query()
+	var err error
 	switch topic, object := q.Get("topic"), r.PathValue("object"); {
 	case topic == "" && object == "":
 		return badArgument("a watch requires a path (/v1/watch/kv/data) or a topic (/v1/watch?topic=acquired, or topic=* for all)")
