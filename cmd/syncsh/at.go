@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,10 +119,7 @@ func (f *pastFlags) eval(ctx context.Context, v *luafsm.Version, text string) er
 
 func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file string) error {
 	if _, err := os.Lstat(file); !errors.Is(err, os.ErrNotExist) {
-		if err == nil {
-			err = fmt.Errorf("%s already exists", file)
-		}
-		return usage("%v", err)
+		return usage("%v", cmp.Or(err, fmt.Errorf("%s already exists", file)))
 	}
 	m, meta, err := p.Backup(ctx, index, file)
 	if err != nil {

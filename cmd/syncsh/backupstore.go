@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -122,7 +121,7 @@ func backupToRestore(store backup.Store, files []backup.File) (string, error) {
 	if rivals == nil {
 		return newestBackup(store, files)
 	}
-	w := tabwriter.NewWriter(tty.Stderr, 0, 0, 2, ' ', 0)
+	w := newTable(tty.Stderr)
 	fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
 	for _, n := range rivals {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", n.Cluster, n.Time.Format(time.RFC3339), n.Index, store.Location(n.String()))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -88,7 +87,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	stopped := err // corruption or Ctrl-C: still print the calls found so far
 	p.bar.Clear()
 	list := []blamed{}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := newTable(out)
 	for _, c := range found {
 		b := blamed{Index: c.Index, Clock: c.Clock}
 		if b.LogCommand, err = shell.DecodeLogCommand(c.Command); err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +57,7 @@ for the named objects or for all. Shows at most 1,000 paths and counts the rest.
 				}
 				return printJSON(map[string]any{"from": at[0], "to": at[1], "changes": places, "changes_left_out": leftOut})
 			}
-			w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+			w := newTable(tty.Stdout)
 			for _, c := range places {
 				fmt.Fprintf(w, "%s\t%s\n", c.Name(), c.Values())
 			}

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -11,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,9 +115,7 @@ func dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	var first error
 	for began := time.Now(); ; {
 		c, err := client.Dial(ctx, cfg)
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 		if err == nil || client.CodeOf(err).Retry() == command.Never || time.Since(began) > dialRetryMax {
 			return c, err
 		}
@@ -247,8 +248,7 @@ func badValue(err error) string {
 
 // flagError returns a readable message for a flag parsing error.
 func flagError(err error) string {
-	var bad *pflag.InvalidValueError
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return fmt.Sprintf("--%s: %s", bad.GetFlag().Name, badValue(err))
 	}
 	text := err.Error()
@@ -310,3 +310,5 @@ const lockInterval = 50 * time.Millisecond
 
 // printJSON prints one JSON value on one line.
 func printJSON(v any) error { return api.WriteJSON(tty.Stdout, v) }
+
+func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }

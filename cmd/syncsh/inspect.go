@@ -2,12 +2,12 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -170,10 +170,7 @@ func (h *hardStateView) String() string {
 	if h == nil {
 		return "unknown"
 	}
-	vote := h.Vote
-	if vote == "" {
-		vote = "none"
-	}
+	vote := cmp.Or(h.Vote, "none")
 	if h.AtLeast {
 		return fmt.Sprintf("term at least %d, vote unknown, commit at least %d (before the corruption: term %d, vote %s)", h.Term, h.Commit, h.Term, vote)
 	}
@@ -275,14 +272,11 @@ func (s *summary) write(w io.Writer) error {
 	if s.InUse {
 		fmt.Fprintln(w, "in use by a running node: its latest writes may be missing or appear incomplete")
 	}
-	cluster := s.Identity.Cluster
-	if cluster == "" {
-		cluster = "none yet"
-	}
+	cluster := cmp.Or(s.Identity.Cluster, "none yet")
 	fmt.Fprintf(w, "identity: node %s, name %s, cluster %s, format %d\n", s.Identity.Node, s.Identity.Name, cluster, s.Identity.Format)
 	fmt.Fprintf(w, "hard state: %s\n", s.HardState)
 	fmt.Fprintf(w, "log: %s\n", &s.Log)
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	t := newTable(w)
 	if len(s.Segments) > 0 {
 		fmt.Fprintln(t, "\nSEGMENT\tBYTES\tUSED\tRECORDS\tFIRST\tLAST")
 		for _, g := range s.Segments {
@@ -343,7 +337,7 @@ func inspectFile(path string, asJSON bool) error {
 		return failUnless(v.Damage == "", printJSON(v))
 	}
 	fmt.Fprintf(tty.Stdout, "snapshot %s: the state after index %d, term %d, %d bytes\n", path, v.Index, v.Term, v.Bytes)
-	t := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+	t := newTable(tty.Stdout)
 	v.Config.write(t)
 	t.Flush()
 	v.State.write(tty.Stdout)

@@ -40,8 +40,7 @@ func run() int {
 		text := shell.ErrorText(err, all)
 		text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
 		fmt.Fprintln(tty.Stderr, "syncsh: "+text+shell.DeployPlace(err)+shell.CallLines(err, all))
-		var refused *deploy.Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*deploy.Error](err); ok {
 			clientHint(refused.Scripts)
 		}
 	}

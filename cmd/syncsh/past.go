@@ -95,8 +95,7 @@ func (p *asked) doubt() {
 
 // pastError converts an error about missing history to a usage error.
 func pastError(err error) error {
-	var missing *past.MissingError
-	if errors.As(err, &missing) {
+	if _, ok := errors.AsType[*past.MissingError](err); ok {
 		return usage("%v", err)
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -92,14 +93,9 @@ be compared.
 }
 
 func failsNow(r *past.Rehearsal) bool {
-	for _, m := range r.Methods {
-		for _, d := range m.Differences {
-			if d.Kind == past.FailsNow {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Methods, func(m *past.Method) bool {
+		return slices.ContainsFunc(m.Differences, func(d *past.Difference) bool { return d.Kind == past.FailsNow })
+	})
 }
 
 func writeRehearsal(w io.Writer, r *past.Rehearsal) error {

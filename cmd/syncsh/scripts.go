@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -126,7 +125,7 @@ func listLibrary(json bool) error {
 	if json {
 		return printJSON(list)
 	}
-	w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+	w := newTable(tty.Stdout)
 	fmt.Fprintln(w, "NAME\tDESCRIPTION")
 	for _, e := range list {
 		fmt.Fprintf(w, "%s\t%s\n", e.Name, e.Doc)
@@ -143,9 +142,6 @@ func firstSentence(source string) string {
 		}
 		words = append(words, strings.Fields(text)...)
 	}
-	text := strings.Join(words, " ")
-	if i := strings.Index(text, "."); i >= 0 {
-		return text[:i]
-	}
-	return text
+	sentence, _, _ := strings.Cut(strings.Join(words, " "), ".")
+	return sentence
 }

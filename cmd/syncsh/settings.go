@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +65,7 @@ func printSettings(ctx context.Context, c *client.Client, asJSON bool, args []st
 	if asJSON {
 		return printJSON(infos)
 	}
-	w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+	w := newTable(tty.Stdout)
 	fmt.Fprintln(w, "SETTING\tVALUE\tDEFAULT\tMIN\tMAX")
 	for _, s := range infos {
 		fmt.Fprintf(w, "%s\t%.0f\t%.0f\t%.0f\t%.0f\n", s.Name, s.Value, s.Default, s.Least, s.Most)

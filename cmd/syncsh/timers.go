@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,19 +31,16 @@ discard it.`,
 		Example: "  syncsh timers\n  syncsh timers retry 17\n  syncsh timers discard all",
 		Args:    cobra.NoArgs,
 	}
-	f := addClientFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			if beforeUpgrade(ctx, c) {
-				return errTimersNotKept
-			}
-			list, err := c.Timers(ctx)
-			if err != nil {
-				return err
-			}
-			return printTimers(list, f.json)
-		})
-	}
+	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {
+		if beforeUpgrade(ctx, c) {
+			return errTimersNotKept
+		}
+		list, err := c.Timers(ctx)
+		if err != nil {
+			return err
+		}
+		return printTimers(list, f.json)
+	})
 	cmd.AddCommand(
 		newTimersAction("retry", "retried", "Fire a failed timer again", (*client.Client).RetryTimers),
 		newTimersAction("discard", "discarded", "Delete a failed timer", (*client.Client).DiscardTimers))
@@ -102,7 +98,7 @@ func printTimers(list client.TimerList, asJSON bool) error {
 	if len(views) == 0 {
 		return nil
 	}
-	w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+	w := newTable(tty.Stdout)
 	fmt.Fprintln(w, "ID\tFAILED\tCALL\tERROR")
 	for _, t := range views {
 		if t.Missing {

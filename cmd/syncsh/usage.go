@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -51,7 +50,7 @@ func (u *usageView) write(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "\nstate at index %d: %d bytes\n", u.Index, u.Bytes)
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	t := newTable(w)
 	fmt.Fprintln(t, "OBJECT\tBYTES")
 	for _, o := range u.Objects {
 		fmt.Fprintf(t, "%s\t%d\n", o.Name, o.Bytes)

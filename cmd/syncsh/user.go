@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -141,7 +140,7 @@ func newUserList() *cobra.Command {
 		if f.json {
 			return printJSON(append([]client.UserInfo{}, users...)) // print [] rather than null
 		}
-		w := tabwriter.NewWriter(tty.Stdout, 0, 0, 2, ' ', 0)
+		w := newTable(tty.Stdout)
 		fmt.Fprintln(w, "USER\tPERMISSIONS")
 		for _, u := range users {
 			fmt.Fprintf(w, "%s\t%s\n", u.Name, strings.Join(u.Rights, " "))

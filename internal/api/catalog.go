@@ -106,7 +106,7 @@ func (c *Catalog) ReadAll(query QueryFunc) (*Catalog, error) {
 	if c.Old && len(r.Values) == 1 { // an empty result means that nothing has changed
 		return c, nil
 	}
-	d, err := decodeDescription(r)
+	d, err := DecodeDescription(r)
 	return &Catalog{CatalogResult: command.CatalogResult{Description: d}, Index: r.Index, Old: true}, err
 }
 
@@ -159,7 +159,8 @@ func (c *Catalog) About(name string) *command.Description {
 	}
 }
 
-func decodeDescription(r command.Result) (command.Description, error) {
+// DecodeDescription decodes the result of a Describe query.
+func DecodeDescription(r command.Result) (command.Description, error) {
 	d := codec.NewDecoder(r.Values)
 	if err := d.FixedArray(1); err != nil {
 		return command.Description{}, err

@@ -11,7 +11,7 @@ import (
 func FindObject(d *command.Description, name string) (command.Object, error) {
 	o, ok := d.Object(name)
 	if !ok {
-		return o, notFound("no object '%s'%s", name, SuggestObject(name, d.ObjectNames()))
+		return o, NotFound("no object '%s'%s", name, SuggestObject(name, d.ObjectNames()))
 	}
 	return o, nil
 }
@@ -31,9 +31,10 @@ func FindMethod(d *command.Description, name, method string) (command.Method, er
 	if hint == "" && len(names) > 0 {
 		hint = "; it has " + strings.Join(names, ", ")
 	}
-	return m, notFound("no method '%s' in %s%s", method, name, hint)
+	return m, NotFound("no method '%s' in %s%s", method, name, hint)
 }
 
-func notFound(format string, args ...any) error {
+// NotFound returns an error with the code command.CodeNotFound.
+func NotFound(format string, args ...any) error {
 	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
 }

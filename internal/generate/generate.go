@@ -25,13 +25,8 @@ func Classes(objects []command.Object) []command.Object {
 	return objects
 }
 
-func prototypes(objects []command.Object) (defined []command.Object) {
-	for _, o := range objects {
-		if o.Prototype == "" {
-			defined = append(defined, o)
-		}
-	}
-	return defined
+func prototypes(objects []command.Object) []command.Object {
+	return slices.DeleteFunc(slices.Clone(objects), func(o command.Object) bool { return o.Prototype != "" })
 }
 
 // methods returns the methods of o that run in the cluster, omitting client-side ones.

@@ -2,6 +2,7 @@ package generate
 
 import (
 	"encoding/json"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
@@ -96,12 +97,8 @@ func record(fields []signature.Field, types signature.Types) Schema {
 // mayBeNil reports whether a field may be absent.
 func mayBeNil(f signature.Field, types signature.Types) bool {
 	t := types.Resolve(f.Type)
-	if t.Kind == signature.Union {
-		for _, o := range t.Of {
-			if o.Kind == signature.Nil {
-				return true
-			}
-		}
+	if t.Kind == signature.Union && slices.ContainsFunc(t.Of, func(o signature.Type) bool { return o.Kind == signature.Nil }) {
+		return true
 	}
 	return f.Optional || t.Kind == signature.Any || t.Kind == signature.Nil
 }

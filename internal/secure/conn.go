@@ -76,9 +76,7 @@ func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	var b []byte
 	if len(c.Keys) > 0 {
 		b = append(b, byKey, byte(len(c.Keys)))
-		for _, p := range c.Keys.proofs("dial", e) {
-			b = append(b, p...)
-		}
+		b = append(b, slices.Concat(c.Keys.proofs("dial", e)...)...)
 	} else {
 		b = append(append(b, byUser, byte(len(c.User))), c.User...)
 		b = append(b, ed25519.Sign(c.Secret.private(), append([]byte("user"), e...))...)
@@ -144,10 +142,7 @@ func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier
 		return nil, err
 	}
 	b := []byte{byte(accepted), byte(len(proofs))}
-	for _, p := range proofs {
-		b = append(b, p...)
-	}
-	_, err = t.Write(b)
+	_, err = t.Write(append(b, slices.Concat(proofs...)...))
 	return c, err
 }
 
@@ -205,11 +200,7 @@ func readProofs(r io.Reader) ([][]byte, error) {
 	if _, err := io.ReadFull(r, b); err != nil {
 		return nil, err
 	}
-	proofs := make([][]byte, n[0])
-	for i := range proofs {
-		proofs[i] = b[i*macBytes : (i+1)*macBytes]
-	}
-	return proofs, nil
+	return slices.Collect(slices.Chunk(b, macBytes)), nil
 }
 
 // handshake completes the TLS handshake and returns the exported keying material.

@@ -89,8 +89,7 @@ const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh statu
 
 // explainUpgrade amends the errors with which earlier machine versions refuse newer features.
 func explainUpgrade(err error) {
-	var failed *command.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*command.Error](err); ok {
 		failed.Message = strings.NewReplacer(luafsm.Missing("require"), "require "+NeedsUpgrade,
 			"unknown option 'stepwise'", "stepwise "+NeedsUpgrade,
 			"unknown option 'strict'", "strict "+strings.Replace(NeedsUpgrade, "2", "3", 1)).Replace(failed.Message)

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -33,7 +32,7 @@ func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	if ok {
 		return command.Script{}, errors.New(name + ": no script defines it any more")
 	}
-	return command.Script{}, notFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
+	return command.Script{}, api.NotFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
 }
 
 // SourceOf returns the source of an object's script. If name is object.method or
@@ -50,7 +49,7 @@ func SourceOf(d *command.Description, name string) (string, error) {
 	}
 	lines := strings.Split(sc.Source, "\n")
 	if m.Line < 1 || m.Line > len(lines) {
-		return "", notFound("%s has no line %d", sc.Name, m.Line)
+		return "", api.NotFound("%s has no line %d", sc.Name, m.Line)
 	}
 	first := m.Line
 	for first > 1 && strings.HasPrefix(strings.TrimSpace(lines[first-2]), "---") {
@@ -71,8 +70,4 @@ func lastLine(sc command.Script, line int) int {
 		}
 	}
 	return line
-}
-
-func notFound(format string, args ...any) error {
-	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
 }

@@ -175,9 +175,8 @@ func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 func clocks(nodes []client.StatusNode) Check {
 	c := Check{Name: "clocks", Status: OK}
 	var seen []string
-	var low, high float64 // conservative bounds on the offsets from this host's clock
+	low, high := math.Inf(1), math.Inf(-1) // conservative bounds on the offsets from this host's clock
 	here, between := 0.0, 0.0
-	first := true
 	for _, n := range nodes {
 		if n.ClockOffsetMs == nil {
 			continue
@@ -186,9 +185,6 @@ func clocks(nodes []client.StatusNode) Check {
 		whole := math.Round(o) + 0 // avoid -0
 		seen = append(seen, fmt.Sprintf("%s %+.0f ms (±%.0f)", n.Name, whole, half))
 		here = max(here, o-half, -o-half)
-		if first {
-			low, high, first = o+half, o-half, false
-		}
 		low, high = min(low, o+half), max(high, o-half)
 		between = max(between, high-low)
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -122,12 +123,9 @@ func space(dir, data string) Check {
 	if err != nil {
 		return Check{"disk space", data, Warn, err.Error(), "check the free space yourself: a node with a full disk rejects writes"}
 	}
-	used, err := usedBytes(data)
-	if err != nil {
-		return Check{"disk space", data, Warn, err.Error(), "make the directory readable"}
-	}
-	history, err := usedBytes(filepath.Join(data, persist.HistoryDir))
-	if err != nil {
+	used, usedErr := usedBytes(data)
+	history, historyErr := usedBytes(filepath.Join(data, persist.HistoryDir))
+	if err := cmp.Or(usedErr, historyErr); err != nil {
 		return Check{"disk space", data, Warn, err.Error(), "make the directory readable"}
 	}
 	return judgeSpace(data, free, used-min(history, used), history)

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -129,8 +130,5 @@ func (x *Export) JSONLines(w io.Writer) error {
 		_, err = out.Write(line)
 		return err
 	})
-	if flushed := out.Flush(); err == nil {
-		err = flushed
-	}
-	return err
+	return cmp.Or(err, out.Flush())
 }

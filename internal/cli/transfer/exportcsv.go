@@ -77,7 +77,7 @@ func (x *Export) survey() (t *table, header []string, err error) {
 	names := map[string]bool{}
 	err = t.peek(func(e command.Entry) error {
 		for name := range fieldsOf(e.Value) {
-			if !names[string(name)] {
+			if !names[string(name)] { // a lookup does not allocate, but an assignment does
 				names[string(name)] = true
 			}
 			if len(names) >= columnsMax {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -61,11 +62,7 @@ func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	if err != nil {
 		return out, err
 	}
-	d := codec.NewDecoder(r.Values)
-	if err = d.FixedArray(1); err == nil {
-		out, err = command.DecodeDescription(&d)
-	}
-	return out, err
+	return api.DecodeDescription(r)
 }
 
 // Deploy implements deploy.Deployer. Like Drop, Use, Status and Snapshot, it always fails.

@@ -10,9 +10,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/internal/sim/spec"
@@ -227,11 +227,7 @@ func (c connection) Describe(ctx context.Context) (d command.Description, err er
 	if err != nil {
 		return d, err
 	}
-	decoder := codec.NewDecoder(r.Values)
-	if err := decoder.FixedArray(1); err != nil {
-		return d, err
-	}
-	return command.DecodeDescription(&decoder)
+	return api.DecodeDescription(r)
 }
 
 // Deploy implements deploy.Deployer.

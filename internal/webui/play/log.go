@@ -3,6 +3,7 @@ package play
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -84,11 +85,7 @@ func (l *logs) Wrote(node string, s *raft.Save) {
 		d.snapshot = s.Reset.Index
 	}
 	if s.Truncate {
-		for i := range d.terms {
-			if i > s.TruncateTo {
-				delete(d.terms, i)
-			}
-		}
+		maps.DeleteFunc(d.terms, func(i raft.Index, _ raft.Term) bool { return i > s.TruncateTo })
 	}
 	l.append(d, s.Entries)
 }
@@ -158,11 +155,7 @@ func (l *logs) rows(nodes []lab.Node) []Row {
 		}
 	}
 	l.forget(last)
-	places := make([]place, 0, len(l.texts))
-	for p := range l.texts {
-		places = append(places, p)
-	}
-	slices.SortFunc(places, func(a, b place) int { return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.term, b.term)) })
+	places := slices.SortedFunc(maps.Keys(l.texts), func(a, b place) int { return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.term, b.term)) })
 	rows := []Row{}
 	for _, p := range places {
 		on := make([]byte, len(l.names))
@@ -197,16 +190,8 @@ func (l *logs) forget(last raft.Index) {
 	if last < rowsMax {
 		return
 	}
-	for p := range l.texts {
-		if p.index <= last-rowsMax {
-			delete(l.texts, p)
-		}
-	}
+	maps.DeleteFunc(l.texts, func(p place, _ rowText) bool { return p.index <= last-rowsMax })
 	for _, d := range l.disks {
-		for i := range d.terms {
-			if i <= last-rowsMax {
-				delete(d.terms, i)
-			}
-		}
+		maps.DeleteFunc(d.terms, func(i raft.Index, _ raft.Term) bool { return i <= last-rowsMax })
 	}
 }
