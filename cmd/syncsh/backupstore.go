@@ -25,7 +25,6 @@ import (
 
 func isURL(location string) bool { return strings.Contains(location, "://") }
 
-// openStore returns the store at a directory or an s3:// prefix.
 func openStore(location string) (backup.Store, error) {
 	store, err := backup.Open(location)
 	if err != nil {

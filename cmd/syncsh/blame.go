@@ -122,7 +122,6 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	return cmp.Or(stopped, err)
 }
 
-// who returns the user or session that sent a command.
 func who(c shell.LogCommand) string {
 	switch {
 	case c.User != "":

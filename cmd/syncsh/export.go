@@ -73,7 +73,6 @@ that would run as a formula.`,
 	return cmd
 }
 
-// pageSource returns a scan.Source that reads pages through c.
 func pageSource(ctx context.Context, c *client.Client, mode client.Mode) scan.Source {
 	return scan.Source{
 		Query: func(query []byte, continues bool) (command.Result, error) {

@@ -195,7 +195,6 @@ func (f *clientFlags) session(c *client.Client) *shell.Session {
 	return shell.New(shell.Config{Cluster: c, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Out: tty.Stdout, Err: tty.Stderr})
 }
 
-// hostName returns the default node name.
 func hostName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -246,7 +245,6 @@ func badValue(err error) string {
 	return fmt.Sprintf("%q is not %s", bad.GetValue(), want)
 }
 
-// flagError returns a readable message for a flag parsing error.
 func flagError(err error) string {
 	if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return fmt.Sprintf("--%s: %s", bad.GetFlag().Name, badValue(err))
@@ -305,10 +303,8 @@ func startUnlocked(ctx context.Context, patience time.Duration, start func() err
 	return err
 }
 
-// lockInterval is the retry interval of startUnlocked.
 const lockInterval = 50 * time.Millisecond
 
-// printJSON prints one JSON value on one line.
 func printJSON(v any) error { return api.WriteJSON(tty.Stdout, v) }
 
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }

@@ -188,7 +188,6 @@ func (f *countedFile) Read(p []byte) (int, error) {
 // progressPause is the interval between progress lines when there is no terminal.
 const progressPause = 2 * time.Second
 
-// importProgress reports the progress of an import on standard error.
 type importProgress struct {
 	loader  *transfer.Loader
 	in      *countedFile

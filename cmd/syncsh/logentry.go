@@ -32,7 +32,6 @@ type logCommand struct {
 	shell.LogCommand
 }
 
-// config is the printed form of a raft.Configuration.
 type config struct {
 	Members  []member `json:"members"`
 	Outgoing []string `json:"outgoing,omitempty"`

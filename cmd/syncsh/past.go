@@ -93,7 +93,6 @@ func (p *asked) doubt() {
 	p.Doubts = nil
 }
 
-// pastError converts an error about missing history to a usage error.
 func pastError(err error) error {
 	if _, ok := errors.AsType[*past.MissingError](err); ok {
 		return usage("%v", err)
@@ -157,7 +156,6 @@ func isTime(text string) bool {
 	return ok
 }
 
-// logTime formats a log clock value.
 func logTime(ms int64) string {
 	if ms == 0 {
 		return "before the first call"

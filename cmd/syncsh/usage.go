@@ -31,7 +31,6 @@ func measure(r *persist.SnapshotReader, err error) *usageView {
 	return &usageView{uint64(r.Meta().Index), wire.Usage{Bytes: bytes, Objects: node.ObjectUsages(objects)}}
 }
 
-// measureNewest measures the newest snapshot of a data directory, if it has one.
 func measureNewest(c *persist.Contents) *usageView {
 	var newest *persist.SnapshotInfo
 	for i, s := range c.Snapshots {

@@ -24,7 +24,6 @@ type client struct {
 	depth, aliases int // alias expansion counters for the current type
 }
 
-// language describes a target language.
 type language struct {
 	head    string
 	modules string // names of the runtime's modules
@@ -46,7 +45,6 @@ type language struct {
 	writeRecord        func(c *client, class string, fields []signature.Field)
 }
 
-// method is a method prepared for code generation.
 type method struct {
 	name    string // name in the cluster
 	called  string // name in the generated code

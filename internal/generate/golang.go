@@ -115,7 +115,6 @@ func syncshAppend[T any](args []any, more []T) []any {
 }
 `
 
-// goFile builds the source of the Go wrappers.
 type goFile struct{ client }
 
 // goNames lists the keywords, and the identifiers that generated method bodies use.

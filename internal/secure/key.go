@@ -121,7 +121,6 @@ func (s Secret) private() ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(derive(s[:], "syncsh 1 user"))
 }
 
-// derive derives a key for one purpose from secret.
 func derive(secret []byte, purpose string) []byte {
 	b, err := hkdf.Key(sha256.New, secret, nil, purpose, keyBytes)
 	if err != nil {

@@ -185,7 +185,6 @@ func (r *run) close() {
 	}
 }
 
-// prepare looks up the method and encodes the payload that all calls share.
 func (r *run) prepare(ctx context.Context) error {
 	d, err := r.workers[0].c.Describe(ctx)
 	if err != nil {

@@ -86,7 +86,6 @@ func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
 }
 
-// args encodes the arguments for a record.
 func (f *csvFile) args(cells []string) (b []byte, err error) {
 	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
 		return nil, fmt.Errorf("too few cells: found %d, expected %d as in the header in line %d", len(cells), last.index+1, f.headerLine)

@@ -45,7 +45,6 @@ func gcPercent(live, floor int64) int {
 	return int(max(percent/step*step, 100))
 }
 
-// liveBytes returns the live heap size as of the last collection.
 func liveBytes() int64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)

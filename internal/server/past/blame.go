@@ -118,7 +118,6 @@ func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 	return out
 }
 
-// commandOf returns the command in e at the given index.
 func commandOf(e raft.Entry, index raft.Index) []byte {
 	batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
 	for i, cmd := range batch.Commands() {

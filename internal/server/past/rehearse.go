@@ -118,7 +118,6 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	return r, err
 }
 
-// fired reports whether a tick fired a timer.
 func fired(tick luafsm.Outcome) bool {
 	r := codec.NewReader(decode(tick.Result).Values)
 	return r.Len() > 0 && r.Uint() > 0
@@ -272,7 +271,6 @@ func reportOf(result []byte) (report []string, err error) {
 	return report, rd.End()
 }
 
-// methodOf returns the entry in methods for the method that c calls, creating it if needed.
 func methodOf(methods map[string]*Method, c command.Command) *Method {
 	name := "timers"
 	if c.Kind == command.Call {

@@ -83,7 +83,6 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o
 	return nil
 }
 
-// A batch is the state of one POST /v1/calls request.
 type batch struct {
 	request context.Context // cancelled when the client disconnects
 	ctx     context.Context // like request, plus the request's timeout

@@ -46,7 +46,6 @@ func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account, 
 	return s.answers.reply(w, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", m.text)
 }
 
-// metrics builds a response in the Prometheus text format.
 type metrics struct{ text []byte }
 
 // begin writes a metric's HELP and TYPE lines. kind is gauge, counter or histogram.

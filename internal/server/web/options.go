@@ -117,7 +117,6 @@ func (o *options) parse(text []byte) (any, error) {
 	return jsonvalue.Parse(text)
 }
 
-// within returns a context that expires with the request's timeout.
 func (o *options) within(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, o.timeout)
 }

@@ -55,7 +55,6 @@ func notAllowed(w http.ResponseWriter, allow, format string, args ...any) *probl
 	return refuse(http.StatusMethodNotAllowed, client.CodeBadArgument.String(), format, args...)
 }
 
-// statuses maps error codes to HTTP status codes.
 var statuses = map[client.Code]int{
 	client.CodeBadArgument: http.StatusBadRequest, client.CodeDenied: http.StatusForbidden, client.CodeNotFound: http.StatusNotFound,
 	client.CodeScript: http.StatusUnprocessableEntity, client.CodeBudget: http.StatusUnprocessableEntity, client.CodeMismatch: http.StatusUnprocessableEntity,
@@ -91,7 +90,6 @@ func problemOf(err error) *problem {
 	return p
 }
 
-// writeProblem writes err as the response.
 func writeProblem(w http.ResponseWriter, err error) {
 	p := problemOf(err)
 	h := w.Header()

@@ -52,7 +52,6 @@ func (r *record) list(values [][]byte) *record {
 	return r.raw("]")
 }
 
-// elements splits a msgpack array.
 func elements(array []byte) [][]byte {
 	r := codec.NewReader(array)
 	return codec.List(&r, (*codec.Reader).Raw)

@@ -303,7 +303,6 @@ func (s *Server) account(r *http.Request) (*account, error) {
 // loginsMax limits the cache of verified credentials, which saves a check per request.
 const loginsMax = 10_000
 
-// login verifies a request's Basic credentials.
 func (s *Server) login(r *http.Request) (access.User, error) {
 	head := r.Header.Get("Authorization")
 	s.mu.Lock()

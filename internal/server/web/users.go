@@ -52,7 +52,6 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 	return s.writeJSON(w, http.StatusOK, map[string]any{"name": name, "rights": rights, "secret": secret})
 }
 
-// deleteUser handles DELETE /v1/users/NAME.
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
 }

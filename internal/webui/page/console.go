@@ -52,7 +52,6 @@ type Console struct {
 	known   uint64 // log index at which objects was read
 }
 
-// tab is the state of one open page.
 type tab struct {
 	*play.Prompt
 	objectsIndex uint64 // log index of the objects last sent to the page
@@ -155,7 +154,6 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 	return nil
 }
 
-// open registers a new page and returns its number.
 func (c *Console) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
