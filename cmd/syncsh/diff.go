@@ -66,7 +66,7 @@ for the named objects or for all. Shows at most 1,000 paths and counts the rest.
 			case leftOut > 0:
 				fmt.Fprintf(tty.Stdout, "and %d more\n", leftOut)
 			case len(places) == 0:
-				fmt.Fprintf(tty.Stderr, "syncsh: nothing changed between %d and %d\n", at[0], at[1])
+				fmt.Fprintf(tty.Stderr, "syncsh: nothing changed between indexes %d and %d\n", at[0], at[1])
 			}
 			for _, index := range at {
 				if err := p.Check(ctx, index); err != nil {

@@ -166,11 +166,11 @@ func resumeAdvice(applied int, s *transfer.Stopped) string {
 	done := fmt.Sprintf("imported %s before line %d", tty.Count(applied, "row"), s.Resume.Line)
 	switch {
 	case s.Resume.Session == 0:
-		return fmt.Sprintf("%s and none after; to continue from there, run the same command with --resume %v", done, s.Resume)
+		return fmt.Sprintf("%s and no later rows; to continue from there, run the same command with --resume %v", done, s.Resume)
 	case client.CodeOf(s.Err) == command.CodeSession:
-		return done + "; the cluster no longer knows which later ones it applied: check the data, then pass the first missing line as --resume"
+		return done + "; the cluster no longer knows which later rows it applied: check the data, then pass the first missing line as --resume"
 	}
-	return fmt.Sprintf("%s and perhaps some after; to continue without repeating any, run the same command with --resume %v", done, s.Resume)
+	return fmt.Sprintf("%s, and later rows may have been imported too; to continue without repeating a row, run the same command with --resume %v", done, s.Resume)
 }
 
 // countedFile counts the bytes read from a file. Any goroutine may load the count.

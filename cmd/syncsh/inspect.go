@@ -197,9 +197,9 @@ type logView struct {
 func (l *logView) String() string {
 	switch {
 	case l.Entries > 0 && l.AtLeast:
-		return fmt.Sprintf("%d to at least %d in %d readable entries after the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("indexes %d to at least %d, in %d readable entries after the newest snapshot", l.First, l.Last, l.Entries)
 	case l.Entries > 0:
-		return fmt.Sprintf("%d to %d in %d entries after the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("indexes %d to %d, in %d entries after the newest snapshot", l.First, l.Last, l.Entries)
 	case l.AtLeast && l.Last == 0:
 		return "unknown"
 	case l.AtLeast:

@@ -17,7 +17,7 @@ import (
 )
 
 // errTimersNotKept is returned under machine version 1, where "0 failed" would be misleading.
-var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "failed timers are dropped; keeping them " + deploy.NeedsUpgrade}
+var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "this cluster does not keep failed timers; that " + deploy.NeedsUpgrade}
 
 func newTimers() *cobra.Command {
 	cmd := &cobra.Command{

@@ -76,7 +76,7 @@ func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, 
 		o.OnStart = func(index, _ uint64) {
 			fmt.Fprintf(tty.Stderr, "watching %s from index %d\n", shell.WatchName(o), index)
 		}
-		o.OnOutage = func(why error) { fmt.Fprintf(tty.Stderr, "%v; waiting for one\n", why) }
+		o.OnOutage = func(why error) { fmt.Fprintf(tty.Stderr, "%v; waiting for a node to respond\n", why) }
 		go func() { ended <- watchOne(ctx, c, o, json, &printing) }()
 	}
 	var first error

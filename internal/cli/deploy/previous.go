@@ -93,7 +93,7 @@ func ExplainRollback(err error) error {
 		return err
 	}
 	return &command.Error{Code: failed.Code, Message: fmt.Sprintf("the last deploy raised %s to version %s, and the previous code may not understand "+
-		"the migrated state. Save it with 'syncsh scripts show --previous %[1]s', give it a version above %[2]s and a migrate that converts the state back, and deploy that", m[1], m[2])}
+		"the migrated state. Save that code with 'syncsh scripts show --previous %[1]s', give it a version above %[2]s and a migrate function that converts the state back, and deploy it", m[1], m[2])}
 }
 
 // Over is a Deployer whose deploys apply only if the scripts they replace still match Read.

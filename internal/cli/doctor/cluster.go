@@ -130,7 +130,7 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 			continue
 		}
 		if n.Via != "" {
-			checks = append(checks, Check{"reach", of + "/tcp", Warn, "not reachable from here, but from " + n.Via,
+			checks = append(checks, Check{"reach", of + "/tcp", Warn, "not reachable from this host, but reachable from " + n.Via,
 				"expected through a port-forward or tunnel; clients here can't fail over to this address"})
 			continue
 		}
@@ -198,7 +198,7 @@ func clocks(nodes []client.StatusNode) Check {
 	case between > ms(clockFarApart):
 		c.Status, c.Advice = Fail, "clock skew between the nodes: after a leader change, timers and TTLs may expire early or late; "+sync
 	case between > ms(clockApart):
-		c.Status, c.Advice = Warn, "clock skew between the nodes: after a leader change, timers and TTLs may shift by as much; "+sync
+		c.Status, c.Advice = Warn, "clock skew between the nodes: after a leader change, timers and TTLs may shift by the size of the skew; "+sync
 	case here > ms(clockApart):
 		c.Status, c.Advice = Warn, "this host's clock differs from the nodes' clocks; "+sync
 	}

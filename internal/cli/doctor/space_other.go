@@ -4,4 +4,6 @@ package doctor
 
 import "errors"
 
-func freeBytes(string) (uint64, error) { return 0, errors.New("not measured on this system") }
+func freeBytes(string) (uint64, error) {
+	return 0, errors.New("free space can't be measured on this operating system")
+}

@@ -57,7 +57,7 @@ func (x *Export) CSV(w io.Writer) error {
 		for name, value := range fieldsOf(e.Value) {
 			i := position[string(name)]
 			if i == 0 { // the field was added after the header was written
-				return fmt.Errorf("the export is incomplete: %v, and a field %q was added since", scan.ErrLost, name)
+				return fmt.Errorf("the export is incomplete: %v, and the newer version has a field %q that is not in the header", scan.ErrLost, name)
 			}
 			if cells[i], err = cellOf(value); err != nil {
 				return err

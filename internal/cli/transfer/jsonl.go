@@ -77,7 +77,7 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 		return typedArgs(o, row)
 	case exported && (o.Key == "" || o.Key == keyField || o.Key == keyColumn):
 	case column == nil:
-		return nil, fmt.Errorf("the row has no field %q for --key", o.Key)
+		return nil, fmt.Errorf("the row has no field %q, which --key names", o.Key)
 	default:
 		key = column
 	}

@@ -85,7 +85,7 @@ func readBack(ctx context.Context, s Store, name string, meta raft.SnapshotMeta)
 		return err
 	}
 	if sum := hash.Sum128().Bytes(); uint64(size) != meta.Bytes || sum != meta.Sum {
-		return fmt.Errorf("read back %d bytes with checksum %x, wrote %d with %x", size, sum, meta.Bytes, meta.Sum)
+		return fmt.Errorf("the stored copy has %d bytes and checksum %x, but the original has %d bytes and checksum %x", size, sum, meta.Bytes, meta.Sum)
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 	case err != nil:
 		return &persist.DamageError{File: file, Reason: err.Error()}
 	case m.Index() != meta.Index:
-		return &persist.DamageError{File: file, Reason: fmt.Sprintf("snapshot of index %d holds a state of index %d", meta.Index, m.Index())}
+		return &persist.DamageError{File: file, Reason: fmt.Sprintf("the snapshot header has index %d, but the state inside has index %d", meta.Index, m.Index())}
 	}
 	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users())})
 	return nil
