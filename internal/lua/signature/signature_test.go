@@ -2,6 +2,7 @@ package signature
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -162,5 +163,16 @@ func TestSignatures(t *testing.T) {
 	}
 	if got := s.Of("door", command.Method{Name: "paint"}); got.String() != "()" {
 		t.Errorf("another object's method: %v", got)
+	}
+}
+
+// Replicas enforce these types, so they must not depend on the order of a map.
+func TestCyclicClassesAreDeterministic(t *testing.T) {
+	scripts := []command.Script{{Source: "---@class X\n---@field x number\n\n---@class A: B, X\n---@field a number\n\n---@class B: A\n---@field b number\n"}}
+	first := ReadTypes(scripts)
+	for range 200 {
+		if types := ReadTypes(scripts); !reflect.DeepEqual(types, first) {
+			t.Fatalf("read as %v, then as %v", first, types)
+		}
 	}
 }

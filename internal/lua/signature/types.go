@@ -1,6 +1,8 @@
 package signature
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -124,7 +126,7 @@ func ReadTypes(scripts []command.Script) Types {
 			types.read(s.Source, parents)
 		}
 	}
-	for name := range parents {
+	for _, name := range slices.Sorted(maps.Keys(parents)) { // in a cycle, the order decides the fields
 		types.inherit(name, parents)
 	}
 	return types
