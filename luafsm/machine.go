@@ -231,6 +231,7 @@ func (m *Machine) Apply(e raft.Entry, r *Results) {
 		}
 	}
 	m.index = e.Index
+	m.store.Prefetch(nil) // forget the table, which may have been deleted
 	m.store.Begin()
 	t := m.store.Section(sectionMachine)
 	t.SetString("index", lua.LNumber(m.index))
@@ -257,6 +258,9 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 		prog, start := m.prog, len(r.Buf)
 		failed := prog.x.protect(func() {
 			for done < h.Count && m.prog == prog && !prog.broken {
+				if done%prefetchCalls == 1 { // the first call shows which table
+					m.store.Prefetch(m.likelyKeys)
+				}
 				start = len(r.Buf)
 				cmd, err := m.batch.Bytes()
 				if err != nil {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
@@ -79,29 +80,27 @@ func (n *node) search(k key) (int, bool) {
 	if !ok {
 		return n.outside(k), false
 	}
-	lo, hi := 0, len(n.items)
-	for lo < hi {
-		m := int(uint(lo+hi) >> 1)
-		if n.heads[m] < h {
-			lo = m + 1
-		} else {
-			hi = m
-		}
-	}
+	lo := n.rank(h)
 	end := lo
 	for end < len(n.items) && n.heads[end] == h {
 		end++
 	}
-	if lo < end {
-		i, ok := search(n.items[lo:end], k)
-		if lo += i; ok {
-			return lo, true
-		}
-	}
-	if n.skip > 0 && len(n.items) > 0 && !n.shares(k, min(lo, len(n.items)-1)) {
+	i, ok := search(n.items[lo:end], k)
+	if !ok && n.skip > 0 && len(n.items) > 0 && !n.shares(k, 0) { // always the same item, which stays cached
 		return n.outside(k), false
 	}
-	return lo, false
+	return lo + i, ok
+}
+
+// rank returns the number of heads less than h. It has no branch to mispredict, so the CPU
+// loads all their cache lines at once.
+func (n *node) rank(h uint64) int {
+	var below uint64
+	for _, head := range n.heads[:len(n.items)] {
+		_, less := bits.Sub64(head, h, 0)
+		below += less
+	}
+	return int(below)
 }
 
 // head returns k's abbreviated key, or false if k cannot have the common prefix.
@@ -133,9 +132,11 @@ func eightBytes(s string) uint64 {
 	if len(s) >= 8 {
 		return binary.BigEndian.Uint64([]byte(s[:8]))
 	}
-	var b [8]byte
-	copy(b[:], s)
-	return binary.BigEndian.Uint64(b[:])
+	var b uint64
+	for i := range len(s) {
+		b |= uint64(s[i]) << uint8(56-8*i)
+	}
+	return b
 }
 
 // index recomputes skip and heads.

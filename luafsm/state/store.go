@@ -61,6 +61,12 @@ type Store struct {
 	touched []touched
 	check   check
 
+	uncached *node // the tree of the large table written last; see Prefetch
+	prefetch struct {
+		keys [PrefetchMax][]byte
+		sum  uint64 // of the loaded words, so that the compiler keeps the loads
+	}
+
 	observer Observer // may be nil
 	fork     *fork    // nil unless the store is a fork
 	changes  changes
@@ -187,7 +193,7 @@ func (s *Store) Rollback() {
 	clear(s.log[f.log:])
 	clear(s.touched[f.touched:])
 	s.log, s.touched = s.log[:f.log], s.touched[:f.touched]
-	s.sum = f.sum
+	s.sum, s.uncached = f.sum, nil
 	s.Slots, s.Work, s.Moves = slots, work, moves
 	s.end()
 }

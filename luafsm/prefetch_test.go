@@ -1,0 +1,66 @@
+package luafsm
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"weak"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+func largeTableRig(t *testing.T) *rig {
+	r := newRig(t)
+	r.mustDeploy("t.lua", `local T = object "t"
+function T:init()
+  self.rows = {[true] = 1, [-0.5] = 2, [""] = 3}
+  for i = 1, 33000 do self.rows["row:" .. i] = i % 2 == 0 and i or {n = i} end
+end
+function T.replicated:put(k, v) local old = self.rows[k] self.rows[k] = v return old end
+function T.replicated:drop() self.rows.last = 1 self.rows = nil end`)
+	return r
+}
+
+// Prefetching reads ahead in commands that nothing has checked yet.
+func TestPrefetchChangesNoResult(t *testing.T) {
+	var cmds [][]byte
+	for i, key := range slices.Repeat([]any{"row:1", "row:2", "", "r", "row:", "row:999999999999", "\xff", true, 7, nil}, 8) {
+		put := command.AppendCall(nil, 0, 0, "t", "put", args(key, fmt.Sprint("row:", i)))
+		cmds = append(cmds, put, put[:i%len(put)])
+	}
+	batched, single := largeTableRig(t), largeTableRig(t)
+	for i, got := range batched.apply(cmds...) {
+		if want := single.apply(cmds[i])[0]; show(got) != show(want) {
+			t.Errorf("command %d: %s in a batch, %s alone", i, show(got), show(want))
+		}
+	}
+}
+
+func TestLikelyKeys(t *testing.T) {
+	var m Machine
+	var batch []byte
+	for _, values := range [][]any{{"a", "b", "c"}, {1, "d"}, {}, {"e", 2}} {
+		batch = codec.AppendBytes(batch, command.AppendCall(nil, 0, 0, "t", "put", args(values...)))
+	}
+	m.batch.Reset(batch)
+	var keys [state.PrefetchMax][]byte
+	if got := fmt.Sprintf("%s", keys[:m.likelyKeys(&keys)]); got != "[a b e]" || m.batch.Left() != len(batch) {
+		t.Errorf("listed %s and consumed %d bytes", got, len(batch)-m.batch.Left())
+	}
+}
+
+func TestPrefetchKeepsNoDeletedTable(t *testing.T) {
+	r := largeTableRig(t)
+	rows, _ := state.TableOf(r.m.roots.named("t").table.GetString(nil, "rows"))
+	row, _ := state.TableOf(rows.GetString(nil, "row:1"))
+	gone := weak.Make(row)
+	r.call("t", "drop")
+	runtime.GC()
+	if gone.Value() != nil {
+		t.Error("a deleted table is still in memory")
+	}
+	runtime.KeepAlive(r)
+}
