@@ -147,6 +147,17 @@ type Querier struct {
 	prog   *program
 	loaded int // see ScriptBytes
 	limits limits
+	run    queryRun
+	body   func() // runMethod
+}
+
+// A queryRun is the query in progress. It is kept in the Querier to avoid allocations.
+type queryRun struct {
+	fields codec.Decoder
+	object *object
+	method *method
+	out    []byte
+	failed *failure // nil unless the arguments or results were rejected
 }
 
 // ScriptBytes returns how much memory the scripts allocated when q loaded its copy of them.
@@ -159,9 +170,10 @@ func NewQuerier() *Querier { return &Querier{} }
 func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	defer q.leave()
 	start := len(dst)
-	d := codec.NewDecoder(query)
+	d := &q.run.fields
+	d.Reset(query)
 	var f *failure
-	kind, err := command.DecodeQueryKind(&d)
+	kind, err := command.DecodeQueryKind(d)
 	if err == nil && q.User.Name != "" {
 		if need, unreadable := access.OfQuery(kind, query[d.Offset():]); unreadable != nil || !q.User.Rights.Allow(need) {
 			err = &failure{command.CodeDenied, q.User.Rights.Denied(q.User.Name, need)}
@@ -201,19 +213,19 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 				return command.AppendDescription(dst, q.describe(v, v.roots.names(), v.code.scripts))
 			}
 		case command.Catalog:
-			dst, err = q.catalog(v, &d, dst)
+			dst, err = q.catalog(v, d, dst)
 		case command.Get:
-			dst, err = q.get(v, &d, dst)
+			dst, err = q.get(v, d, dst)
 		case command.Page:
-			dst, err = v.page(&d, dst)
+			dst, err = v.page(d, dst)
 		case command.CloseCursor, command.Cancel: // handled by the node
 			return command.AppendOK(dst, uint64(v.index), nil)
 		case command.Keys:
-			dst, err = q.keys(v, &d, dst)
+			dst, err = q.keys(v, d, dst)
 		case command.Explain, command.ExplainAs:
-			dst, err = q.explain(v, kind, &d, dst)
+			dst, err = q.explain(v, kind, d, dst)
 		default:
-			return q.method(v, &d, dst)
+			return q.method(v, d, dst)
 		}
 	}
 	if err != nil && !errors.As(err, &f) {
@@ -246,6 +258,7 @@ func (q *Querier) ready(v *Version) *failure {
 // leave drops the references that ready set. Otherwise a replaced machine would stay in
 // memory until the next query.
 func (q *Querier) leave() {
+	q.run = queryRun{}
 	if q.prog != nil {
 		q.prog.x.view, q.prog.x.roots = nil, nil
 	}
@@ -287,29 +300,36 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	}
 	// The seed depends only on the version, so random() is the same on every node.
 	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), o.name, 0, q.User.Name
-	out, ok := dst, false
-	failed := x.protect(func() {
-		x.L.Push(mt.fn)
-		x.L.Push(o.table.UserData())
-		n, err := x.pushArgs(d, mt.contract)
-		if err != nil {
-			out = refuse(argumentCode(err), "%s", argumentMessage(o, mt, err))
-			return
-		}
-		x.call(n+1, lua.MultRet)
-		out = command.AppendOKHead(dst, uint64(v.index))
-		if out, err = x.appendValues(out); err != nil {
-			out = refuse(command.CodeScript, "%s:%s: result: %s", o.name, mt.name, x.advise(err.Error()))
-		}
-		ok = err == nil
-	})
-	if failed != nil {
-		out = x.appendError(dst, uint64(v.index), failed)
+	if q.run.object, q.run.method, q.run.out = o, mt, command.AppendOKHead(dst, uint64(v.index)); q.body == nil {
+		q.body = q.runMethod
 	}
-	if !ok {
-		q.prog.report(q.Failed, Failure{User: q.User.Name}, request.Rest(), out[len(dst):])
+	var out []byte
+	switch raised := x.protect(q.body); {
+	case raised != nil:
+		out = x.appendError(dst, uint64(v.index), raised)
+	case q.run.failed != nil:
+		out = refuse(q.run.failed.code, "%s", q.run.failed.text)
+	default:
+		return q.run.out
 	}
+	q.prog.report(q.Failed, Failure{User: q.User.Name}, request.Rest(), out[len(dst):])
 	return out
+}
+
+// runMethod is the part of method that may raise a Lua error.
+func (q *Querier) runMethod() {
+	x, r := q.prog.x, &q.run
+	x.L.Push(r.method.fn)
+	x.L.Push(r.object.table.UserData())
+	n, err := x.pushArgs(&r.fields, r.method.contract)
+	if err != nil {
+		r.failed = &failure{argumentCode(err), argumentMessage(r.object, r.method, err)}
+		return
+	}
+	x.call(n+1, lua.MultRet)
+	if r.out, err = x.appendValues(r.out); err != nil {
+		r.failed = &failure{command.CodeScript, fmt.Sprintf("%s:%s: result: %s", r.object.name, r.method.name, x.advise(err.Error()))}
+	}
 }
 
 // place decodes an object name and a path, and returns the value there.
