@@ -81,6 +81,8 @@ type Config struct {
 // Client is a connection to a cluster. It reconnects automatically and is safe for
 // concurrent use.
 type Client struct {
+	mailboxes sync.Pool // of *mailbox
+
 	cfg     Config
 	started time.Time
 	ctx     context.Context // cancelled by Close
@@ -312,16 +314,32 @@ type outcome struct {
 	err    error
 }
 
+// A mailbox carries a request's outcome to a blocked caller.
+type mailbox struct {
+	ch   chan outcome
+	done func(command.Result, error)
+}
+
+func newMailbox() *mailbox {
+	ch := make(chan outcome, 1)
+	return &mailbox{ch, func(res command.Result, err error) { ch <- outcome{res, err} }}
+}
+
 // once sends a request and waits until it completes or ctx is done.
 func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (command.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return command.Result{}, errorf(CodeNoLeader, "not sent: %v", err)
 	}
-	ch := make(chan outcome, 1)
-	r.done, r.left = func(res command.Result, err error) { ch <- outcome{res, err} }, ctx.Done()
+	w, ok := c.mailboxes.Get().(*mailbox)
+	if !ok {
+		w = newMailbox()
+	}
+	ch := w.ch
+	r.done, r.left = w.done, ctx.Done()
 	c.do(r, timeout)
 	select {
 	case o := <-ch:
+		c.mailboxes.Put(w) // not after ctx is done, when the outcome may still arrive
 		return o.result, o.err
 	case <-ctx.Done():
 	}

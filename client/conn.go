@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,8 @@ type conn struct {
 	// connectTime is how long it took from the dial to the welcome.
 	connectTime time.Duration
 
-	wake chan struct{} // signals the writer that out is not empty or err is set
+	wake    chan struct{} // signals the writer that out is not empty or err is set
+	several atomic.Bool   // more than one request was in flight at the last response
 
 	// Guarded by c.mu.
 	slots     []*request // indexed by request id; nil if free
@@ -149,6 +151,9 @@ func (k *conn) closeIfDone() {
 // write sends queued requests until the connection fails.
 func (k *conn) write() {
 	for range k.wake {
+		if k.several.Load() {
+			runtime.Gosched() // let the other callers add their next requests to this write
+		}
 		for {
 			k.c.mu.Lock()
 			if k.err != nil {
@@ -246,6 +251,7 @@ func (k *conn) read(batch []finished) ([]finished, error) {
 		}
 	}
 	k.closeIfDone()
+	k.several.Store(len(batch)+k.c.open > 1)
 	return batch, nil
 }
 
