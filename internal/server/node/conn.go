@@ -258,14 +258,17 @@ func (c *clientConn) Gone() bool {
 }
 
 // flushReplies wakes the writers of all connections that got responses since the last call,
-// so that each is woken once per batch. It writes to in-process pipes directly, which needs
-// no system call.
-func (n *Node) flushReplies() {
+// so that each is woken once per batch.
+func (n *Node) flushReplies() { n.flushClients(false) }
+
+// flushClients is flushReplies for a caller that may have time to write directly, which saves
+// waking a goroutine. In-process pipes need no system call and are always written directly.
+func (n *Node) flushClients(directly bool) {
 	for _, c := range n.dirty.take(nil) {
 		c.out.mu.Lock()
 		c.dirty = false
 		c.out.mu.Unlock()
-		if _, local := c.conn.(pipeEnd); local {
+		if _, local := c.conn.(pipeEnd); local || directly {
 			c.out.flush(true)
 		} else {
 			c.out.wake.set()

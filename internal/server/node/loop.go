@@ -174,7 +174,7 @@ func (l *loop) carryOut() error {
 		// If there is nothing to save, the applier has priority: a caller may be waiting
 		// for it, and it only gets to run once the loop is idle.
 		l.flushPeers(!out.Save.Empty() || len(out.Work) == 0)
-		l.works.push(out.Work...)
+		l.dispatch(out.Work)
 		l.flushReplies()
 		if !out.Save.Empty() {
 			if err := l.save(out.Save); err != nil {

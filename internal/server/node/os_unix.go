@@ -15,6 +15,9 @@ func directWrite(conn net.Conn) func(b []byte) int {
 	if s, ok := conn.(sealed); ok && s.under.direct != nil {
 		return s.writeNow
 	}
+	if p, ok := conn.(*peeked); ok {
+		conn = p.Conn
+	}
 	sc, ok := conn.(syscall.Conn)
 	if !ok {
 		return nil

@@ -123,7 +123,7 @@ func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 		}
 		c := r.clients[q.Ticket.To]
 		if c == nil {
-			c = &clientReads{from: q.Ticket.To}
+			c = &clientReads{from: q.Ticket.To, reads: make([]read, 0, min(len(queries)-i, 16))}
 			r.clients[q.Ticket.To] = c
 			r.waiting = append(r.waiting, c)
 		}
@@ -234,7 +234,7 @@ func (r *readers) run() {
 		}
 		r.put(c, done, turn[done:])
 		clear(turn)
-		r.node.flushReplies()
+		r.node.flushClients(true)
 	}
 }
 

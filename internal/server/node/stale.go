@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -17,20 +18,28 @@ const staleWait = 20 * time.Millisecond
 // throughput. So while such entries arrive, the version may age for half of staleWait.
 const batchedCalls = 16
 
+// staleInterest is how long after a stale read the applier keeps publishing versions before
+// such entries. Later it stops, and the next stale read waits for the entry being applied.
+const staleInterest = 10 * time.Second
+
 // staleReads keeps stale reads out of the applier's queue. The applier serves them when it
 // has finished the work it took. If that takes long, the loop serves them from the last
 // applied version.
 type staleReads struct {
 	mu      sync.Mutex
 	waiting []replica.Query
-	since   time.Time // when the oldest waiting read arrived
+	since   time.Time // when the oldest waiting read arrived; kept after it is served
 
+	pending   int             // works dispatched to the applier and not finished
 	busy      bool            // the applier is working
 	version   *luafsm.Version // the state before its current work
 	idle      *luafsm.Version // the current state, if it was read since the last work
 	published time.Time
 	batchedAt time.Time // time of the last entry with at least batchedCalls calls
 }
+
+// A publisher is the applier, as far as this file needs it.
+type publisher interface{ Publish() *luafsm.Version }
 
 // readStale queues a stale read. It runs on the loop goroutine.
 func (n *Node) readStale(q replica.Query) {
@@ -52,7 +61,7 @@ func (n *Node) readStale(q replica.Query) {
 }
 
 // before keeps version up to date. The applier calls it before each work item.
-func (s *staleReads) before(w *replica.Work, a *replica.Applier) {
+func (s *staleReads) before(w *replica.Work, a publisher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busy = true
@@ -61,6 +70,8 @@ func (s *staleReads) before(w *replica.Work, a *replica.Applier) {
 	switch {
 	case w.Kind == replica.WorkRead:
 		s.release() // later stale reads must not see an older state than this read
+	case w.Entry.Span >= batchedCalls && now.Sub(s.since) > staleInterest && len(s.waiting) == 0:
+		s.release()
 	case s.version == nil || now.Sub(s.batchedAt) > staleWait/2 || now.Sub(s.published) > staleWait/2:
 		s.release()
 		s.version, s.published = a.Publish(), now
@@ -78,25 +89,45 @@ func (s *staleReads) release() {
 	}
 }
 
-// serveStale serves the waiting reads from the current state. It runs on the applier's
-// goroutine, between batches of work.
-func (n *Node) serveStale(a *replica.Applier) {
+// serveStale serves the waiting reads from the current state. The applier calls it when it has
+// finished the works that it took.
+func (n *Node) serveStale(a publisher, works []replica.Work) {
 	s := &n.stale
 	s.mu.Lock()
 	queries := s.waiting
 	s.waiting, s.busy = nil, false
-	if len(queries) > 0 {
-		s.release()
-	}
-	s.mu.Unlock()
-	if len(queries) > 0 {
-		v := a.Publish()
-		v.Retain()
-		s.mu.Lock()
-		s.setIdle(v)
+	s.pending -= len(works)
+	if len(queries) == 0 && (len(works) == 0 || works[len(works)-1].Kind != replica.WorkRead) {
 		s.mu.Unlock()
-		effects{n}.Read(v, queries)
+		return
 	}
+	s.release()
+	v := a.Publish()
+	v.Retain()
+	s.setIdle(v)
+	s.mu.Unlock()
+	effects{n}.Read(v, queries)
+}
+
+// dispatch passes works to the applier. Queries alone go straight to the readers if the applier
+// has finished all earlier work and left a version of the result.
+func (n *Node) dispatch(works []replica.Work) {
+	watches := func(q replica.Query) bool {
+		_, is := q.Ticket.To.(replica.Watcher) // the applier must register it
+		return is
+	}
+	s := &n.stale
+	s.mu.Lock()
+	v := s.idle
+	if v != nil && s.pending == 0 && len(works) == 1 && works[0].Kind == replica.WorkRead && !slices.ContainsFunc(works[0].Queries, watches) {
+		v.Retain()
+		s.mu.Unlock()
+		effects{n}.Read(v, works[0].Queries)
+		return
+	}
+	s.pending += len(works)
+	s.mu.Unlock()
+	n.works.push(works...)
 }
 
 // setIdle replaces idle. The caller holds mu.

@@ -102,7 +102,7 @@ func (n *Node) apply(a *replica.Applier) {
 		if len(works) > 0 {
 			n.report(a, done)
 		}
-		n.serveStale(a)
+		n.serveStale(a, works)
 	}
 }
 
