@@ -51,7 +51,7 @@ function H.replicated:remove(n) for i = 1, n do self.rows[#self.rows] = nil end 
 function H.replicated:rewrite(from, n)
   for i = from, from + n - 1 do
     local at = i % #self.rows + 1
-    self.rows[at] = self.rows[at]:sub(2) .. self.rows[at]:sub(1, 1)
+    self.rows[at] = ("%08d"):format(index()) .. self.rows[at]:sub(9)
   end
 end
 function H.replicated:inc() self.count = self.count + 1 return self.count end
@@ -230,11 +230,11 @@ func TestMemory(t *testing.T) {
 		installed = s.nextInstall(p)
 		s.fallBehind(p, func() bool { return p.Signal(syscall.SIGSTOP) }, func() { p.Signal(syscall.SIGCONT) })
 		installed()
-		loads["versions"](s, s.limits["versions"]*4)
 		for range 2 {
 			if err := s.snapshot(p); err != nil {
 				t.Fatal(err)
 			}
+			loads["versions"](s, s.limits["versions"]*2)
 		}
 	})
 }
@@ -379,10 +379,14 @@ func (s *strain) refused(holder string) {
 
 // awaitPressure waits for evidence that a load has reached its holder.
 func (s *strain) awaitPressure(name string) {
+	deadline := time.Now().Add(30 * time.Second)
 	s.await("pressure on "+name, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		h := s.peaks[name]
+		if time.Now().After(deadline) {
+			s.t.Fatalf("the load did not reach its holder: %+v", h)
+		}
 		return h.Shed > 0 || h.Bytes > h.Limit/4
 	})
 }
