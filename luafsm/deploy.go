@@ -165,7 +165,7 @@ func (m *Machine) checkScripts(scripts []command.Script) error {
 	}
 	seen := map[string]bool{}
 	for _, s := range scripts {
-		if why := badScriptName(s.Name); why != "" {
+		if why := BadScriptName(s.Name); why != "" {
 			return fmt.Errorf("script name %q: %s", s.Name[:min(len(s.Name), nameBytesMax)], why)
 		}
 		if seen[s.Name] {
@@ -176,7 +176,8 @@ func (m *Machine) checkScripts(scripts []command.Script) error {
 	return nil
 }
 
-func badScriptName(name string) string {
+// BadScriptName returns the reason why name is not a valid script name, or "" if it is.
+func BadScriptName(name string) string {
 	if name == "" || len(name) > nameBytesMax {
 		return fmt.Sprintf("must have 1 to %d bytes", nameBytesMax)
 	}
@@ -365,17 +366,11 @@ func (m *Machine) writeScripts(scripts []command.Script) error {
 func readScripts(store *state.Store) (out []command.Script, err error) {
 	store.Section(sectionScripts).Each(nil, func(_, v lua.LValue) bool {
 		t, ok := state.TableOf(v)
-		if !ok {
+		if !ok || t.GetString(nil, "name").Type() != lua.LTString || t.GetString(nil, "source").Type() != lua.LTString {
 			err = fmt.Errorf("%w: malformed script record", ErrBadDump)
 			return false
 		}
-		name, ok1 := t.GetString(nil, "name").(lua.LString)
-		text, ok2 := t.GetString(nil, "source").(lua.LString)
-		if !ok1 || !ok2 {
-			err = fmt.Errorf("%w: malformed script record", ErrBadDump)
-			return false
-		}
-		out = append(out, command.Script{Name: string(name), Source: string(text)})
+		out = append(out, command.Script{Name: textOf(t, nil, "name"), Source: textOf(t, nil, "source")})
 		return true
 	})
 	return out, err

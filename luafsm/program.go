@@ -180,7 +180,7 @@ func (p *program) finish() error {
 		}
 		slices.SortFunc(d.order, func(a, b *method) int { return strings.Compare(a.name, b.name) })
 	}
-	fz := freezer{seen: map[*lua.LFunction]bool{}, sets: map[*lua.FunctionProto]map[int]bool{}, L: p.x.L}
+	fz := freezer{seen: map[*lua.LFunction]bool{}, done: map[*state.Table]bool{}, sets: map[*lua.FunctionProto]map[int]bool{}, L: p.x.L}
 	for _, n := range names {
 		d := p.defs[n]
 		d.functions = map[*lua.LFunction]bool{}
@@ -191,10 +191,7 @@ func (p *program) finish() error {
 			}
 		}
 	}
-	if fz.err != nil {
-		return fz.err
-	}
-	return nil
+	return fz.err
 }
 
 func (p *program) definesObjects(script string) bool {
@@ -303,9 +300,6 @@ func (z *freezer) value(v lua.LValue) {
 	t, ok := state.TableOf(v)
 	if !ok || z.done[t] {
 		return
-	}
-	if z.done == nil {
-		z.done = map[*state.Table]bool{}
 	}
 	z.done[t] = true
 	t.Freeze()

@@ -43,9 +43,7 @@ func readRoots(store *state.Store) *roots {
 			if n, ok := mt.GetString(nil, "version").(lua.LNumber); ok {
 				o.version = int(n)
 			}
-			if n, ok := mt.GetString(nil, "born").(lua.LNumber); ok && whole(float64(n)) {
-				o.born = uint64(n)
-			}
+			o.born = uint64(numberOf(mt, nil, "born"))
 		}
 		o.migrating = store.Section(sectionMigrating).GetString(nil, o.name) != lua.LNil || store.Section(sectionHalted).GetString(nil, o.name) != lua.LNil
 		r.put(o)

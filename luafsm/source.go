@@ -67,11 +67,7 @@ func readSource(name, text string, bytesMax int) (*Source, *Finding) {
 		return fail(1, 1, "bytecode is not accepted")
 	}
 	if strings.HasPrefix(text, "#") { // skip a #! line, but keep its line break
-		i := strings.IndexByte(text, '\n')
-		if i < 0 {
-			i = len(text)
-		}
-		text = text[i:]
+		text = strings.TrimLeftFunc(text, func(r rune) bool { return r != '\n' })
 	}
 	s.text = text
 	if f := s.scan(); f != nil {

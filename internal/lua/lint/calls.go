@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -114,13 +115,10 @@ func (c *checker) reaches(o *checked, method string, line int) bool {
 	return false
 }
 
-// spot returns the position that report would use, without reporting anything.
+// spot returns a finding without text, at the most recently noted occurrence of name on the line.
 func (c *checker) spot(name string, line int) luafsm.Finding {
-	n := len(c.pending)
-	c.report(name, line, "")
-	f := c.pending[n].f
-	c.pending = c.pending[:n]
-	return f
+	nth := max(c.seen[fmt.Sprintf("%d %s", line, name)]-1, 0)
+	return luafsm.Finding{File: c.src.Name, Line: line, Col: c.src.Column(name, line, nth)}
 }
 
 // wrongCall returns why a method of kind from cannot call the method, or "" if it can.
@@ -139,8 +137,7 @@ func wrongCall(from command.MethodKind, o *checked, method string) string {
 // directly or indirectly.
 func (c *checker) checkHelpers(used methodUse) {
 	for _, call := range c.calls {
-		if text := wrongUse(call, used); text != "" {
-			call.at.Text = text
+		if call.at.Text = wrongUse(call, used); call.at.Text != "" {
 			c.findings = append(c.findings, call.at)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -49,15 +48,8 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 		}
 		out = append(out, c.findings...)
 	}
-	sort.SliceStable(out, func(i, j int) bool {
-		a, b := out[i], out[j]
-		if a.File != b.File {
-			return a.File < b.File
-		}
-		if a.Line != b.Line {
-			return a.Line < b.Line
-		}
-		return a.Col < b.Col
+	slices.SortStableFunc(out, func(a, b luafsm.Finding) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Col, b.Col))
 	})
 	out = slices.Compact(out)
 	return out[:min(len(out), findingsMax)]
@@ -258,20 +250,18 @@ func (c *checker) atClient(f, self *checkedFunc, out map[*checkedFunc]bool) bool
 
 // report adds a finding at the most recently noted occurrence of name on the line.
 func (c *checker) report(name string, line int, format string, args ...any) {
-	if c.dry {
-		return
+	if !c.dry {
+		f := c.spot(name, line)
+		f.Text = fmt.Sprintf(format, args...)
+		c.pending = append(c.pending, pending{fn: c.fn, f: f})
 	}
-	key := fmt.Sprintf("%d %s", line, name)
-	col := c.src.Column(name, line, max(c.seen[key]-1, 0))
-	c.pending = append(c.pending, pending{fn: c.fn, f: luafsm.Finding{File: c.src.Name, Line: line, Col: col, Text: fmt.Sprintf(format, args...)}})
 }
 
 // reportAtClients is like report, for a finding that also applies to client code.
 func (c *checker) reportAtClients(name string, line int, format string, args ...any) {
-	n := len(c.pending)
 	c.report(name, line, format, args...)
-	for i := range c.pending[n:] {
-		c.pending[n+i].client = true
+	if !c.dry {
+		c.pending[len(c.pending)-1].client = true
 	}
 }
 
