@@ -236,7 +236,6 @@ func newTraversal(t *state.Table, view *state.Version) *lua.LFunction {
 	return &it.fn
 }
 
-// traversalOf returns the traversal whose function f is, or nil.
 func traversalOf(f *lua.LFunction) *traversal {
 	if !f.IsG || len(f.Upvalues) == 0 {
 		return nil

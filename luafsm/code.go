@@ -67,7 +67,6 @@ func compileAll(scripts []command.Script, lim *limits, charge func(steps int) er
 	return list, faults, nil
 }
 
-// refusal combines the findings into one error, with a line for each.
 func refusal(faults []Finding) *failure {
 	lines := make([]string, len(faults))
 	for i := range faults {

@@ -39,7 +39,6 @@ func objectIn(v *Version, name string) lua.LValue {
 	return lua.LNil
 }
 
-// A differ walks two states in parallel and records their differences.
 type differ struct {
 	seen explained
 	path []lua.LValue

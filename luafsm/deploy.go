@@ -149,7 +149,6 @@ func (m *Machine) refuseFailure(b []byte, err error) []byte {
 	return m.refuse(b, command.CodeScript, "%v", err)
 }
 
-// checkScripts validates the number and names of a deploy's scripts, before parsing them.
 func (m *Machine) checkScripts(scripts []command.Script) error {
 	if len(scripts) == 0 {
 		return fmt.Errorf("deploy without scripts")
@@ -362,7 +361,6 @@ func (m *Machine) writeScripts(scripts []command.Script) error {
 	return nil
 }
 
-// readScripts is the inverse of writeScripts.
 func readScripts(store *state.Store) (out []command.Script, err error) {
 	store.Section(sectionScripts).Each(nil, func(_, v lua.LValue) bool {
 		t, ok := state.TableOf(v)
@@ -376,7 +374,6 @@ func readScripts(store *state.Store) (out []command.Script, err error) {
 	return out, err
 }
 
-// create creates an instance of the object proto.
 func (m *Machine) create(b []byte, name, proto string) []byte {
 	if why := BadName(name); why != "" {
 		return m.refuse(b, command.CodeBadArgument, "%s", why)

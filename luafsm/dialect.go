@@ -24,7 +24,6 @@ func init() {
 	setIntrinsics()
 }
 
-// dialectOf returns the dialect for the machine version in effect.
 func dialectOf(lim *limits) *luacode.Dialect {
 	d := dialect
 	if lim.has(quirkGopherVM) {

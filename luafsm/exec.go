@@ -179,7 +179,6 @@ func (x *exec) borrow(n int) bool {
 	return true
 }
 
-// Err implements context.Context.
 func (x *exec) Err() error {
 	if x.fatal != nil {
 		return x.fatal
@@ -187,10 +186,8 @@ func (x *exec) Err() error {
 	return nil
 }
 
-// Deadline implements context.Context; there is none.
 func (x *exec) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-// Value implements context.Context; there are none.
 func (x *exec) Value(any) any { return nil }
 
 // kill aborts the call with an error that pcall cannot catch.
@@ -308,7 +305,6 @@ func (x *exec) chargeTable() {
 	x.must(x.Steps(tableSteps))
 }
 
-// must raises err in the Lua state, unless it is nil.
 func (x *exec) must(err error) {
 	if err != nil {
 		x.raise(err)

@@ -182,10 +182,8 @@ type explained struct {
 	bytes  int // total size of the reported values
 }
 
-// Wants implements state.Observer.
 func (s *explained) Wants(string) bool { return true }
 
-// Changed implements state.Observer.
 func (s *explained) Changed(path []lua.LValue, value lua.LValue) {
 	var old lua.LValue = lua.LNil
 	if root := s.before.state.Root(); root != nil {

@@ -270,7 +270,6 @@ func (m *Machine) FailedTimers() int {
 	return m.store.Section(sectionFailed).Count(nil) + m.store.Section(sectionParked).Count(nil)
 }
 
-// timerList returns the result of a ListTimers query.
 func (v *Version) timerList() command.TimerList {
 	l := command.TimerList{Pending: v.count(sectionTimers) / 2, Failed: v.count(sectionFailed) + v.count(sectionParked),
 		Evicted: uint64(numberOf(v.state.Section(sectionMachine), v.state, "timers_evicted"))}
@@ -298,7 +297,6 @@ func (v *Version) count(section string) uint64 {
 	return 0
 }
 
-// clipError truncates an error message for storage in the state.
 func clipError(message string) string {
 	return strings.ToValidUTF8(message[:min(len(message), failedTextMax)], "")
 }

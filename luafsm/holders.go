@@ -62,7 +62,6 @@ func (m *Machine) keepCallLimits(next *limits) {
 	}
 }
 
-// sizeOf returns the total size of the entries in the named sections.
 func (m *Machine) sizeOf(sections ...string) (n int64) {
 	for _, name := range sections {
 		n += m.store.Section(name).Size() - state.TableBytes

@@ -145,7 +145,6 @@ func readLimits(store *state.Store) limits {
 	return l
 }
 
-// checkSetting rejects unknown names and out-of-range values.
 func (l *limits) checkSetting(name string, v float64) error {
 	for _, s := range settings {
 		if s.name != name || l.has(s.since) {

@@ -139,7 +139,6 @@ func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 	return lua.LNil
 }
 
-// methodOf returns the named method of the object whose state is t, or LNil.
 func (x *exec) methodOf(t *state.Table, name string) lua.LValue {
 	o := x.roots.withTable(t)
 	if o == nil {
@@ -283,7 +282,6 @@ func compare(L *lua.LState, event string) int {
 	return 0
 }
 
-// callValue implements calling a value that is not a function.
 func callValue(L *lua.LState) int {
 	x := execOf(L)
 	v := L.Get(1)
@@ -316,7 +314,6 @@ func badLen(L *lua.LState) int {
 	return 0
 }
 
-// keyText describes the field k for an error message.
 func keyText(k lua.LValue) string {
 	const keyTextMax = 60
 	switch k := k.(type) {
@@ -349,7 +346,6 @@ func (x *exec) comparing(a, b lua.LValue) {
 	}
 }
 
-// checkComparable raises an error if a and b have different types.
 func checkComparable(L *lua.LState, a, b lua.LValue) {
 	if typeName(a) != typeName(b) {
 		L.RaiseError("attempt to compare %s with %s", typeName(a), typeName(b))

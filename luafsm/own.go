@@ -23,7 +23,6 @@ func ownNow(L *lua.LState) int {
 	return luastd.Push(L, lua.LNumber(float64(x.clock)/1000))
 }
 
-// ownIndex implements index(), which returns the call's log index.
 func ownIndex(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("index")

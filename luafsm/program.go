@@ -23,7 +23,6 @@ const (
 	kindMigrate    = command.MethodKind(101)
 )
 
-// A method is a function in an object's definition.
 type method struct {
 	name   string
 	kind   command.MethodKind

@@ -119,7 +119,6 @@ type ObjectSize struct {
 	Bytes int64
 }
 
-// largest keeps the largest objects added to it, in descending order of size.
 type largest struct {
 	most int
 	list []ObjectSize

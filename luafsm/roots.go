@@ -59,7 +59,6 @@ func (r *roots) named(name string) *object {
 	return r.base.byName[name]
 }
 
-// withTable returns the object whose state is t, or nil.
 func (r *roots) withTable(t *state.Table) *object {
 	if o, ok := r.recent.byTable[t]; ok {
 		return o
@@ -85,7 +84,6 @@ func (r *roots) each(visit func(*object)) {
 	}
 }
 
-// put adds an object, replacing any with the same name.
 func (r *roots) put(o *object) {
 	r.remove(o.name)
 	r.recent.byName[o.name], r.recent.byTable[o.table] = o, o

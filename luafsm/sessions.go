@@ -280,7 +280,6 @@ func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) 
 	return b, false
 }
 
-// repeat appends a kept result.
 func (m *Machine) repeat(b []byte, h command.Head, result string) []byte {
 	start := len(b)
 	b = append(b, result...)

@@ -260,7 +260,6 @@ func (p *shape) beyond() (text string, limit int) {
 	return "", 0
 }
 
-// endsOperand reports whether an expression can end with a token of type t.
 func endsOperand(t int) bool {
 	switch t {
 	case parse.TIdent, parse.TNumber, parse.TString, parse.TNil, parse.TTrue, parse.TFalse, parse.T3Comma, ')', ']', '}', parse.TEnd:

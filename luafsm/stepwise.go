@@ -98,7 +98,6 @@ func (x *exec) useMigrating(o *object) {
 	x.raise(o.unavailable())
 }
 
-// unavailable returns the error for using an object that is being migrated.
 func (o *object) unavailable() *failure {
 	return &failure{command.CodeOverloaded, fmt.Sprintf("%s is unavailable until its migration to version %d has finished; see 'syncsh status'", o.name, o.version)}
 }
@@ -355,7 +354,6 @@ func (m *Machine) isMigrating(name string) bool {
 	return m.Migrating(name) || m.store.Section(sectionMigrating).GetString(nil, name) != lua.LNil
 }
 
-// migrationList returns the result of a ListMigrations query.
 func (v *Version) migrationList() (l command.MigrationList) {
 	l.Pending, l.Failed = v.count(sectionMigrating), v.count(sectionHalted)
 	for _, name := range []string{sectionHalted, sectionMigrating} {

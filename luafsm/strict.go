@@ -30,7 +30,6 @@ type contract struct {
 	types signature.Types
 }
 
-// private reports whether clients may not call the method.
 func (m *method) private() bool { return m.contract != nil && m.contract.Private }
 
 func errPrivate(o *object, m *method) *failure {

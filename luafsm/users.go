@@ -35,7 +35,6 @@ func newUser(name string, public, node []byte, rights []string) (u access.User, 
 	return u, err
 }
 
-// setUser adds, replaces or removes a user.
 func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []string) []byte {
 	users := maps.Clone(*m.users)
 	_, known := users[name]

@@ -243,7 +243,6 @@ func (w *watches) remove(r *Watch) {
 	}
 }
 
-// emitted reports an event of the command that is being applied.
 func (w *watches) emitted(e Event) {
 	for _, topic := range []string{e.Topic, TopicAll} {
 		if t := w.topics[topic]; t != nil {
@@ -255,7 +254,6 @@ func (w *watches) emitted(e Event) {
 	}
 }
 
-// Wants implements state.Observer.
 func (w *watches) Wants(object string) bool {
 	return w.objects[object] != nil && !w.m.isMigrating(object)
 }

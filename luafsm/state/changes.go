@@ -80,7 +80,6 @@ func (s *Store) observe() {
 	clear(c.at)
 }
 
-// objectOf returns the name of the object that contains t.
 func objectOf(objects, t *Table) (string, bool) {
 	for t.h.parent != nil {
 		if t.h.parent == objects {

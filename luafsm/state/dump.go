@@ -111,7 +111,6 @@ func (d *dumper) value(v lua.LValue) {
 	d.table(t)
 }
 
-// restorer reads a dump into an empty store.
 type restorer struct {
 	r     io.Reader
 	s     *Store
@@ -123,7 +122,6 @@ type restorer struct {
 	recent [512]lua.LValue
 }
 
-// scalar reads a boolean, a number or a string.
 func (rs *restorer) scalar() (lua.LValue, error) {
 	if rs.d.Peek() != codec.KindString {
 		return decodeScalar(&rs.d)

@@ -258,7 +258,6 @@ func (z *sizer) value(v lua.LValue, depth int) bool {
 
 func (z *sizer) take(n int) { z.room = max(z.room-n, 0) }
 
-// appendKey appends a boolean, number or string key.
 func appendKey(b []byte, k key) []byte {
 	switch {
 	case k.isString():
@@ -355,7 +354,6 @@ func (dec *decoder) value(depth int) (lua.LValue, error) {
 	return lua.LString(b), nil
 }
 
-// decodeScalar reads a boolean, a number or a string.
 func decodeScalar(d *codec.Decoder) (lua.LValue, error) {
 	switch d.Peek() {
 	case codec.KindBool:

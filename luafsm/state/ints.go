@@ -37,7 +37,6 @@ func (n *intNode) size() int {
 
 func (n *intNode) width() int { return len(n.vals) + len(n.kids) }
 
-// key returns the index at position j.
 func (n *intNode) key(j int) int {
 	if n.keys == nil {
 		return n.first + j
@@ -152,7 +151,6 @@ func (s *Store) ownIntKid(n *intNode, j int) *intNode {
 	return n.kids[j]
 }
 
-// ownLeaf returns the leaf for index i, made writable.
 func (s *Store) ownLeaf(l *layout, i int) *intNode {
 	l.ints = s.ownInts(l.ints)
 	n := l.ints
@@ -233,7 +231,6 @@ func (s *Store) intsPut(n *intNode, i int, v lua.LValue, last bool) (old lua.LVa
 	return nil, n.split(intsMax / 2)
 }
 
-// insert adds index i at position j of a leaf.
 func (n *intNode) insert(j, i int, v lua.LValue) {
 	if i != n.first-1 && i != n.first+len(n.vals) {
 		n.spellKeys()

@@ -48,7 +48,6 @@ var noKeys layout
 // equal shapes a table uses.
 var shapes [1024][shapeWays]atomic.Pointer[layout]
 
-// find returns the position of k, or -1 if it is absent.
 func (s *shape) find(k key) int {
 	keys := s.keys()
 	for j := range keys {

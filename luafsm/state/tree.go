@@ -108,7 +108,6 @@ func (s *Store) nodeOf(t *Table) int32 {
 	return r.node
 }
 
-// checked returns t's node, or nil if the check has not visited t.
 func (s *Store) checked(t *Table) *checkNode {
 	c := &s.check
 	if r := s.touchedOf(t); r != nil && int(r.node) < len(c.nodes) && c.nodes[r.node].t == t {

@@ -35,7 +35,6 @@ func (s *Store) Publish() *Version {
 	return v
 }
 
-// tryRetain retains v unless it was released already.
 func (v *Version) tryRetain() bool {
 	for {
 		n := v.refs.Load()

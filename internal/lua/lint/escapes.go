@@ -37,7 +37,6 @@ func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 	return out
 }
 
-// quotedStrings returns the start and end offsets of the quoted strings in a script.
 func quotedStrings(text string) (out [][2]int) {
 	for at := 0; ; {
 		m := lexeme.FindStringSubmatchIndex(text[at:])

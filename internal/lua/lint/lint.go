@@ -55,7 +55,6 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	return out[:min(len(out), findingsMax)]
 }
 
-// parse checks the file's name and encoding, then calls luafsm.Parse.
 func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
 	if why := luafsm.BadScriptName(s.Name); why != "" {
 		return nil, &luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: "the script name " + why + "; rename the file"}
@@ -103,7 +102,6 @@ type checkedFunc struct {
 	inner  []*checkedFunc // nested functions
 }
 
-// title returns a method's name as it appears in findings.
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }
 
 // context returns the kind and object of the enclosing method.
@@ -226,7 +224,6 @@ func (c *checker) namedBy(allowed func(f, h *checkedFunc, out map[*checkedFunc]b
 	return out
 }
 
-// users maps each helper to the functions that refer to it.
 func (c *checker) users() map[*checkedFunc][]*checkedFunc {
 	used := map[*checkedFunc][]*checkedFunc{}
 	for by, names := range c.refs {
@@ -448,7 +445,6 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	return o
 }
 
-// wholeVersion reports whether e could be a valid object version.
 func wholeVersion(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.NumberExpr:
@@ -461,7 +457,6 @@ func wholeVersion(e ast.Expr) bool {
 	return true // not known until the script is loaded
 }
 
-// funcDef checks a function statement, such as function X:m() or function X.query:m().
 func (c *checker) funcDef(s *ast.FuncDefStmt) {
 	if s.Name.Func != nil {
 		if id, ok := s.Name.Func.(*ast.IdentExpr); ok {

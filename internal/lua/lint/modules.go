@@ -70,7 +70,6 @@ func (c *checker) forLocalMethods(name string) bool {
 	return (name == "watch" || name == "await") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
 }
 
-// require reports whether e is a call to require and, if so, checks it.
 func (c *checker) require(e *ast.FuncCallExpr) bool {
 	f, ok := e.Func.(*ast.IdentExpr)
 	if !ok || f.Value != "require" || c.find(f.Value) != nil {

@@ -142,7 +142,6 @@ func (c *checker) direct(e ast.Expr) bool {
 	}
 }
 
-// replicatedHint returns the advice for a local method that needs to be replicated.
 func (c *checker) replicatedHint() string {
 	m := c.fn.within()
 	return "write function " + m.of + ".replicated:" + m.name + "(...), or call a replicated method"
@@ -188,7 +187,6 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 // effects are functions that only replicated code may call.
 var effects = map[string]bool{"emit": true, "after": true, "cancel": true}
 
-// effect checks a call to emit, after or cancel.
 func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	if !effects[f.Value] || c.dry || c.fn.chunk {
 		return

@@ -296,7 +296,6 @@ func short(e ast.Expr) bool {
 	return false
 }
 
-// relation compiles a comparison to a boolean in register to.
 func (f *function) relation(e *ast.RelationalOpExpr, to int) {
 	line := e.Line()
 	if fn := f.compared(e); fn != nil {
@@ -575,7 +574,6 @@ func (f *function) closure(e *ast.FunctionExpr, to int) {
 	f.free = free
 }
 
-// table compiles a table constructor into the first free register.
 func (f *function) table(e *ast.TableExpr) {
 	line := e.Line()
 	result, items := f.free, 0

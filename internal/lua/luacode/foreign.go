@@ -10,7 +10,6 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// foreignSigns lists operators from other languages and their Lua equivalents.
 var foreignSigns = []struct{ sign, use string }{
 	{"!=", "write ~= for it"}, {"&&", "write and"}, {"||", "write or"}, {"!", "write not"}, {"//", "write math.floor(a / b), and -- for a comment"},
 	{"++", "write x = x + 1"}, {"+=", "write x = x + y"}, {"-=", "write x = x - y"}, {"*=", "write x = x * y"}, {"/=", "write x = x / y"}, {".=", "write x = x .. y"},
@@ -34,7 +33,6 @@ var foreignForms = []struct {
 }
 
 var (
-	// foreignField matches a JSON-style table field.
 	foreignField = regexp.MustCompile(`[{,]\s*["']?\w+["']?\s*:\s*["']?\w*["']?`)
 	// foreignBlock matches a Python block header, but not the end of a label (::top::).
 	foreignBlock = regexp.MustCompile(`\b(if|elif|elseif|else|while|for|try)\b(?:[^;]*?[^:;])??:(?:\s|$)`)
@@ -170,7 +168,6 @@ func UnfinishedHint(source string, tokens []ast.Token) string {
 	return elseIfHint(tokens)
 }
 
-// foreignWords maps other languages' keywords to their Lua equivalents.
 var foreignWords = map[string]string{
 	"elif": "write elseif", "elsif": "write elseif", "def": "write function f(x) ... end", "let": "write local", "const": "write local", "var": "write local",
 	"del": "write t[k] = nil", "delete": "write t[k] = nil", "try": "pcall(f) catches errors", "continue": "put what is left out into if ... end",
@@ -204,7 +201,6 @@ func isWord(c byte) bool {
 	return c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// elseIfHint explains an unexpected end of source caused by "else if" for elseif.
 func elseIfHint(tokens []ast.Token) string {
 	for i := 1; i < len(tokens); i++ {
 		if a, b := tokens[i-1], tokens[i]; a.Type == parse.TElse && b.Type == parse.TIf && a.Pos.Line == b.Pos.Line {
@@ -214,7 +210,6 @@ func elseIfHint(tokens []ast.Token) string {
 	return ""
 }
 
-// foreignNames maps other languages' built-in names to their Lua equivalents.
 var foreignNames = map[string]string{
 	"null": "nil", "None": "nil, and ~= nil for is not None", "undefined": "nil", "True": "true", "False": "false", "this": "self",
 	"len": "#t for the length of a list or a text", "str": "tostring(v)", "int": "math.floor(tonumber(v))", "float": "tonumber(v)",

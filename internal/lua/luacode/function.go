@@ -155,7 +155,6 @@ func (f *function) move(to, from, line int) {
 	*first = uint32(lua.OP_MOVEN)<<opShift | *first&(1<<opShift-1) + 1<<cShift
 }
 
-// constant returns v's index among the constants, adding it if necessary.
 func (f *function) constant(v lua.LValue, line int) int {
 	var key any = v
 	if n, ok := v.(lua.LNumber); ok {
@@ -300,7 +299,6 @@ func (f *function) close(line int) {
 	f.forget()
 }
 
-// closeCaptured closes the innermost block's variables, if any were captured.
 func (f *function) closeCaptured(line int) {
 	if first := f.blocks[len(f.blocks)-1].vars; f.captures(first, len(f.vars)) {
 		f.emit(lua.OP_CLOSE, first, 0, 0, line)
@@ -337,7 +335,6 @@ func (f *function) link(jumps ...int) {
 	}
 }
 
-// jumpAt makes the instruction at pc a jump to the target to.
 func (f *function) jumpAt(pc, to int) { f.aim(pc, lua.OP_JMP, 0, to) }
 
 // aim sets the opcode, operand A and jump target of the instruction at pc.

@@ -53,7 +53,6 @@ func fieldOffset[T, F any](name string) uintptr {
 	return f.Offset
 }
 
-// frameOffset returns the offset of an int field in gopher-lua's unexported frame type.
 func frameOffset(name string) uintptr {
 	if frame, ok := reflect.TypeFor[lua.Debug]().FieldByName("frame"); ok && frame.Offset == 0 && frame.Type.Kind() == reflect.Pointer {
 		if f, ok := frame.Type.Elem().FieldByName(name); ok && f.Type.Kind() == reflect.Int {

@@ -365,7 +365,6 @@ func (f *function) spare(targets []target, v target) {
 	}
 }
 
-// define compiles function a.b() and function a:b().
 func (f *function) define(s *ast.FuncDefStmt) {
 	fn, name := *s.Func, s.Name.Func
 	if name == nil {

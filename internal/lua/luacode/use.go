@@ -20,7 +20,6 @@ const (
 // useOperand is the number of the operand that records a Use.
 const useOperand = -1
 
-// willUse notes the use of an expression that is about to be compiled.
 func (f *function) willUse(e ast.Expr, use Use) {
 	if field, ok := e.(*ast.AttrGetExpr); ok && f.d.Uses {
 		if f.uses == nil {

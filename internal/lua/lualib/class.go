@@ -73,7 +73,6 @@ func (w *matcher) compile(b *set, p int) error {
 	return w.steps.step(setSteps)
 }
 
-// fill computes the bitmap of a set whose bounds are known.
 func (w *matcher) fill(b *set) {
 	p, last := b.p+1, b.end-1
 	complement := w.p[p] == '^'
@@ -114,7 +113,6 @@ func (b *set) addClass(class byte) {
 	}
 }
 
-// hasClass reports whether a character names a class or its complement.
 func hasClass(c byte) bool {
 	switch c | 0x20 {
 	case 'a', 'c', 'd', 'l', 'p', 's', 'u', 'w', 'x', 'z':

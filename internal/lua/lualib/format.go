@@ -238,7 +238,6 @@ func (sp *spec) integer(b *builder, digits []byte, prefix string, isZero bool) e
 	return sp.padNumber(b, prefix, string(digits))
 }
 
-// float adds a number formatted with %e, %f or %g.
 func (sp *spec) float(b *builder, buf []byte, f float64) error {
 	if f-f != 0 {
 		sign := sp.sign(f < 0)
@@ -295,7 +294,6 @@ func appendAltG(buf []byte, f float64, precision int) []byte {
 	return buf
 }
 
-// addPoint inserts a decimal point before the exponent, or at the end.
 func addPoint(buf []byte) []byte {
 	i := bytes.IndexByte(buf, 'e')
 	if i < 0 {
@@ -327,7 +325,6 @@ func (sp *spec) pad(b *builder, s string) error {
 // quoteSteps is the charge for each character that %q escapes.
 const quoteSteps = 2
 
-// quote implements %q: it adds s as a Lua string literal.
 func (b *builder) quote(s string) error {
 	if err := b.add(`"`, ""); err != nil {
 		return err

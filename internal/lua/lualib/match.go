@@ -102,7 +102,6 @@ func (w *matcher) matchAt(at int) (Match, bool, error) {
 	return match, true, nil
 }
 
-// run matches the pattern item by item, backtracking on failure.
 func (w *matcher) run(s int) (end int, ok bool, err error) {
 	p := 0
 	for {

@@ -8,7 +8,6 @@ const (
 	expMin = -745.14
 )
 
-// Exp returns e^x.
 func Exp(x float64) float64 {
 	switch {
 	case x != x:
@@ -38,7 +37,6 @@ func expDD(x dd) (y dd, k int) {
 	return p.add(p.mul(e)), i >> 5
 }
 
-// Log returns the natural logarithm.
 func Log(x float64) float64 {
 	if y, ok := logSpecial(x); ok {
 		return y
@@ -151,7 +149,6 @@ func powWhole(x, y float64) (float64, bool) {
 	return z, true
 }
 
-// powSpecial handles the special cases and those with a simpler formula.
 func powSpecial(x, y float64) (float64, bool) {
 	switch {
 	case y == 0 || x == 1:
@@ -216,7 +213,6 @@ func expPair(x float64) (p, n dd) {
 // Above hyperbolicLarge, e^-x is negligible.
 const hyperbolicLarge = 40
 
-// Sinh returns the hyperbolic sine.
 func Sinh(x float64) float64 {
 	a := math.Abs(x)
 	switch {
@@ -230,7 +226,6 @@ func Sinh(x float64) float64 {
 	return math.Copysign(halfExp(a), x)
 }
 
-// Cosh returns the hyperbolic cosine.
 func Cosh(x float64) float64 {
 	a := math.Abs(x)
 	switch {
@@ -251,7 +246,6 @@ func halfExp(x float64) float64 {
 	return y.scaled(k - 1)
 }
 
-// Tanh returns the hyperbolic tangent.
 func Tanh(x float64) float64 {
 	a := math.Abs(x)
 	switch {

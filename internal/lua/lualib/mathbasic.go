@@ -8,22 +8,17 @@ import (
 // Sqrt returns the square root, which IEEE 754 specifies exactly.
 func Sqrt(x float64) float64 { return Canonical(math.Sqrt(x)) }
 
-// Floor returns the greatest integer less than or equal to x.
 func Floor(x float64) float64 { return Canonical(math.Floor(x)) }
 
-// Ceil returns the least integer greater than or equal to x.
 func Ceil(x float64) float64 { return Canonical(math.Ceil(x)) }
 
-// Abs returns the absolute value of x.
 func Abs(x float64) float64 { return Canonical(math.Abs(x)) }
 
 // radian is one degree in radians, as defined in Lua 5.1.
 const radian = math.Pi / 180
 
-// Deg converts radians to degrees.
 func Deg(x float64) float64 { return Canonical(x / radian) }
 
-// Rad converts degrees to radians.
 func Rad(x float64) float64 { return Canonical(float64(x * radian)) }
 
 // Max returns b if b > a, and otherwise a. So, as in Lua 5.1, math.max(NaN, 1) is NaN and

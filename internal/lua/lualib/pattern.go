@@ -100,7 +100,6 @@ func FindPattern(m Meter, s, pattern string, init int64) (Match, bool, error) {
 	return newMatcher(m, s, pattern).search(startOf(s, init), anchored)
 }
 
-// startOf converts init to an offset in s.
 func startOf(s string, init int64) int {
 	n := int64(len(s))
 	return int(min(max(relative(init, n)-1, 0), n))
@@ -274,7 +273,6 @@ func Expand(m Meter, s, repl string, match Match) (string, error) {
 	}
 }
 
-// replacement returns the expansion of % followed by the character c.
 func replacement(s, c string, match Match) (string, error) {
 	switch {
 	case c[0] < '0' || c[0] > '9':

@@ -26,7 +26,6 @@ func splitMix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// Uint64 returns the next 64 bits.
 func (r *Rand) Uint64() uint64 {
 	s := &r.s
 	v := bits.RotateLeft64(s[1]*5, 7) * 9

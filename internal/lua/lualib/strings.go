@@ -94,7 +94,6 @@ func tooLarge(m Meter) error {
 	return ErrStringTooLarge
 }
 
-// Reverse returns s with its bytes in reverse order.
 func Reverse(m Meter, s string) (string, error) {
 	return mapBytes(m, s, func(b []byte) {
 		for i, j := 0, len(b)-1; i < j; i, j = i+1, j-1 {
@@ -125,7 +124,6 @@ func Lower(m Meter, s string) (string, error) {
 	})
 }
 
-// mapBytes charges for a copy of s and lets f modify it.
 func mapBytes(m Meter, s string, f func([]byte)) (string, error) {
 	if err := m.Bytes(len(s)); err != nil {
 		return "", err

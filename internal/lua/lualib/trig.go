@@ -8,7 +8,6 @@ import (
 // Below trigTiny, sin x and tan x round to x.
 const trigTiny = 0x1p-28
 
-// Sin returns the sine of x in radians.
 func Sin(x float64) float64 {
 	if x-x != 0 {
 		return math.NaN()
@@ -20,7 +19,6 @@ func Sin(x float64) float64 {
 	return s.round()
 }
 
-// Cos returns the cosine of x in radians.
 func Cos(x float64) float64 {
 	if x-x != 0 {
 		return math.NaN()
@@ -29,7 +27,6 @@ func Cos(x float64) float64 {
 	return c.round()
 }
 
-// Tan returns the tangent of x in radians.
 func Tan(x float64) float64 {
 	if x-x != 0 {
 		return math.NaN()
@@ -162,7 +159,6 @@ func anglePositive(y, x dd) dd {
 	return atanDD(y.div(x))
 }
 
-// Atan returns the arc tangent in radians.
 func Atan(x float64) float64 {
 	a := math.Abs(x)
 	switch {
@@ -176,7 +172,6 @@ func Atan(x float64) float64 {
 	return math.Copysign(anglePositive(dd{hi: a}, dd{hi: 1}).round(), x)
 }
 
-// Asin returns the arc sine in radians.
 func Asin(x float64) float64 {
 	a := math.Abs(x)
 	switch {
@@ -190,7 +185,6 @@ func Asin(x float64) float64 {
 	return math.Copysign(anglePositive(dd{hi: a}, cofactor(a)).round(), x)
 }
 
-// Acos returns the arc cosine in radians.
 func Acos(x float64) float64 {
 	a := math.Abs(x)
 	switch {

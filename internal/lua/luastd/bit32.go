@@ -7,7 +7,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// bit32Functions is the bit32 library of Lua 5.2.
 var bit32Functions = map[string]moduleFunction{
 	"band": folding(math.MaxUint32, and),
 	"bor":  folding(0, func(a, b uint32) uint32 { return a | b }),

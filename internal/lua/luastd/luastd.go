@@ -72,7 +72,6 @@ func library(host func(*lua.LState) Host, functions map[string]Function) Library
 	return out
 }
 
-// Strings returns the string library.
 func Strings(host func(*lua.LState) Host) Library { return library(host, stringFunctions) }
 
 // Math returns the math library, without the random functions.
@@ -97,7 +96,6 @@ func Basics(host func(*lua.LState) Host) Library {
 	})
 }
 
-// call calls f and leaves one result on the stack.
 func call(h Host, l *lua.LState, f lua.LValue, args ...lua.LValue) {
 	h.Must(h.Steps(CallSteps))
 	l.Push(f)
@@ -115,7 +113,6 @@ func Push(l *lua.LState, values ...lua.LValue) int {
 	return len(values)
 }
 
-// Pop removes and returns the value on top of the stack.
 func Pop(l *lua.LState) lua.LValue {
 	v := l.Get(-1)
 	l.Pop(1)

@@ -113,7 +113,6 @@ func base64Decode(h ModuleHost, l *lua.LState) int {
 	return Push(l, lua.LString(b))
 }
 
-// pushUUID pushes 16 bytes as an RFC 9562 UUID, setting the version and variant.
 func pushUUID(h Host, l *lua.LState, b []byte, version byte) int {
 	const textBytes = 36
 	h.Must(h.Steps(moduleSteps))

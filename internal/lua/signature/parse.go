@@ -117,7 +117,6 @@ func (p *parser) annotation(a *annotation) {
 	}
 }
 
-// generics parses the <T, U> after a class or alias name.
 func (p *parser) generics() (names []string) {
 	if !p.take("<") {
 		return nil
@@ -129,7 +128,6 @@ func (p *parser) generics() (names []string) {
 	return names
 }
 
-// field parses the type and description after a parameter or field name.
 func (p *parser) field(name string) Field {
 	f := Field{Name: name}
 	optional := p.take("?") || name == "..."
@@ -165,7 +163,6 @@ func (p *parser) returns() []Field {
 	}
 }
 
-// remark returns the description at the end of the line.
 func (p *parser) remark() string {
 	return strings.TrimSpace(strings.TrimLeft(p.rest(), "#@ "))
 }
@@ -363,7 +360,6 @@ func (p *parser) number(rest string) Type {
 	return Type{Kind: Literal, Text: rest[:n], Value: value}
 }
 
-// rest skips white space and returns the remainder of the line.
 func (p *parser) rest() string {
 	for p.at < len(p.text) && (p.text[p.at] == ' ' || p.text[p.at] == '\t') {
 		p.at++

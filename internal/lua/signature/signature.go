@@ -123,7 +123,6 @@ func (f Field) param() string {
 	return fmt.Sprintf("%s: %s", f.name(), f.Type)
 }
 
-// value formats a field's type, including its optionality.
 func (f Field) value() string {
 	switch text := f.Type.String(); {
 	case f.Name == "...":
