@@ -18,7 +18,8 @@ type Options struct {
 	// Print, if not nil, receives the output of print in replicated code. It is called
 	// while an entry is applied, even for calls that then fail.
 	Print func(object, text string)
-	// TimerFailed receives the errors of timers, which have no caller. If nil, Print does.
+	// TimerFailed receives the errors of timers, which have no caller to return them to. If
+	// it is nil, they are passed to Print.
 	TimerFailed func(object, method, message string)
 	// Failed receives client calls that end with a script or budget error.
 	Failed func(Failure)
@@ -39,8 +40,8 @@ type Machine struct {
 	code   *code
 	prog   *program
 	roots  *roots
-	shared bool // a version shares roots; see ownRoots
-	// described is the index since which the result of a Describe query is unchanged.
+	shared bool // a published version uses roots, so it must be copied before a write
+	// described is the log index at which the result of a Describe query last changed.
 	described  uint64
 	users      *access.Users
 	voters     int   // see SetMembers
@@ -68,7 +69,7 @@ type Machine struct {
 		call   []byte // the fields of a client's call, once it runs
 
 		ceiling int64 // highest usage that the open transaction may leave; 0 if unlimited
-		fired   int64 // the ceiling before the running timer was removed
+		fired   int64 // the value of ceiling before the running timer was removed
 	}
 	streak  streak
 	scratch []byte
@@ -140,12 +141,11 @@ func (m *Machine) rollback() {
 	}
 }
 
-// install makes a loaded program the current one.
 func (m *Machine) install(p *program) {
 	m.prog, m.described = p, max(uint64(m.index), m.current.index)
 	p.x.roots = m.roots
 	if !m.limits.has(quirkStaleRemedy) {
-		p.x.remedy = remedyCall // as after a restore
+		p.x.remedy = remedyCall // reset it, so that messages are the same as on a freshly restored node
 	}
 	p.x.fold() // reloading scripts is not charged to any call
 }
@@ -231,7 +231,7 @@ func (m *Machine) Apply(e raft.Entry, r *Results) {
 		}
 	}
 	m.index = e.Index
-	m.store.Prefetch(nil) // forget the table, which may have been deleted
+	m.store.Prefetch(nil) // drop the reference to the prefetched table, which may have been deleted
 	m.store.Begin()
 	t := m.store.Section(sectionMachine)
 	t.SetString("index", lua.LNumber(m.index))
@@ -258,7 +258,7 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 		prog, start := m.prog, len(r.Buf)
 		failed := prog.x.protect(func() {
 			for done < h.Count && m.prog == prog && !prog.broken {
-				if done%prefetchCalls == 1 { // the first call shows which table
+				if done%prefetchCalls == 1 { // start after the first call, which determines the table to prefetch
 					m.store.Prefetch(m.likelyKeys)
 				}
 				start = len(r.Buf)
@@ -328,7 +328,7 @@ func (m *Machine) reported(start int, b []byte) []byte {
 func (m *Machine) refuse(b []byte, code command.Code, format string, args ...any) []byte {
 	m.rollback()
 	text := fmt.Sprintf(format, args...)
-	if code != command.CodeScript { // a script's message may look like a limit error
+	if code != command.CodeScript { // skip script errors, whose messages may merely resemble limit errors
 		text = m.prog.x.advise(text)
 	}
 	return m.reported(len(b), command.AppendError(b, m.current.index, code, text, "", nil))
@@ -454,7 +454,7 @@ func (m *Machine) call(b []byte, d *codec.Decoder) []byte {
 		return m.refuse(b, command.CodeBadArgument, "%s:%s is a query method: it doesn't go through the log", o.name, mt.name)
 	}
 	contract := mt.contract
-	if m.current.call == nil { // a timer
+	if m.current.call == nil { // the call comes from a timer
 		contract = nil
 	} else if mt.private() {
 		return m.refuseFailure(b, errPrivate(o, mt))
@@ -525,7 +525,6 @@ func (x *exec) pushArgs(d *codec.Decoder, c *contract) (int, error) {
 	return n, d.End()
 }
 
-// argumentMessage returns the message for an error from pushArgs.
 func argumentMessage(o *object, mt *method, err error) string {
 	if _, ok := err.(argumentError); ok {
 		return fmt.Sprintf("%s:%s: %v", o.name, mt.name, err)
@@ -533,7 +532,6 @@ func argumentMessage(o *object, mt *method, err error) string {
 	return fmt.Sprintf("%s:%s: arguments: %v", o.name, mt.name, err)
 }
 
-// argumentCode returns the code for an error from pushArgs.
 func argumentCode(err error) command.Code {
 	var f *failure
 	if errors.As(err, &f) {
@@ -542,7 +540,6 @@ func argumentCode(err error) command.Code {
 	return command.CodeBadArgument
 }
 
-// resultCode returns the code for an error from appendValues or Commit.
 func resultCode(err error) command.Code {
 	var f *failure
 	if errors.As(err, &f) || errors.Is(err, state.ErrBytes) {

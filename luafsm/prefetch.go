@@ -6,11 +6,13 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// prefetchCalls is how many calls are prefetched together, with up to two keys each.
+// prefetchCalls is the number of calls that are prefetched together, with up to two keys
+// each.
 const prefetchCalls = state.PrefetchMax / 2
 
-// likelyKeys lists the leading string arguments of the batch's next calls, which are often keys
-// of the table that the previous calls wrote. It returns their number.
+// likelyKeys fills keys with the leading string arguments of the batch's next calls, and
+// returns their number. Such arguments are often keys of the table that the previous calls
+// wrote.
 func (m *Machine) likelyKeys(keys *[state.PrefetchMax][]byte) (n int) {
 	ahead := m.batch
 	for range prefetchCalls {

@@ -118,7 +118,8 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 // machineNumbers are the machine section's fields that Restore validates as integers.
 var machineNumbers = []string{"version", "index", "clock", "timer", "event", "event_first", "event_bytes", "event_lost", "session_bytes"}
 
-// whole reports whether f is an integer in [0, 2^53], which converts the same everywhere.
+// whole reports whether f is an integer in [0, 2^53]. Such a value converts to an integer
+// type identically on all CPUs.
 func whole(f float64) bool { return f >= 0 && f <= 1<<53 && math.Trunc(f) == f }
 
 // A Querier executes queries. It is not safe for concurrent use, but different Queriers may
@@ -130,15 +131,15 @@ type Querier struct {
 	// Print, if not nil, receives the output of print in query methods.
 	Print func(object, text string)
 	// Yield, if set, lets a query method run beyond the budget of a call, up to the setting
-	// query_instructions. From then on it is called every few milliseconds, and may block. An
-	// error ends the query.
+	// query_instructions. Once the query has exceeded that budget, Yield is called every
+	// few milliseconds, and may block. If it returns an error, the query ends.
 	Yield func() error
 	// Lend, if set, is called before a query method allocates n more bytes, beyond a small
 	// allowance. An error ends the query. The bytes are free again when Query returns.
 	Lend func(n int) error
-	// User is the sender of the queries. Its permissions are checked and filter
-	// descriptions, and caller() returns its name. If the name is empty, everything is
-	// allowed.
+	// User is the sender of the queries. Its permissions determine which queries are
+	// allowed and which objects are described, and caller() returns its name. If the name
+	// is empty, everything is allowed.
 	User access.User
 	// Failed receives the query methods that end with a script or budget error.
 	Failed func(Failure)
@@ -148,7 +149,7 @@ type Querier struct {
 	loaded int // see ScriptBytes
 	limits limits
 	run    queryRun
-	body   func() // runMethod
+	body   func() // runMethod, bound once to avoid an allocation per query
 }
 
 // A queryRun is the query in progress. It is kept in the Querier to avoid allocations.
@@ -264,7 +265,6 @@ func (q *Querier) leave() {
 	}
 }
 
-// budget returns the step budget of a query method.
 func (q *Querier) budget() int {
 	if q.Yield == nil {
 		return q.limits.instructions

@@ -15,24 +15,25 @@ type item struct {
 
 // Node sizes, in items.
 const (
-	nodeMax = 31 // the items, and a node with its heads, each fill a size class
+	nodeMax = 31 // chosen so that a node and its items each fill an allocator size class
 	nodeMin = nodeMax/2 - 1
-	// headlessMax is the maximum number of items in a leaf without heads. Heads would take
-	// much of the memory of a small or shrunken table.
+	// headlessMax is the maximum number of items in a leaf without abbreviated keys
+	// (node.heads). In a small table, they would take a large part of the memory.
 	headlessMax = 24
 )
 
-// A node belongs to the B-tree that holds a wide content's keys other than indexes. Inner
+// A node belongs to the B-tree that holds a large table's keys other than indexes. Inner
 // nodes hold items too. epoch is the epoch that created the node: unless it is newer than
 // every held version, the node is copied on write.
 type node struct {
 	epoch uint64
 	items []item
 	kids  []*node // nil in a leaf; otherwise one more than items
-	// heads holds abbreviated keys, in key order. search compares these because reading an
-	// item costs a cache line, and its string another. If skip >= 0, all keys are strings
-	// with a common prefix of skip bytes, and a head is the next eight bytes, zero-padded.
-	// If skip is -1, a head is key.n.
+	// heads holds abbreviated keys, in key order. search compares them first, because
+	// reading an item and its string costs two cache misses.
+	//
+	// If skip >= 0, all keys are strings with a common prefix of skip bytes, and a head is
+	// the next eight bytes, zero-padded. If skip is -1, a head is key.n.
 	skip  int
 	heads *[nodeMax]uint64 // nil in a leaf with few items
 }
@@ -86,7 +87,7 @@ func (n *node) search(k key) (int, bool) {
 		end++
 	}
 	i, ok := search(n.items[lo:end], k)
-	if !ok && n.skip > 0 && len(n.items) > 0 && !n.shares(k, 0) { // always the same item, which stays cached
+	if !ok && n.skip > 0 && len(n.items) > 0 && !n.shares(k, 0) { // compare with item 0 every time, so that it stays in the CPU cache
 		return n.outside(k), false
 	}
 	return lo + i, ok
@@ -160,7 +161,6 @@ func (n *node) index() {
 	}
 }
 
-// put inserts an item at position i.
 func (n *node) put(i int, it item) {
 	if n.items = with(n.items, i, it); n.heads == nil {
 		n.index()
@@ -192,7 +192,6 @@ func (n *node) rehead(i int) {
 	n.heads[i] = h
 }
 
-// take removes and returns item i.
 func (n *node) take(i int) item {
 	it := n.items[i]
 	if n.heads != nil {

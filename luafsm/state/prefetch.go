@@ -3,18 +3,20 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 const (
-	// PrefetchMax is the most keys that Prefetch takes.
+	// PrefetchMax is the maximum number of keys that Prefetch accepts.
 	PrefetchMax = 32
-	// uncachedMin is the number of named keys from which a table is unlikely to fit the CPU's cache.
+	// uncachedMin is the number of non-index keys at which a table probably exceeds the CPU
+	// cache.
 	uncachedMin = 1 << 15
 )
 
-// Prefetch loads into the CPU's cache the entries for some keys in the large table that was
-// written last, if one was since the last call; otherwise it does not call list. A lookup in such
-// a table is a chain of cache misses. Prefetch descends for all keys together, one level at a
-// time, so that their misses overlap.
+// Prefetch loads entries of the most recently written large table into the CPU cache. list
+// supplies their keys, and is not called if no such table was written since the last
+// Prefetch.
 //
-// It changes nothing, so it may guess: it compares only the heads of keys.
+// A lookup in a large table is a chain of cache misses. Prefetch descends the tree for all
+// keys together, one level at a time, so that their misses overlap. It compares only
+// abbreviated keys, since loading a wrong entry is harmless.
 func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) {
 	root := s.uncached
 	if s.uncached = nil; root == nil || list == nil {

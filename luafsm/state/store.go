@@ -22,11 +22,14 @@ type Store struct {
 	// Overwritten is the part of Bytes that was already in the state and needs no new
 	// memory.
 	Overwritten uint64
-	// Slots counts created entries. Work counts entries shifted by Insert and Remove or
-	// examined by Commit, plus the cost of reference keys. Moves counts entries that joined
-	// or left a sequence because an earlier hole was filled or created, doubled in the
-	// state; this takes no time, but machine version 1 charges for it. The state machine
-	// charges for these counters and resets them.
+	// Slots, Work and Moves are counters that the state machine charges for and resets:
+	//
+	//   - Slots counts created entries.
+	//   - Work counts entries shifted by Insert and Remove or examined by Commit, plus the
+	//     cost of table and function keys.
+	//   - Moves counts entries that joined or left a sequence because an earlier hole was
+	//     filled or created. Entries in the state count twice. Such moves take no time, but
+	//     machine version 1 charges for them.
 	Slots, Work, Moves uint64
 
 	// Fresh, if not nil, is called by Commit with the number of entries of each table that
@@ -64,7 +67,7 @@ type Store struct {
 	uncached *node // the tree of the large table written last; see Prefetch
 	prefetch struct {
 		keys [PrefetchMax][]byte
-		sum  uint64 // of the loaded words, so that the compiler keeps the loads
+		sum  uint64 // sum of the prefetched words, which stops the compiler from removing the loads
 	}
 
 	observer Observer // may be nil
@@ -162,7 +165,6 @@ func (s *Store) Commit() error {
 	return nil
 }
 
-// end closes the innermost transaction.
 func (s *Store) end() {
 	if len(s.frames) == 1 {
 		s.log, s.touched = dropAll(s.log), dropAll(s.touched)

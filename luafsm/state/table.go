@@ -152,7 +152,6 @@ func (t *Table) newRef(v lua.LValue) key {
 	return key{n: keyRefMin + uint64(i)}
 }
 
-// luaKey converts a key to a Lua value.
 func (t *Table) luaKey(k key) lua.LValue {
 	if k.isRef() {
 		return t.rare().refs.list[k.n-keyRefMin]
@@ -282,7 +281,7 @@ func (t *Table) put(k key, i int, v lua.LValue) error {
 	s.Bytes += longBytes(old)
 	s.Overwritten += longBytes(old)
 	if old == v {
-		if longBytes(v) > 0 { // an equal string, but a version may hold the other copy
+		if longBytes(v) > 0 { // the strings are equal, but a version may keep the old copy alive
 			t.set(k, i, old)
 		}
 		return nil

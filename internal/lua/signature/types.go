@@ -32,7 +32,7 @@ const (
 type Type struct {
 	Kind   Kind
 	Text   string  // for Literal and Named
-	Of     []Type  // for List, Map, Union and Tuple; for a Record, its other keys, as for a Map
+	Of     []Type  // for List, Map, Union and Tuple; for a Record, the key and value types of undeclared fields
 	Fields []Field // for Record
 
 	// For strict objects:
@@ -103,7 +103,6 @@ func (t Type) orNil() (Type, bool) {
 	return union(rest), len(rest) < len(t.Of)
 }
 
-// union returns the union of the given types.
 func union(of []Type) Type {
 	switch len(of) {
 	case 0:
@@ -126,7 +125,7 @@ func ReadTypes(scripts []command.Script) Types {
 			types.read(s.Source, parents)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(parents)) { // in a cycle, the order decides the fields
+	for _, name := range slices.Sorted(maps.Keys(parents)) { // sorted, because the result for cyclic classes depends on the order
 		types.inherit(name, parents)
 	}
 	return types
@@ -196,7 +195,8 @@ func (t *Type) add(f Field) {
 	}
 }
 
-// allow lets a record have other keys, given as a Map's Of. The first declaration wins.
+// allow lets a record have undeclared fields. others holds their key and value types. Only
+// the first such declaration takes effect.
 func (t *Type) allow(others []Type) {
 	if t.Of == nil {
 		t.Of = others
