@@ -87,7 +87,7 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 	version := number("version")
 	switch {
 	case version < firstVersion:
-		return nil, fmt.Errorf("%w: machine version %d", ErrBadDump, version)
+		return nil, fmt.Errorf("%w: machine version %d does not exist", ErrBadDump, version)
 	case version > MachineVersion:
 		return nil, fmt.Errorf("%w: %d, this program runs %d", ErrVersion, version, MachineVersion)
 	}
