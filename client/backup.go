@@ -12,7 +12,7 @@ import (
 const (
 	// dumpTimeout limits how long a node may take to write the snapshot for a backup.
 	dumpTimeout = 10 * time.Minute
-	// backupTries limits the attempts at a backup whose node keeps going away.
+	// backupTries limits how often a backup is attempted if nodes keep failing.
 	backupTries = 5
 )
 
@@ -42,7 +42,7 @@ func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, t
 	if progress == nil {
 		progress = func(uint64, uint64) {}
 	}
-	if c.cfg.Mode != Stale { // without a leader, fail within the ordinary timeout
+	if c.cfg.Mode != Stale { // a quick read first, so that a leaderless cluster fails within the ordinary timeout
 		if _, err := c.Exec(ctx, wire.OpQuery, Linearizable, command.AppendSettings(nil)); err != nil {
 			return BackupInfo{}, err
 		}
@@ -97,8 +97,7 @@ func (c *Client) backupOnce(ctx context.Context, f BackupFile, progress func(don
 	}
 }
 
-// beginBackup requests a snapshot. It bypasses Exec, whose timeout may be too short for
-// that.
+// beginBackup requests a snapshot. It bypasses Exec, whose timeout may be too short.
 func (c *Client) beginBackup(ctx context.Context) (wire.Backup, error) {
 	res, err := c.once(ctx, request{op: wire.OpBackup, mode: c.cfg.Mode, payload: wire.AppendBackupRead(nil, wire.BackupRead{})}, dumpTimeout)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 )
 
 // cancelEvery is how often pending queries are checked for a cancelled context. The check
-// repeats because a node ignores the cancellation of a query that is queued or has just
-// started.
+// must repeat, because a node ignores the cancellation of a query that is queued or has
+// just begun.
 const cancelEvery = 250 * time.Millisecond
 
 // DoContext is like Do, but the node aborts a long query when ctx is done. The done
@@ -19,7 +19,6 @@ func (c *Client) DoContext(ctx context.Context, op Op, mode Mode, timeout time.D
 	c.do(request{op: op, mode: mode, payload: payload, done: done, left: ctx.Done()}, timeout)
 }
 
-// cancellable reports whether r is a query with a context that can be cancelled.
 func (r *request) cancellable() bool { return r.left != nil && r.op == wire.OpQuery }
 
 // cancelIfLeft asks the node to abort the query in a slot if its context is done.

@@ -17,11 +17,12 @@ import (
 const (
 	// connectTimeout limits one dial, so that an unreachable node causes little delay.
 	connectTimeout = 3 * time.Second
-	// headStart is how long the first address is dialed alone before all others are dialed
-	// too. A node in the same region connects sooner; otherwise the fastest node wins.
+	// headStart is how long the first address is dialed alone before the others are dialed
+	// too. A node in the same region connects within that time; otherwise the fastest node
+	// wins.
 	headStart = 50 * time.Millisecond
-	// The delay between rounds of dials doubles within these bounds, until a connection
-	// lasts.
+	// The delay between reconnection attempts doubles from reconnectMin up to reconnectMax.
+	// It is reset once a connection has stayed up.
 	reconnectMin = 20 * time.Millisecond
 	reconnectMax = time.Second
 	// addrsMax limits the number of configured and discovered addresses.
@@ -36,8 +37,8 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.message }
 
-// openConn dials one node and performs the handshake. The frames in ahead are sent together
-// with the hello.
+// openConn dials a node and performs the handshake, sending the frames in ahead with the
+// hello.
 func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -106,15 +107,15 @@ func (c *Client) checkCluster(w wire.Welcome) error {
 	return nil
 }
 
-// dialed is the outcome of one dial.
 type dialed struct {
 	addr string
 	k    *conn
 	err  error
 }
 
-// connect dials each address once and returns the first connection. It dials them one at a
-// time as long as each fails within headStart, and after that all in parallel.
+// connect dials each address once and returns the first connection that succeeds. It dials
+// them in order, but once a dial has been pending for headStart, it dials all the rest in
+// parallel.
 func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -224,8 +225,8 @@ func (c *Client) forget(k *conn) {
 		c.cur = nil
 		c.generation++
 	}
-	// Reset the backoff only if the connection lasted, or a node that accepts connections
-	// and drops them would cause a busy loop.
+	// Reset the backoff only if the connection stayed up. Otherwise a node that accepts
+	// connections and then drops them would cause a busy loop.
 	if c.now()-k.since > int64(reconnectMax) {
 		c.backoff, c.retryAt = reconnectMin, 0
 	}
@@ -325,7 +326,7 @@ func (c *Client) Use(ctx context.Context, addr string) error {
 		return errorf(CodeClosed, "the client is closed")
 	}
 	c.use(k)
-	c.nearerAt = 0 // don't override the caller's choice
+	c.nearerAt = 0 // don't let seekNearer override the caller's choice
 	c.learn(k)
 	return nil
 }
@@ -395,8 +396,8 @@ func (c *Client) learned(s *NodeStatus) {
 	c.addrs = addrs
 }
 
-// roundTrip returns an upper estimate of the round-trip time to the farthest member through
-// the current node. The caller holds c.mu.
+// roundTrip returns an upper estimate of the round-trip time through the current node to
+// the farthest member. The caller holds c.mu.
 func (c *Client) roundTrip() time.Duration {
 	if c.cur == nil {
 		return c.span
@@ -404,8 +405,8 @@ func (c *Client) roundTrip() time.Duration {
 	return c.span + c.cur.connectTime/2 // connecting takes two or three round trips
 }
 
-// elsewhere requests a switch to another node, unless the connection has changed since
-// generation was read.
+// elsewhere requests a switch to another node, unless c.generation shows that the client
+// has switched already.
 func (c *Client) elsewhere(generation uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

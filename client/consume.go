@@ -14,7 +14,7 @@ type Job struct {
 	Value   any // convert it with Scan
 	ID      int64
 	Tries   int   // number of deliveries, including this one
-	Receipt int64 // grows with each delivery: a fencing token
+	Receipt int64 // increases with each delivery, so it can serve as a fencing token
 }
 
 // Scan copies the job's value into dst, like the function [Scan].
@@ -45,15 +45,16 @@ const (
 	delayMax = 24 * time.Hour
 )
 
-// Consume passes the jobs of a queue to work, one at a time, and waits while there are
-// none. object is the bundled object "queue" or "pqueue", or an instance of one.
+// Consume passes the jobs of a queue to work, one at a time, and waits while the queue is
+// empty. object is the bundled object "queue" or "pqueue", or an instance of one.
 //
 // A job is acknowledged if work returns nil, and redelivered if it returns an error. The
 // job's reservation is renewed while work runs; if renewal fails, work's context is
-// cancelled with the cause ErrLost and the job is redelivered. Once Consume has reached the
-// cluster, it waits out any outage. It returns the cause of ctx, or an error that a retry
-// can't fix. A job that was reserved but not yet started is then released without counting
-// as a try.
+// cancelled with the cause ErrLost and the job is redelivered.
+//
+// Once it has reached the cluster, Consume keeps retrying through outages. It returns
+// context.Cause(ctx), or an error that a retry can't fix. If it has reserved a job but not
+// started it, it releases the job without counting a delivery.
 func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, work func(ctx context.Context, job Job) error) error {
 	q := &consumer{lease: lease{c: c, ttl: cmp.Or(o.TTL, 30*time.Second)}, object: object, delay: cmp.Or(o.Delay, time.Second)}
 	ready := waiter{
@@ -70,17 +71,16 @@ func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, w
 	return context.Cause(ctx)
 }
 
-// consumer is the state of one call of Consume.
 type consumer struct {
 	lease  // the job's reservation
 	object string
 	delay  time.Duration
-	job    *Job   // reserved, and not started yet
+	job    *Job   // the job that is reserved but not yet started, if any
 	key    string // idempotency key for reserve_once; set while a job may be reserved under it
 	plain  bool   // the queue predates reserve_once, or the user may not call it
 }
 
-// next waits until it has reserved q.job.
+// next blocks until it has reserved a job, and stores it in q.job.
 func (q *consumer) next(ctx context.Context, ready *waiter) error {
 	// Don't abandon a reservation in flight: only its response says which job to release.
 	late, cancel := q.linger(ctx)
@@ -88,7 +88,7 @@ func (q *consumer) next(ctx context.Context, ready *waiter) error {
 	idle := false
 	q.job, q.key = nil, ""
 	err := ready.until(ctx, func() (bool, error) {
-		if idle && q.key == "" && q.job == nil { // an idle consumer writes nothing
+		if idle && q.key == "" && q.job == nil { // check with a query first, so that an idle consumer adds no log entries
 			if empty, err := q.c.Query(ctx, q.object, "empty"); err != nil || len(empty) > 0 && empty[0] == true {
 				return false, err
 			}
@@ -105,8 +105,8 @@ func (q *consumer) next(ctx context.Context, ready *waiter) error {
 	return err
 }
 
-// reserve sets q.job to a new reservation, or renews the one that q.job or q.key
-// identifies.
+// reserve reserves a job and stores it in q.job, or renews the reservation that q.job or
+// q.key identifies.
 func (q *consumer) reserve(ctx context.Context) error {
 	seconds := q.ttl.Seconds()
 	for {
@@ -133,7 +133,7 @@ func (q *consumer) reserve(ctx context.Context) error {
 				continue
 			}
 		}
-		if CodeOf(err) != CodeHappened { // CodeHappened: the response was lost and too large to keep
+		if CodeOf(err) != CodeHappened { // after CodeHappened the result is lost, so request it again
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (q *consumer) reserve(ctx context.Context) error {
 // unavailable reports whether err means that a method is missing or forbidden.
 func unavailable(err error) bool { return CodeOf(err) == CodeNotFound || CodeOf(err) == CodeDenied }
 
-// giveBack releases a job that work has not seen. If that fails, its reservation expires.
+// giveBack releases a job that was never started. If that fails, the reservation expires.
 func (q *consumer) giveBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, min(q.ttl, q.c.cfg.Timeout))
 	defer cancel()
@@ -154,7 +154,7 @@ func (q *consumer) giveBack(ctx context.Context) {
 	}
 	if _, err := q.c.Call(ctx, q.object, "release", q.job.Receipt); unavailable(err) {
 		q.c.Call(ctx, q.object, "fail", q.job.Receipt)
-		q.c.Call(ctx, q.object, "revive", q.job.ID) // in case that was its last try
+		q.c.Call(ctx, q.object, "revive", q.job.ID) // fail may have used up the job's last delivery
 	}
 }
 

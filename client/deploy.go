@@ -11,15 +11,14 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// ErrConflict is returned by DeployOver, wrapped, when a script has changed since it was
-// read.
+// ErrConflict is wrapped by DeployOver's error if a script has changed since it was read.
 var ErrConflict = errors.New("a script was changed by another deploy")
 
 // DeployOver is like Deploy, but requires that each script in read is still deployed with
 // that source. An empty source requires that the script is not deployed. The check and the
 // deploy are atomic, except on a cluster below machine version 3.
 func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report []string, index uint64, err error) {
-	// The linearizable read also makes the node's status current.
+	// The linearizable read also makes the node catch up, so its status below is current.
 	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
 	if err != nil {
 		return nil, 0, err
@@ -44,20 +43,20 @@ func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report
 	return report, index, err
 }
 
-// Deployment is the last deploy that changed a script or, together with it, one of its modules.
+// Deployment describes the last deploy that changed a script or one of its modules.
 type Deployment struct {
 	Script   string
 	Index    uint64    // log index of the deploy
 	Time     time.Time // log clock at the deploy
-	By       string    // a user, "node NAME" for a startup file, or empty without a login
-	Previous string    // the source that it replaced, if that was requested and is still kept
+	By       string    // the user's name, "node NAME" for a startup file, or empty if there was no login
+	Previous string    // the replaced source, if it was requested and is still retained
 }
 
-// Deployments lists the last deploy of each script, except those before machine version 3. It
-// requires permission to read all objects.
+// Deployments lists the last deploy of each script. Deploys made before machine version 3
+// are not recorded. It requires permission to read all objects.
 func (c *Client) Deployments(ctx context.Context, withPrevious bool) ([]Deployment, error) {
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendDeploymentsQuery(nil, withPrevious))
-	if command.Unsupported(err) && CodeOf(err) != CodeDenied { // an older node
+	if command.Unsupported(err) && CodeOf(err) != CodeDenied { // the node predates this query
 		return nil, nil
 	} else if err != nil {
 		return nil, err

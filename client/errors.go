@@ -44,13 +44,13 @@ func CodeOf(err error) Code {
 }
 
 // withCause makes the error of an interrupted operation wrap context.Canceled or
-// context.DeadlineExceeded. expired means that the operation ran out of time.
+// context.DeadlineExceeded. The caller sets expired if the operation timed out.
 func withCause(ctx context.Context, err error, expired bool) error {
 	e, ok := err.(*Error)
 	if !ok || e.Code.Retry() == command.Never || ctx.Err() == nil && !expired {
 		return err
 	}
-	caused := *e // requests may share an error
+	caused := *e // copy, because several requests may share one error
 	caused.Cause = cmp.Or(ctx.Err(), context.DeadlineExceeded)
 	return &caused
 }

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// ErrLocked is returned by Hold, wrapped, when someone else has held the lock throughout the wait.
+// ErrLocked is wrapped by Hold's error if another owner held the lock for the whole wait.
 var ErrLocked = errors.New("locked")
 
-// NoWait, as HoldOptions.Wait, makes Hold give up at once if the lock is taken.
+// NoWait is the HoldOptions.Wait that makes Hold fail immediately if the lock is taken.
 const NoWait time.Duration = -1
 
 // HoldOptions configure Hold. The zero value waits in line until the context ends.
@@ -36,7 +36,7 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 		return badArgument("HoldOptions.TTL is %v; it must be at least 1ms, such as 10*time.Second", o.TTL)
 	}
 	if o.Owner == "" {
-		host, _ := os.Hostname() // only informational
+		host, _ := os.Hostname() // the host name is only informational
 		o.Owner = fmt.Sprintf("%s:%d:%.8s", host, os.Getpid(), rand.Text())
 	}
 	l := &lease{c: c, ttl: o.TTL}
@@ -61,10 +61,10 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 	return err
 }
 
-// acquire obtains the lock and returns its fencing token. On failure it gives up both the
-// lock and its place in line.
+// acquire obtains the lock and returns its fencing token. On failure it releases the lock,
+// in case it was granted, and leaves the queue of waiters.
 func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o HoldOptions) (token int64, err error) {
-	patience := max(o.TTL, 5*time.Second) // how long the lock keeps our place in line
+	patience := max(o.TTL, 5*time.Second) // how long the lock object keeps our place in its queue
 	method, args := "acquire", []any{name, o.Owner, o.TTL.Seconds(), patience.Seconds()}
 	if o.Wait < 0 {
 		method, args = "try_acquire", args[:3]
@@ -103,7 +103,7 @@ func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o H
 }
 
 // release releases the lock, and reports whether it had already been lost. If no node
-// responds, the lock expires.
+// responds, the lock is left to expire.
 func (c *Client) release(ctx context.Context, object, name string, o HoldOptions, token any) (taken bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.TTL)
 	defer cancel()

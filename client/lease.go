@@ -9,11 +9,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ErrLost is the cancellation cause when a lock or job reservation could not be renewed in
-// time.
+// ErrLost is the cancellation cause when a lock or job reservation was not renewed in time.
 var ErrLost = errors.New("the lease could not be renewed in time")
 
-// slowMax is how many slow responses in a row obtain accepts before it gives up.
+// slowMax is how many consecutive slow responses make lease.obtain give up.
 const slowMax = 3
 
 // A lease is a lock or a job reservation. docs/GUARANTEES.md has the rules.
@@ -21,16 +20,16 @@ type lease struct {
 	c   *Client
 	ttl time.Duration
 	// sent is when the last request that confirmed the lease was sent. The cluster starts
-	// its TTL later, so the holder always gives up first.
+	// the TTL later than that, so the holder always considers the lease expired first.
 	sent time.Time
 }
 
-// expires returns when the holder stops trusting the lease. A tenth of the TTL is kept as a
-// margin for a fast log clock and for notifying the holder.
+// expires returns when the holder stops trusting the lease. A tenth of the TTL is a safety
+// margin, which allows for a fast log clock and for the time to notify the holder.
 func (l *lease) expires() time.Time { return l.sent.Add(l.ttl - l.ttl/10) }
 
-// obtain calls request, which grants or renews the lease, until it is refused or responds
-// within half the ttl. It reports whether the lease is fresh enough to start work with.
+// obtain calls request, which acquires or renews the lease. If a grant takes more than half
+// the TTL to arrive, it repeats the request. It reports whether it got a grant in time.
 func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	for range slowMax {
 		l.sent = time.Now()
@@ -44,10 +43,11 @@ func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	return false, nil
 }
 
-// keep runs work, and meanwhile renews the lease with call, which returns kept on success.
+// keep runs work and meanwhile renews the lease by sending call. A renewal has succeeded if
+// its result equals kept.
 //
-// If the lease is lost, both contexts are cancelled, held with the cause ErrLost.
-// Cancelling ctx only cancels held: renewal continues until work has returned.
+// If the lease is lost, both of work's contexts are cancelled, and held has the cause
+// ErrLost. Cancelling ctx cancels only held; renewal continues until work has returned.
 func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held, valid context.Context)) (lost bool) {
 	held, lose := context.WithCancelCause(ctx)
 	valid, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -103,7 +103,7 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 			})
 		case r := <-responses:
 			switch {
-			case r.err != nil: // the lease is valid until it expires
+			case r.err != nil: // retry; the lease stays valid until it expires
 				if r.sent.Equal(unanswered) {
 					unanswered = time.Time{}
 					due.Reset(l.ttl / 20)
@@ -120,8 +120,7 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 	return true
 }
 
-// linger returns a context for cleanup that outlives ctx by the TTL or the client's
-// timeout, whichever is shorter.
+// linger returns a context for cleanup, which outlives ctx by min(TTL, Config.Timeout).
 func (l *lease) linger(ctx context.Context) (context.Context, context.CancelFunc) {
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -145,10 +144,10 @@ type waiter struct {
 	watch     WatchOptions
 	promising func(value any) bool
 	interval  time.Duration // polling interval while the watch is quiet
-	connected bool          // a node has responded before, so outages are waited out
+	connected bool          // a node has responded before, so keep retrying through outages
 }
 
-// until repeats attempt until it reports true or fails permanently, or ctx is done.
+// until repeats attempt until it succeeds or fails permanently, or until ctx is done.
 func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -194,7 +193,6 @@ func (w *waiter) follow(ctx context.Context, wake chan<- struct{}) {
 	}
 }
 
-// callInto is Call followed by Scan.
 func (c *Client) callInto(ctx context.Context, object, method string, args []any, dst ...any) error {
 	values, err := c.Call(ctx, object, method, args...)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // DefaultMaxStaleness is the default for MirrorOptions.MaxStaleness.
 const DefaultMaxStaleness = 10 * time.Second
 
-// pendingMax bounds the changes that wait for the next read of a mirror.
+// pendingMax bounds the changes that a mirror buffers until its next read.
 const pendingMax = 4096
 
 // MirrorOptions select what to mirror: an object's state, or a path in it.
@@ -51,8 +51,8 @@ type Mirror struct {
 	current time.Time // when the mirror was last known to be current; zero until loaded
 	outage  error
 	err     error
-	// Both channels are closed and cleared at the next change, and advanced also on
-	// progress.
+	// changed is closed and cleared at the next change. So is advanced, which in addition
+	// is closed at the next progress report.
 	changed, advanced chan struct{}
 }
 
@@ -83,7 +83,6 @@ func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
 	return m, nil
 }
 
-// follow runs the mirror's watch.
 func (m *Mirror) follow(ctx context.Context, o MirrorOptions) {
 	defer close(m.done)
 	update := func(changed bool, change func()) {
@@ -156,8 +155,8 @@ func notify(event *chan struct{}) {
 	}
 }
 
-// Get returns the value at a path below the mirrored one, or nil if there is none. A table
-// that has been returned is copied when it next changes, so read large tables by key.
+// Get returns the value at a path relative to the mirrored one, or nil if there is none. A
+// returned table must be copied when it next changes, so read large tables key by key.
 func (m *Mirror) Get(ctx context.Context, path ...any) (any, error) {
 	value, _, err := m.GetWithIndex(ctx, path...)
 	return value, err

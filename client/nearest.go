@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// A client that left a nearby node, for example during an election, would otherwise stay on
-// a distant one for good. So while its node is distant, it redials the configured
-// addresses.
+// While its node is distant, a client periodically redials the configured addresses.
+// Otherwise, having left a nearby node during an election, for example, it would never
+// return.
 const (
 	// The interval between searches doubles from nearerMin up to nearerMax.
 	nearerMin = 5 * time.Second
 	nearerMax = 5 * time.Minute
 )
 
-// planNearer schedules the first search after k becomes current. The caller holds c.mu.
+// planNearer schedules the first search for a nearer node if k is distant. The caller holds
+// c.mu.
 func (c *Client) planNearer(k *conn) {
 	c.nearerAt, c.nearerWait = 0, nearerMin
 	if k.connectTime > headStart {
@@ -24,8 +25,9 @@ func (c *Client) planNearer(k *conn) {
 	}
 }
 
-// seekNearer searches in the background, and switches to a node that connects in less than
-// half the time and has a leader. The caller holds c.mu.
+// seekNearer dials the configured addresses in the background, and switches to a node that
+// has a leader and connects in less than half the time of the current one. The caller holds
+// c.mu.
 func (c *Client) seekNearer() {
 	cur := c.cur
 	addrs := slices.DeleteFunc(slices.Clone(c.cfg.Addrs), func(a string) bool { return cur != nil && a == cur.addr })
@@ -52,7 +54,7 @@ func (c *Client) seekNearer() {
 	})
 }
 
-// serves reports whether the node of an unused connection can take calls.
+// serves reports whether k's node can serve calls. k must not be in use yet.
 func (c *Client) serves(k *conn) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, connectTimeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 // chosenSessionsSince is the first machine version that lets a client choose a session id.
 const chosenSessionsSince = 2
 
-// prefetchQuery costs the same however many instances there are.
+// prefetchQuery lists at most 100 instances, so that its cost is bounded.
 var prefetchQuery = command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 100})
 
 // prefetch holds the response to the description request that was sent with the hello.
@@ -24,7 +24,8 @@ type prefetch struct {
 	outcome
 }
 
-// appendPrefetch appends the requests that startPrefetch then starts, in the same order.
+// appendPrefetch appends the requests that are sent with the hello. startPrefetch must
+// register them in the same order.
 func appendPrefetch(b []byte) []byte {
 	for id, r := range []wire.Request{{Op: wire.OpStatus}, {Op: wire.OpQuery, Payload: prefetchQuery}} {
 		r.ID, r.Mode = uint64(id), Stale
@@ -85,9 +86,8 @@ func (c *Client) chooseSession() bool {
 	return true
 }
 
-// confirm sends the command that opens a session with a chosen id. It precedes every
-// attempt of a call until it has succeeded; the cluster ensures that a session never opens
-// twice.
+// confirm sends the command that opens a session with a client-chosen id. The command is
+// sent before every call until it has succeeded; the cluster never opens a session twice.
 func (c *Client) confirm(k *conn, s *session) {
 	open := command.AppendOpenChosen(nil, s.id, s.unconfirmed)
 	c.start(k, request{op: wire.OpPropose, payload: open, opens: true, done: func(_ command.Result, err error) {

@@ -8,14 +8,14 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// isOutsider reports whether a node can't know its cluster's members: one that is joining
-// has no configuration yet, and one that was removed has an outdated one.
+// isOutsider reports whether a node lacks a current member list: a joining node has none
+// yet, and a removed node's list is outdated.
 func isOutsider(s *NodeStatus) bool {
 	return s.Cluster != "" && (s.Role == "joining" || s.Role == "removed")
 }
 
-// membersBeside returns the outsider plus the members listed by the most up-to-date node at
-// any known address. If no member responds, it uses the outsider's own list.
+// membersBeside returns the member list of the most up-to-date node that responds, plus the
+// outsider itself (see isOutsider). If no member responds, it uses the outsider's own list.
 func (c *Client) membersBeside(ctx context.Context, outsider *NodeStatus) []Member {
 	c.mu.Lock()
 	addrs, network := c.addrs, statusRoundTrips*c.roundTrip()

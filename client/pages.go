@@ -26,7 +26,7 @@ func readPages(page []byte, next func() ([]byte, error), depth int) (any, error)
 			switch {
 			case p.Array:
 				table = make([]any, 0, size)
-			case len(p.Entries) > 0 && !isString(p.Entries[0].Key): // string keys come last
+			case len(p.Entries) > 0 && !isString(p.Entries[0].Key): // string keys sort last, so the first key decides
 				table = make(map[any]any, size)
 			default:
 				table = make(map[string]any, size)

@@ -12,17 +12,17 @@ import (
 type Progress struct {
 	Index uint64 // everything up to this log index has been yielded
 	Seq   uint64 // for a topic, every event up to this sequence number has been yielded
-	// Current is a time at which nothing later had been committed, as confirmed by a
+	// Current is a time at which nothing after Index had been committed, as confirmed by a
 	// quorum.
 	Current time.Time
 }
 
-// clockDrift is the most by which this host's clock may run faster than the node's.
+// clockDrift is the maximum assumed ratio of this host's clock rate to the node's.
 const clockDrift = 1.01
 
-// progress handles a Progress frame. The arrival time proves nothing, since the frame may
-// have waited in a buffer. Instead, w.current starts when the request is sent and advances
-// by the elapsed time that the node reports.
+// progress handles a Progress frame. The frame may have waited in a buffer, so its arrival
+// time is not used. Instead, w.current starts when the request is sent and advances by the
+// elapsed time that the node reports.
 func (w *watch) progress(frame []byte) error {
 	p, err := wire.DecodeProgress(frame)
 	if err != nil {
@@ -45,10 +45,10 @@ func (w *watch) progress(frame []byte) error {
 	return nil
 }
 
-// noteResponse records whether the request may have been delayed. Such a delay would
-// inflate the age of all later progress, so progress resubscribes, with backoff in case the
-// network is always slow. Late progress after a quick response is just a backlog, which
-// clears by itself.
+// noteResponse records whether the response to the watch request was slow. A delay in
+// sending the request makes all later progress reports look older than they are, so
+// watch.progress then resubscribes, with backoff. If the response was quick, late reports
+// only indicate a backlog, which clears by itself.
 func (w *watch) noteResponse() {
 	if w.slow = w.o.OnProgress != nil && w.late(); !w.slow {
 		w.repeatAfter = 0
@@ -59,14 +59,15 @@ func (w *watch) late() bool {
 	return time.Since(w.current) > 2*time.Duration(w.spec.HeartbeatMs)*time.Millisecond
 }
 
-// WatchSync requests progress from one watch: see [WatchOptions]. The zero value is ready for use.
+// WatchSync requests progress reports from a watch; see [WatchOptions]. The zero value is
+// ready for use.
 type WatchSync struct {
 	mu    sync.Mutex
 	index uint64
 	wake  chan struct{} // nil while the watch is disconnected
 }
 
-// Request asks for a call to OnProgress as soon as the watch has passed index. It does not
+// Request schedules a call to OnProgress for when the watch has passed index. It does not
 // block.
 func (s *WatchSync) Request(index uint64) {
 	s.mu.Lock()

@@ -34,17 +34,17 @@ type request struct {
 	end     uint64
 	payload []byte // for a session call, excludes the command header
 	done    func(command.Result, error)
-	left    <-chan struct{} // closed when the caller no longer waits; may be nil
+	left    <-chan struct{} // closed when the caller stops waiting; may be nil
 
-	// renews marks the renewal of a lease. It is idempotent, so it needs no session, where it
-	// would wait for earlier calls.
+	// renews marks a lease renewal. A renewal is idempotent, so it is sent outside the
+	// session, where it would have to wait for earlier calls.
 	renews bool
 
 	opens bool          // the request opens a session
 	limit int64         // the deadline without the grace period
 	spent time.Duration // part of the call's timeout that Exec's earlier attempts have used
-	// tryEnd is when the current attempt may move to another node, or when the backoff
-	// ends.
+	// tryEnd is when the current attempt times out or, during a backoff, when the next
+	// begins.
 	tryEnd int64
 	// State of a session call; see session.go.
 	sess    *session // nil until the request joins a session, if it ever does
@@ -91,8 +91,9 @@ const (
 //
 // A zero timeout means Config.Timeout, and mode applies only to queries. Calls join the
 // client's session, so they are retried until the timeout if a response is lost. Unlike
-// Exec, Do does not retry errors that had no effect, such as overloaded and no_leader. Use
-// Code.Repeatable to recognise them and a Backoff to pace the retries.
+// Exec, Do does not retry a request that was rejected without effect, as with overloaded or
+// no_leader. Use Code.Repeatable to recognise such errors and a Backoff to pace the
+// retries.
 func (c *Client) Do(op Op, mode Mode, timeout time.Duration, payload []byte, done func(Result, error)) {
 	c.do(request{op: op, mode: mode, payload: payload, done: done}, timeout)
 }
@@ -123,8 +124,8 @@ func (c *Client) do(r request, timeout time.Duration) {
 	c.start(c.cur, r, timeout)
 }
 
-// start opens a request on k or, if k is nil, on the next connection. The caller holds
-// c.mu, as for all methods below.
+// start opens a request on k or, if k is nil, on the next connection. This method and those
+// below require the caller to hold c.mu.
 func (c *Client) start(k *conn, want request, timeout time.Duration) {
 	r := c.newRequest()
 	*r = want
@@ -161,7 +162,6 @@ func (c *Client) wakeAt(at int64) {
 	}
 }
 
-// newRequest takes a request from the free list.
 func (c *Client) newRequest() *request {
 	if n := len(c.free); n > 0 {
 		r := c.free[n-1]
@@ -188,8 +188,8 @@ func (c *Client) end(r *request, err error) finished {
 	return f
 }
 
-// endLater defers done to the keep goroutine, so that Do never runs a callback on the
-// caller's stack.
+// endLater has the keep goroutine call done, so that Do never runs a callback
+// synchronously.
 func (c *Client) endLater(done func(command.Result, error), err error) {
 	f := finished{done: done, err: err}
 	if c.closed { // the keep goroutine has exited
@@ -229,7 +229,7 @@ func (c *Client) expire() {
 }
 
 // due removes and returns the requests in list that are due. It lowers *next to the
-// earliest time among the rest.
+// earliest due time of the remaining requests.
 func due(list *[]*request, now int64, next *int64, at func(*request) int64) (over []*request) {
 	all := *list
 	*list = nil
@@ -255,8 +255,7 @@ func (c *Client) notEntered(s *session) *Error {
 	return errorf(CodeNoLeader, "no session could be opened in time; nothing happened")
 }
 
-// expireOn fails or retries the overdue requests on k, and returns when the next one is
-// due.
+// expireOn fails or retries the overdue requests on k, and returns the next due time.
 func (c *Client) expireOn(k *conn, now int64) (next int64) {
 	next = math.MaxInt64
 	overdue, long := false, false
@@ -270,8 +269,8 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 			next = min(next, now+int64(cancelEvery))
 		}
 		if r.sess == nil && !r.renews && r.tryEnd <= now && r.tryEnd < r.deadline {
-			// A slow read would be just as slow elsewhere, so it moves only if the node is
-			// completely silent.
+			// A slow read would be just as slow on another node, so it is moved only if
+			// this node has stopped responding altogether.
 			long, r.tryEnd = true, min(now+int64(tryMin), r.deadline)
 		}
 		if r.tryEnd <= now && r.end > k.answered && now-k.heard.Load() < int64(tryMin) && k.answered > 0 {
@@ -301,9 +300,9 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 	return next
 }
 
-// silent reports whether a status probe has gone unanswered for silenceMax. A healthy node
-// responds quickly, waiting at most for its disk. If no probe is outstanding, silent sends
-// one.
+// silent reports whether a status probe has gone unanswered for silenceMax, and sends a
+// probe if none is outstanding. A healthy node responds quickly, as it waits at most for
+// its disk.
 func (k *conn) silent(now int64) bool {
 	if k.asked > k.heard.Load() {
 		return now-k.asked >= int64(silenceMax)

@@ -13,10 +13,10 @@ import (
 
 // Scan copies the results of a call into the variables that dst points to, in order.
 //
-// Numbers convert to any numeric type that holds them, strings to string or []byte, and tables
-// to slices, arrays, maps and structs. A nil or missing result sets the zero value: scan into
-// a pointer to tell nil from zero. A nil in dst skips a result; surplus results, and table
-// entries without a struct field, are ignored.
+// Numbers convert to any numeric type that holds them, strings to string or []byte, and
+// tables to slices, arrays, maps and structs. A nil or missing result sets the zero value;
+// scan into a pointer to distinguish nil from zero. A nil in dst skips a result. Surplus
+// results, and table entries without a struct field, are ignored.
 func Scan(values []any, dst ...any) error {
 	for i, d := range dst {
 		if d == nil {
@@ -56,7 +56,7 @@ func scan(v any, dst reflect.Value) error {
 			return nil
 		}
 	case int64:
-		return scanNumber(float64(v), dst) // exact: it was a float in the script
+		return scanNumber(float64(v), dst) // the conversion is exact, because Lua numbers are floats
 	case float64:
 		return scanNumber(v, dst)
 	case string:
@@ -168,7 +168,7 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 	for k, v := range entries {
 		key, _ := k.(string)
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == key })
-		if i < 0 { // match user_id to UserID
+		if i < 0 { // fall back to a loose match, such as user_id to UserID
 			loose := strings.ReplaceAll(key, "_", "")
 			i = slices.IndexFunc(fields, func(f field) bool { return entries[f.name] == nil && strings.EqualFold(f.name, loose) })
 		}
@@ -182,7 +182,6 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 	return nil
 }
 
-// scan stores v in the field of the struct dst.
 func (f field) scan(v any, dst reflect.Value) error {
 	for _, i := range f.index {
 		if dst.Kind() == reflect.Pointer && dst.IsNil() {

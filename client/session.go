@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// An attempt at a retryable request gets only part of the timeout, to leave time for
-	// another node: a third, but at least tryMin plus the network time. That is estimated
-	// as tryRoundTrips round trips plus the payload at 1 MB/s.
+	// Each attempt at a retryable request gets a third of the timeout, which leaves time to
+	// try another node. It gets at least tryMin plus the network time, estimated as
+	// tryRoundTrips round trips plus the transfer of the payload at 1 MB/s.
 	tryPart       = 3
 	tryMin        = time.Second
 	tryRoundTrips = 3
@@ -24,12 +24,12 @@ const (
 type session struct {
 	id     uint64 // 0 until it is open
 	serial uint64 // last sequence number assigned
-	// unconfirmed is a log index from before the client chose the session's id. It is 0
-	// once the session is known to be open, or if the cluster assigned the id.
+	// unconfirmed is a log index that was applied before the client chose the session's id.
+	// It is 0 once the session is known to be open, or if the cluster assigned the id.
 	unconfirmed uint64
 	// floor is the sequence number up to which all calls have ended. It is sent with every
-	// call. The cluster then discards the results up to it, and no longer runs abandoned
-	// calls up to it.
+	// call, so that the cluster discards those calls' results and never runs any that were
+	// abandoned.
 	floor uint64
 	// ended is a bitmap of the calls above floor that have ended, indexed by sequence
 	// number modulo command.SessionWindow.
@@ -120,16 +120,15 @@ func (c *Client) openSession() {
 		code, why := CodeOf(err), "malformed response from the node"
 		var e *Error
 		if errors.As(err, &e) {
-			why = e.Message // without the code, which the calls' error adds again
+			why = e.Message // omit the code, which the new error adds again
 		}
 		if code == CodeTimeout || code == CodeOK {
-			code = CodeNoLeader // the calls have not been sent
+			code = CodeNoLeader // the waiting calls were never sent, so they had no effect
 		}
 		c.endAll(s, errorf(code, "no session could be opened: %s", why))
 	}}, c.cfg.Timeout)
 }
 
-// endAll fails all calls that are waiting for s.
 func (c *Client) endAll(s *session, err error) {
 	for _, r := range s.waiting {
 		c.ended = append(c.ended, c.end(r, err))
@@ -155,7 +154,7 @@ func (c *Client) beginTry(r *request) time.Duration {
 	}
 	r.tryEnd = min(now+int64(try+min(graceMax, try/10)), r.deadline)
 	c.wakeAt(r.tryEnd)
-	if r.sess == nil { // expireOn decides when to move it to another node
+	if r.sess == nil { // expireOn decides when to move the request to another node
 		return left
 	}
 	return try
@@ -186,8 +185,8 @@ func (k *conn) unsettled(r *request, res *command.Result) bool {
 	return false
 }
 
-// sessionLost handles a CodeSession response. A call with no earlier attempt has certainly
-// not run, so it moves to a new session. sessionLost reports whether it did.
+// sessionLost handles a CodeSession response, and reports whether the call was moved to a
+// new session. A call is moved only if no earlier attempt may have run.
 func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	s := r.sess
 	if c.sess == s {
@@ -209,8 +208,8 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	return again
 }
 
-// retry schedules another attempt after a backoff, and reports whether there was time for
-// one.
+// retry schedules another attempt after a backoff. It returns false if there is no time
+// left.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
 	at := now + int64(jitter(r.backoff.Next()))

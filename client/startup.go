@@ -9,8 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// upgradePoll is how often DeployAtStart checks the machine version while waiting for an
-// upgrade.
+// upgradePoll is how often DeployAtStart checks whether the machine version was raised.
 const upgradePoll = time.Second
 
 // DeployAtStart deploys the scripts that a program ships with, and is safe to call on every
@@ -18,9 +17,9 @@ const upgradePoll = time.Second
 // name identifies the program across restarts, like a node's name. report receives each
 // line of the deploy's report; lines about skipped scripts begin with "warning: ".
 //
-// A cluster at machine version 1 can't tell an edited script from a replaced one. It gets
-// only the missing scripts, and DeployAtStart then waits until it is upgraded or ctx is
-// done.
+// A cluster at machine version 1 can't distinguish an edited script from a replaced one. In
+// that case DeployAtStart deploys only the missing scripts, and then waits until the
+// cluster is upgraded or ctx is done.
 func (c *Client) DeployAtStart(ctx context.Context, name string, scripts []Script, report func(line string)) error {
 	offer := func() error {
 		lines, _, err := c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendStartup(nil, name, scripts)))
@@ -32,7 +31,7 @@ func (c *Client) DeployAtStart(ctx context.Context, name string, scripts []Scrip
 	if err := offer(); CodeOf(err) != CodeBadArgument {
 		return err
 	}
-	// The linearizable read makes the node's status current.
+	// The linearizable read also makes the node catch up, so its status below is current.
 	deployed, _, err := c.DescribeSince(ctx, Linearizable, 0)
 	if err == nil && !c.upgraded(ctx) {
 		if err = c.deployLacking(ctx, deployed, scripts, report); err != nil {

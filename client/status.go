@@ -17,12 +17,13 @@ import (
 const (
 	// statusTimeout is how long a member has to respond to a status request.
 	statusTimeout = 1500 * time.Millisecond
-	// statusRoundTrips round trips are added to statusTimeout: TCP, TLS, hello and request.
+	// statusTimeout is extended by this many round trips: one each for TCP, TLS, hello and
+	// request.
 	statusRoundTrips = 4
 	// statusAtOnce limits the number of concurrent status requests.
 	statusAtOnce = 32
-	// relayAfter is how long a direct request to a member may take before the connected
-	// node is asked to relay one as well.
+	// relayAfter is how long the client waits for a member to respond directly before it
+	// also sends the request through the connected node.
 	relayAfter = 300 * time.Millisecond
 )
 
@@ -189,8 +190,8 @@ func (c *Client) status(ctx context.Context, ask uint64) (*Status, error) {
 	return aggregate(first, c.askAll(ctx, own, ask)), nil
 }
 
-// askAll returns the status of each member that first lists, or nil for one that did not
-// respond.
+// askAll returns the status of each member in first.Members, with nil for those that are
+// down.
 func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed {
 	c.mu.Lock()
 	network := statusRoundTrips * c.roundTrip()
@@ -215,8 +216,8 @@ func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed 
 	return out
 }
 
-// askMember returns a member's status, or nil if neither this client nor the connected
-// node, whose status is first, can reach it.
+// askMember returns a member's status, or nil if the member is unreachable both directly
+// and through the connected node. first is the status of the connected node.
 func (c *Client) askMember(ctx context.Context, first *NodeStatus, m Member, ask uint64) *timed {
 	check := func(s *timed, err error) *timed {
 		if err != nil || s.ID != m.ID || s.Cluster != first.Cluster { // another node may have taken over the address
@@ -340,8 +341,8 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	return s
 }
 
-// judge sets the cluster's health, so that all commands agree on it. alone means that the
-// leader has no quorum, and dataLost that a quorum has lost its data directories. waits
+// judge sets the cluster's health; all CLI commands share this verdict. alone means that
+// the leader has no quorum, and dataLost that a quorum has lost its data directories. waits
 // explains why there is no cluster yet.
 func (s *Status) judge(alone, dataLost bool, waits string) {
 	var worst, bad []string

@@ -69,7 +69,8 @@ func appendFields(fields []field, t reflect.Type, path []int, outer []reflect.Ty
 	return fields
 }
 
-// appendStruct appends a struct as a table, or as a string if it marshals itself as time.Time does.
+// appendStruct encodes a struct as a table, or as a string if it is an
+// encoding.TextMarshaler.
 func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if reflect.PointerTo(v.Type()).Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
 		p := reflect.New(v.Type())

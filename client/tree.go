@@ -12,8 +12,9 @@ type tree struct {
 	own  owned
 }
 
-// owned tracks the tables that no reader can see. It is non-nil for such a table, and has
-// an entry for each such table nested in it.
+// owned records which tables have never been returned to a reader, and so may be modified
+// in place. It is non-nil for such a table, and has an entry for each such table nested in
+// it.
 type owned map[any]owned
 
 func (t *tree) get(path []any) any {
@@ -74,7 +75,7 @@ func entry(table, key any) any {
 	return nil
 }
 
-// withEntry sets or removes an entry, and returns the table as the Go type that fits its
+// withEntry sets or removes an entry, and converts the table to the Go type that fits its
 // keys.
 func withEntry(table, key, value any) any {
 	if value == nil && entry(table, key) == nil {
@@ -109,7 +110,8 @@ func withEntry(table, key, value any) any {
 	return simplest(t)
 }
 
-// simplest returns a table as a slice or a map with string keys, if it can be one.
+// simplest converts a table to a slice or to a map with string keys, if its keys allow
+// that.
 func simplest(t map[any]any) any {
 	if n := int64(len(t)); t[int64(1)] != nil && t[n] != nil {
 		var list []any
@@ -139,7 +141,7 @@ func asIndex(key any) int {
 	return -1
 }
 
-// decodedKeys returns keys with the types that decoded tables have: 1 becomes int64(1).
+// decodedKeys converts keys to the types used in decoded tables, such as int to int64.
 func decodedKeys(path []any) ([]any, error) {
 	if !slices.ContainsFunc(path, func(k any) bool { _, ok := k.(string); return !ok }) {
 		return path, nil

@@ -12,7 +12,7 @@ type UpgradeBlocker struct {
 	Why  string `json:"why"`
 }
 
-// addMachine fills in the state machine's fields, where answers[i] is the status of
+// addMachine fills in the fields about the state machine. answers[i] is the status of
 // members[i].
 func (s *Status) addMachine(members []Member, answers []*timed) {
 	highest := 0

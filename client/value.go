@@ -44,8 +44,8 @@ func appendArgs(b []byte, args []any) ([]byte, error) {
 	return b, nil
 }
 
-// appendCallArgs is appendArgs, but rejects nil in a slice: the table would have a hole, and
-// come back as a map or a shorter slice.
+// appendCallArgs is like appendArgs, but rejects nil in a slice. The Lua table would have a
+// hole, and would be read back as a map or a shorter slice.
 func appendCallArgs(b []byte, args []any) ([]byte, error) {
 	start := len(b)
 	b, err := appendArgs(b, args)
@@ -84,7 +84,7 @@ func hasHole(r *codec.Reader) bool {
 	return false
 }
 
-// appendValue appends the canonical encoding of v. The package comment lists the supported
+// appendValue appends the canonical encoding of v. The package doc lists the supported
 // types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > valueDepthMax {
@@ -149,7 +149,7 @@ func appendSequence(b []byte, v reflect.Value, depth int) ([]byte, error) {
 
 // A pair is an encoded map entry with its sort key.
 type pair struct {
-	rank   int // booleans, then numbers, then strings
+	rank   int // sort order of the key's type: booleans, then numbers, then strings
 	number float64
 	key    []byte // the encoded key; for a string, only its contents
 	whole  []byte // key and value, encoded

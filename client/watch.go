@@ -14,8 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// aliveTimeout is how long a watch waits for any frame. An idle node sends one every
-// second.
+// aliveTimeout is how long a watch waits for a frame. An idle node sends one every second.
 const aliveTimeout = 5 * time.Second
 
 // TopicAll watches the events of all topics.
@@ -27,12 +26,12 @@ type WatchOptions struct {
 	Path   []any // keys below the object's state; empty for the whole state
 
 	Topic string // watch the events of this topic instead of an object
-	// Resume starts with the events after log index From instead of the next event. The
-	// cluster must still retain them. For a path, Resume only checks that From is not ahead
-	// of the log, because the initial value already includes all earlier changes.
+	// Resume makes a topic watch start with the events after log index From, which the
+	// cluster must still retain. For a path, Resume only checks that From is not ahead of
+	// the log, because the initial value already includes all earlier changes.
 	Resume bool
 	From   uint64
-	// AfterEvent, if not 0, starts after the event with this Seq instead. It is more
+	// AfterEvent, if not 0, starts the watch after the event with this Seq. It is more
 	// precise than From, since one call can emit several events at the same index.
 	AfterEvent uint64
 
@@ -43,8 +42,8 @@ type WatchOptions struct {
 	// Timeout is how long the watch may be without a usable node. The default is
 	// Config.Timeout.
 	Timeout time.Duration
-	// OnOutage, if set, is called once per outage when Timeout expires, and a watch that
-	// has started keeps retrying. If OnOutage is nil, the watch fails instead.
+	// OnOutage, if set, is called once per outage when Timeout expires; a watch that has
+	// already started then keeps retrying. If OnOutage is nil, the watch fails instead.
 	OnOutage func(why error)
 
 	// The remaining options are the building blocks of a [Mirror]. They require a node
@@ -104,18 +103,18 @@ type Event struct {
 // errStop ends a watch when the caller breaks out of the loop.
 var errStop = errors.New("stopped")
 
-// Watch returns an iterator over the changes at a state path, or the events of a topic. For a
-// path it yields the initial value, then each later change once, in log order. For a topic
-// without a starting point, Watch waits for a node before it returns: the iterator yields the
-// events from then on, however late it is used.
+// Watch returns an iterator over the changes at a state path, or the events of a topic. For
+// a path it yields the initial value, then each later change once, in log order. For a
+// topic without a starting point, Watch subscribes before it returns, so the iterator
+// yields all events from then on, even if iteration begins later.
 //
 // If its node is lost, the watch resumes on another one. Events continue without gaps or
-// duplicates. A path yields its whole value again, never older than the last update.
+// duplicates. A path watch yields the whole value again, never older than the last update.
 //
-// The iterator ends without an error when ctx does. Otherwise it yields CodeNotFound if the
-// object doesn't exist or the next events are no longer kept, or CodeNoLeader if no node was
-// usable for Timeout and OnOutage is nil. It has its own connection, so a slow loop delays
-// only itself.
+// The iterator ends without an error when ctx is done. Otherwise it yields CodeNotFound if
+// the object doesn't exist or the next events are no longer kept, or CodeNoLeader if no
+// node was usable for Timeout and OnOutage is nil. Each watch has its own connection, so a
+// slow consumer delays no other request.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
 	var start *Progress
 	var failed error
@@ -167,7 +166,6 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yie
 	return w.run(ctx)
 }
 
-// watch is the state of a running Watch.
 type watch struct {
 	c     *Client
 	o     WatchOptions
@@ -180,13 +178,13 @@ type watch struct {
 	again bool      // reconnect to the same node first
 	seen  uint64    // highest index that has been yielded
 	live  time.Time // when the node started streaming frames
-	// current is when the watch was last known to be current, and elapsed is the node's
-	// measure of the time from the last request until then.
+	// current is when the watch was last known to be up to date. elapsed is the time from
+	// the last request until then, as measured by the node.
 	current time.Time
 	elapsed time.Duration
 	since   time.Time // when the watch started or last heard from a node
-	// answered is set if the last node responded to the request, as opposed to refusing the
-	// connection.
+	// answered is set if the last node responded to the request instead of refusing to
+	// connect.
 	answered bool
 
 	slow        bool          // the last response took more than two heartbeats
@@ -207,7 +205,7 @@ func (w *watch) prepare() error {
 	w.mode, w.since = w.c.cfg.Mode, time.Now()
 	w.spec = wire.Watch{Object: o.Object, Topic: o.Topic, MustExist: true}
 	w.spec.Paged, w.spec.UntilDropped = o.Topic == "", o.UntilDropped
-	if o.OnProgress != nil || o.Topic != "" { // progress keeps the cursor of a quiet topic from expiring
+	if o.OnProgress != nil || o.Topic != "" { // progress reports advance the resume position of a quiet topic, so it does not expire
 		w.spec.HeartbeatMs = uint64(millis(cmp.Or(max(o.Heartbeat, 0), time.Second)))
 	}
 	if o.OnProgress != nil { // the first progress report relies on this read being current
@@ -249,8 +247,9 @@ func (w *watch) run(ctx context.Context) error {
 				w.o.OnOutage(err)
 			}
 		}
-		// Reconnect immediately after losing a watch that lasted. Otherwise back off, or a
-		// node that accepts watches and ends them would cause a busy loop.
+		// Reconnect immediately if the lost watch had been up for a while. Otherwise back
+		// off, so that a node that accepts watches and then ends them does not cause a busy
+		// loop.
 		if first || w.live.After(live) && w.since.Sub(w.live) > reconnectMax {
 			backoff = Backoff{}
 			continue
@@ -265,8 +264,8 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// final reports whether every node would return the same error. A refused connection says
-// nothing about other nodes.
+// final reports whether every node would return the same error, so that retrying is
+// pointless. One node refusing the connection is not final.
 func (w *watch) final(err error) bool {
 	e := (*Error)(nil)
 	w.c.mu.Lock()
@@ -296,8 +295,8 @@ func (w *watch) atNode(ctx context.Context) error {
 	}
 }
 
-// connect dials the client's current node first or, after a failure, the next address after
-// the one used last.
+// connect dials the known addresses in turn. It starts with the client's current node or,
+// after a failure, with the address after the one that failed.
 func (w *watch) connect(ctx context.Context) (*conn, error) {
 	c := w.c
 	c.mu.Lock()
@@ -357,7 +356,7 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	if err := res.Err(); err != nil {
 		return false, err
 	}
-	// A later subscription must not go back in time, whatever the client's mode.
+	// A resubscription must not see an older state, whatever the client's read mode.
 	w.mode = Linearizable
 	if w.o.Topic != "" {
 		if live, err = w.replay(res); live {
@@ -368,7 +367,7 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	return true, w.picture(k, res)
 }
 
-// sendWatch sends an OpWatch on a connection that has no writer.
+// sendWatch writes an OpWatch directly to k, which must have no writer goroutine.
 func (k *conn) sendWatch(req wire.Request, spec wire.Watch) error {
 	req.Op, req.Payload = wire.OpWatch, wire.AppendWatch(nil, spec)
 	b, mark := wire.BeginFrame(nil)
@@ -482,7 +481,6 @@ func (w *watch) follow(k *conn, id uint64) error {
 	}
 }
 
-// changed yields the changes made by one call.
 func (w *watch) changed(frame []byte) error {
 	_, index, changes, err := wire.DecodeChange(frame)
 	if err != nil {

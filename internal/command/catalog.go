@@ -9,24 +9,23 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// CatalogQuery requests a description whose size depends on the number of prototypes, not
-// instances. It contains the scripts, the objects that they define, the objects in Names,
-// and the first Others of the remaining objects.
+// CatalogQuery requests a Description whose size grows with the number of prototypes but
+// not of instances. The result lists the scripts, the objects that they define, the objects
+// in Names, and at most Others further objects.
 type CatalogQuery struct {
 	// Since, unless 0, makes the result empty if nothing was deployed, created or dropped
 	// after that index.
 	Since uint64
-	// Code is the Code of an earlier result. If it is still current, the description
-	// contains only the objects in Names.
+	// Code is the CatalogResult.Code of an earlier query. If the scripts have not changed
+	// since, the description contains only the objects in Names.
 	Code   uint64
 	Others int
 	Names  []string
 }
 
-// AllObjects is the CatalogQuery.Others that omits nothing.
+// AllObjects is the value of CatalogQuery.Others that requests every object.
 const AllObjects = math.MaxInt32
 
-// catalogNamesMax bounds CatalogQuery.Names.
 const catalogNamesMax = 64
 
 func AppendCatalogQuery(b []byte, q CatalogQuery) []byte {
@@ -51,10 +50,9 @@ func DecodeCatalogQuery(d *codec.Decoder) (CatalogQuery, error) {
 type CatalogResult struct {
 	Description
 	Code    uint64 // a hash of the scripts, never 0
-	Partial bool   // there are more objects than Others
+	Partial bool   // some objects were omitted because of CatalogQuery.Others
 }
 
-// AppendCatalogResult appends the values of the result.
 func AppendCatalogResult(b []byte, c CatalogResult) []byte {
 	b = codec.AppendBool(codec.AppendUint(codec.AppendArrayLen(b, 4), c.Code), c.Partial)
 	b = codec.AppendArrayLen(b, len(c.Objects))
@@ -80,8 +78,8 @@ func (d *Description) prototypes() map[string]Object {
 	return found
 }
 
-// DecodeCatalogResult decodes the values of a non-empty result. Instances share the Methods
-// of their prototype.
+// DecodeCatalogResult decodes a non-empty result. Instances share their prototype's
+// Methods.
 func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	r := codec.NewReader(values)
 	r.Array(4)
@@ -112,8 +110,8 @@ func (o Object) Instance(name string) Object {
 	return o
 }
 
-// Unsupported reports whether err is a node's rejection of an unknown query kind. Users get
-// CodeDenied in that case, so the error may also be a real denial.
+// Unsupported reports whether err may mean that the node does not know the query kind. For
+// a logged-in user that error is CodeDenied, which is indistinguishable from a real denial.
 func Unsupported(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && (e.Code == CodeDenied || e.Code == CodeBadArgument && strings.Contains(e.Message, "query kind"))

@@ -32,7 +32,7 @@ type Outcome uint8
 
 const (
 	Unknown  Outcome = iota // the call may have run, or may still run
-	Nothing                 // the call had no effect; in a session, this covers only this attempt
+	Nothing                 // the call had no effect, although an earlier attempt in its session may have had one
 	Happened                // the call ran exactly once
 )
 
@@ -63,7 +63,7 @@ var codes = [...]struct {
 	CodeDenied:      {"denied", Nothing, Never},
 	CodeDiverged:    {"diverged", Nothing, Elsewhere},
 	CodeClosed:      {"closed", Nothing, Elsewhere},
-	CodeSession:     {"session", Nothing, Never}, // except in a new session
+	CodeSession:     {"session", Nothing, Never}, // a retry in a new session may succeed
 	CodeHappened:    {"happened", Happened, Never},
 	CodeForgotten:   {"forgotten", Unknown, Never},
 	CodeMismatch:    {"mismatch", Nothing, Never},
@@ -98,9 +98,9 @@ func (c Code) Retry() Retry {
 // Repeatable reports whether the request had no effect and a retry may succeed.
 func (c Code) Repeatable() bool { return c.Outcome() == Nothing && c.Retry() != Never }
 
-// Settles reports whether a retry that ends with c determines the call's outcome, even if
-// an earlier attempt got no response. CodeDenied and CodeSession do not, because the
-// permission or the session may have ended after that attempt ran.
+// Settles reports whether c is the final outcome of a retried call, even if an earlier
+// attempt got no response. CodeDenied and CodeSession are not final: the earlier attempt
+// may have run before the permission was revoked or the session expired.
 func (c Code) Settles() bool { return c.Retry() == Never && c != CodeDenied && c != CodeSession }
 
 // Unsettled returns the result of a call whose outcome is unknown because an earlier

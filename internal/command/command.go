@@ -1,6 +1,6 @@
-// Package command encodes and decodes commands, which go through the log, queries, which
-// don't, and their results. A command that a client has encoded passes unchanged through
-// the nodes and the log to the state machine of every replica.
+// Package command encodes and decodes commands, queries and their results. Commands go
+// through the log; queries do not. A command that a client has encoded passes unchanged
+// through the nodes and the log to the state machine of every replica.
 //
 // docs/FORMATS.md specifies the encodings.
 package command
@@ -23,14 +23,14 @@ const (
 	Create  Kind = 3 // [3, session, serial, object, prototype]
 	Drop    Kind = 4 // [4, session, serial, object]
 	Setting Kind = 5 // [5, session, serial, name, value]
-	Tick    Kind = 6 // [6, 0, 0] proposed by a leader when a replicated timer is due
-	Open    Kind = 7 // [7, 0, 0] opens a session and returns its id
-	// Upgrade is 8, see below.
+	Tick    Kind = 6 // [6, 0, 0]: proposed by the leader when a replicated timer is due
+	Open    Kind = 7 // [7, 0, 0]: opens a session and returns its id
+	// Kind 8 is Upgrade, declared below.
 	SetUser Kind = 9 // [9, session, serial, name, public key, node key, [permission...]]; empty keys remove the user
-	// By is 10, see below.
+	// Kind 10 is By, declared below.
 	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips scripts replaced by a later deploy
 	Timers  Kind = 12 // [12, session, serial, action, id]: retries or discards failed timers
-	Replace Kind = 13 // [13, session, serial, [[name, source]...], [[name, hash]...]]: a Deploy, if the deployed scripts have these hashes
+	Replace Kind = 13 // [13, session, serial, [[name, source]...], [[name, hash]...]]: a Deploy that applies only if the deployed scripts have these hashes
 )
 
 func (k Kind) String() string {
@@ -45,7 +45,7 @@ var kindNames = map[Kind]string{
 	SetUser: "user", By: "by", Startup: "startup", Timers: "timers", Replace: "replace",
 }
 
-// Deploys reports whether commands of this kind begin with scripts and need a dry run.
+// Deploys reports whether commands of this kind carry scripts and so need a dry run.
 func (k Kind) Deploys() bool { return k == Deploy || k == Startup || k == Replace }
 
 // Warning is the prefix of the lines in a deploy's report that need attention.
@@ -72,24 +72,24 @@ const (
 	Describe   QueryKind = 3 // [3]: objects, methods, documentation, sources (see Description); [3, index]: empty if unchanged since index
 	Settings   QueryKind = 4 // [4]: the replicated settings (see SettingInfo)
 	Explain    QueryKind = 5 // [5, object, method, [arg...]]: what the call would do (see Explanation)
-	Keys       QueryKind = 6 // [6, object, [key...], prefix]: the first string keys at the path that have the prefix
+	Keys       QueryKind = 6 // [6, object, [key...], prefix]: lists some of a table's string keys that start with prefix
 	Users      QueryKind = 7 // [7]: the users (see UserInfo)
 	ListTimers QueryKind = 8 // [8]: counts of timers, and the failed ones (see TimerList)
 
 	Page        QueryKind = 9  // some entries of the table at a path (see PageQuery)
-	CloseCursor QueryKind = 10 // [10, cursor]: the client needs no more pages of that version
+	CloseCursor QueryKind = 10 // [10, cursor]: releases the state version that a Page cursor retains
 	Catalog     QueryKind = 11 // prototypes and some instances (see CatalogQuery)
 
 	ListMigrations QueryKind = 12 // [12]: the stepwise migrations that have not finished (see MigrationList)
-	Cancel         QueryKind = 13 // [13, request]: the client no longer waits for that long query
+	Cancel         QueryKind = 13 // [13, request]: aborts the long-running query with that request id
 
 	ExplainAs   QueryKind = 14 // [14, user, object, method, [arg...]]: Explain for another user
 	Deployments QueryKind = 15 // [15, with previous sources]: the last deploy of each script (see Deployment)
 )
 
-// Head is the header of a command: [kind, session, serial, ...], or in a session [kind,
-// session, serial, acked, ...]. Without acked, the command is not deduplicated; scripts
-// still see the session as caller().
+// Head is the header of a command. It is encoded as [kind, session, serial, ...], with
+// Acked after serial if the command belongs to a session. A command without Acked is not
+// deduplicated, but scripts still see its Session as caller().
 type Head struct {
 	Kind    Kind
 	Session uint64
@@ -102,8 +102,9 @@ type Head struct {
 	Acked uint64
 }
 
-// SessionWindow limits the distance between a session's oldest unacknowledged call and its
-// newest. The state machine rejects calls beyond it, so clients hold them back.
+// SessionWindow limits how far a call's sequence number may be ahead of the session's
+// oldest unacknowledged call. The state machine rejects calls beyond that, so clients queue
+// them.
 const SessionWindow = 1024
 
 // Script is one file of a deploy. Name is the script's name without a path.
@@ -116,8 +117,8 @@ func appendHead(b []byte, n int, h Head) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, n), uint64(h.Kind), h.Session, h.Serial)
 }
 
-// AppendCall appends a call. args is an encoded msgpack array; nil means no
-// arguments. If it is empty and not nil, the caller appends the array.
+// AppendCall appends a Call command. args is an encoded msgpack array, or nil for no
+// arguments. A caller that appends the array itself passes an empty, non-nil args.
 func AppendCall(b []byte, session, serial uint64, object, method string, args []byte) []byte {
 	b = appendHead(b, 6, Head{Kind: Call, Session: session, Serial: serial})
 	b = codec.AppendString(b, object)
@@ -157,21 +158,19 @@ func AppendCreate(b []byte, session, serial uint64, object, prototype string) []
 	return codec.AppendString(b, prototype)
 }
 
-// AppendDrop appends a command that removes an object and its state.
 func AppendDrop(b []byte, session, serial uint64, object string) []byte {
 	b = appendHead(b, 4, Head{Kind: Drop, Session: session, Serial: serial})
 	return codec.AppendString(b, object)
 }
 
-// AppendSetting appends a command that changes a replicated setting.
 func AppendSetting(b []byte, session, serial uint64, name string, value float64) []byte {
 	b = appendHead(b, 5, Head{Kind: Setting, Session: session, Serial: serial})
 	b = codec.AppendString(b, name)
 	return codec.AppendNumber(b, value)
 }
 
-// AppendSetUser appends a command that creates or replaces a user, or with nil keys removes
-// one.
+// AppendSetUser appends a command that creates or replaces a user. Nil keys remove the
+// user.
 func AppendSetUser(b []byte, session, serial uint64, name string, public, node []byte, rights []string) []byte {
 	b = appendHead(b, lengths[SetUser], Head{Kind: SetUser, Session: session, Serial: serial})
 	b = codec.AppendBytes(codec.AppendBytes(codec.AppendString(b, name), public), node)
@@ -188,11 +187,10 @@ func appendStrings(b []byte, texts []string) []byte {
 
 func AppendTick(b []byte) []byte { return appendHead(b, 3, Head{Kind: Tick}) }
 
-// AppendOpen appends a command that opens a session.
 func AppendOpen(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open}) }
 
-// CanBeIn reports whether the command can be added to a session: it is of a kind that
-// allows this, and has no session yet.
+// CanBeIn reports whether the command can join a session: its kind allows that, and it has
+// no session yet.
 func (h Head) CanBeIn() bool { return !h.In && h.Session == 0 && h.Kind != Tick && h.Kind != Open }
 
 // HeadBytesMax is the maximum number of bytes that AppendHeadIn appends.
@@ -242,8 +240,8 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 	return h, cmd[d.Offset():], nil
 }
 
-// queryLengths holds the array length of each kind of query. Describe may have one more
-// field.
+// queryLengths holds the array length of each kind of query, without Describe's optional
+// index.
 var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
@@ -280,7 +278,6 @@ func AppendGet(b []byte, object string, keys []byte) []byte {
 	return appendArgs(b, keys)
 }
 
-// AppendDescribe appends a query for the description of all objects.
 func AppendDescribe(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(Describe))
 }
@@ -291,7 +288,6 @@ func AppendDescribeSince(b []byte, index uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Describe), index)
 }
 
-// AppendCancel appends a query that cancels the query with the given request id.
 func AppendCancel(b []byte, request uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Cancel), request)
 }
@@ -331,7 +327,7 @@ type BatchHead struct {
 	Count int    // number of commands; equals the entry's Span
 }
 
-// AppendBatchHead appends a batch header. The caller then appends each command with
+// AppendBatchHead appends a batch header. The commands follow, each added by
 // codec.AppendBytes.
 func AppendBatchHead(b []byte, h BatchHead) []byte {
 	b = codec.AppendArrayLen(b, 4)
@@ -362,17 +358,16 @@ func DecodeBatchHead(d *codec.Decoder) (BatchHead, error) {
 	return h, r.Err()
 }
 
-// Upgrade raises the machine version: [8, version]. A leader proposes it only once every
-// member supports that version, because a member that doesn't has to stop. DecodeHead
-// rejects it, so clients cannot send one.
+// Upgrade raises the machine version, and is encoded as [8, version]. The leader proposes
+// it only once every member supports that version, because any other member would have to
+// stop. DecodeHead rejects this kind, so clients cannot send it.
 const Upgrade Kind = 8
 
 func AppendUpgrade(b []byte, version int) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(Upgrade), uint64(version))
 }
 
-// DecodeUpgrade returns the version in an Upgrade command. ok is false for any other
-// command.
+// DecodeUpgrade returns the version in cmd, and whether cmd is an Upgrade command.
 func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 	r := codec.NewReader(cmd)
 	r.Array(2)
@@ -381,10 +376,10 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 	return version, r.End() == nil
 }
 
-// By wraps a command with the login of the user who sent it: [10, login, command binary].
-// The leader adds the wrapper, using the login that the user's node put in the request.
-// DecodeHead rejects it, so a client cannot impersonate another user. An unwrapped command
-// comes from a member or a holder of the cluster key.
+// By wraps a command with the login of the user who sent it, and is encoded as [10, login,
+// command binary]. The leader adds the wrapper, using the login that the user's node put in
+// the request. DecodeHead rejects this kind, so a client cannot impersonate another user.
+// An unwrapped command comes from a member or a holder of the cluster key.
 const By Kind = 10
 
 // UserOf returns the user name in a login created by access.User.Login.
@@ -393,7 +388,6 @@ func UserOf(login string) string {
 	return name
 }
 
-// AppendBy appends cmd wrapped in a By command.
 func AppendBy(b []byte, login string, cmd []byte) []byte {
 	b = slices.Grow(b, 16+len(login)+len(cmd))
 	b = codec.AppendUint(codec.AppendArrayLen(b, 3), uint64(By))

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Command is a decoded log command. Only the fields of its kind are set, and byte slices
-// alias the encoded command.
+// Command is a decoded log command. Each field is set only for the kinds named in its
+// comment. Byte slices alias the encoded command.
 type Command struct {
 	Head
 	Login string // the sender; empty for a member or a holder of the cluster key
@@ -36,8 +36,7 @@ type Command struct {
 	Demoted bool   // Demoted
 }
 
-// Decode decodes a command as it appears in the log, including the kinds that only a leader
-// proposes.
+// Decode decodes a command from the log, including the kinds that only a leader proposes.
 func Decode(b []byte) (Command, error) {
 	login, b := DecodeBy(b)
 	if version, ok := DecodeUpgrade(b); ok {
@@ -113,8 +112,8 @@ func ReadBatch(data []byte, span uint32) (*Batch, error) {
 	return b, b.err
 }
 
-// Commands yields each encoded command with its position, and stops at the first error. It
-// can be used once.
+// Commands returns a single-use iterator over the encoded commands and their positions. It
+// stops at the first error.
 func (b *Batch) Commands() func(yield func(int, []byte) bool) {
 	return func(yield func(int, []byte) bool) {
 		for i := 0; i < b.Count && b.err == nil; i++ {
@@ -129,8 +128,7 @@ func (b *Batch) Commands() func(yield func(int, []byte) bool) {
 	}
 }
 
-// Err returns the error that ended the iteration. Bytes after the last command are an
-// error.
+// Err returns the error that ended the iteration. Trailing bytes count as an error.
 func (b *Batch) Err() error { return b.err }
 
 // AppendBatch appends a batch of encoded commands; h.Count is ignored.

@@ -14,8 +14,8 @@ func (s Script) Hash() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// AppendReplace appends a deploy that applies only if each script in read still has that
-// source. An empty source stands for a script that is not deployed.
+// AppendReplace appends a deploy that applies only if each script in read is still deployed
+// with the given source. An empty source requires that the script is not deployed.
 func AppendReplace(b []byte, read, scripts []Script) []byte {
 	hashes := make([]Script, len(read))
 	for i, s := range read {
@@ -39,13 +39,13 @@ func IsRemoval(line string) bool {
 	return strings.HasPrefix(text, RemovesMethods) || text == RemovesObject
 }
 
-// Deployment is the last deploy that changed a script or, together with it, one of its modules.
+// Deployment describes the last deploy that changed a script or one of its modules.
 type Deployment struct {
 	Script   string
 	Index    uint64 // log index of the deploy
 	Clock    int64  // Unix time in milliseconds
-	By       string // a user, "node NAME" for a startup file, or empty without a login
-	Previous string // the source that it replaced, if that was requested and is still kept
+	By       string // the user's name, "node NAME" for a startup file, or empty if there was no login
+	Previous string // the replaced source, if it was requested and is still retained
 }
 
 // AppendDeploymentsQuery appends a Deployments query. Its result has one value, an array of

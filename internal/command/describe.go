@@ -48,7 +48,6 @@ type Description struct {
 	Scripts []Script // in deploy order
 }
 
-// Object returns the object with the given name.
 func (d *Description) Object(name string) (Object, bool) {
 	i, found := slices.BinarySearchFunc(d.Objects, name, func(o Object, name string) int { return strings.Compare(o.Name, name) })
 	if !found {
@@ -66,7 +65,6 @@ func (d *Description) ObjectNames() []string {
 	return names
 }
 
-// Method returns the method with the given name.
 func (o *Object) Method(name string) (Method, bool) {
 	i := slices.IndexFunc(o.Methods, func(m Method) bool { return m.Name == name })
 	if i < 0 {
@@ -145,8 +143,8 @@ func DecodeScripts(d *codec.Decoder) ([]Script, error) {
 }
 
 // scriptsMax limits the number of scripts before they are decoded, because an empty script
-// takes three bytes on the wire but ten times as many in memory. The state machine has its
-// own limit.
+// takes three bytes on the wire but ten times as many in memory. The state machine enforces
+// a separate limit.
 const scriptsMax = 10_000
 
 func readScript(r *codec.Reader) Script {

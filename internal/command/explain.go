@@ -2,7 +2,7 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// AppendExplain appends a query for what a call would do.
+// AppendExplain appends a query that reports what a call would do, without applying it.
 func AppendExplain(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Explain, object, method, args)
 }
@@ -13,8 +13,8 @@ func AppendExplainAs(b []byte, user, object, method string, args []byte) []byte 
 	return appendArgs(codec.AppendString(codec.AppendString(codec.AppendString(b, user), object), method), args)
 }
 
-// AppendKeys appends a query for the string keys at a path that begin with prefix. keys is
-// as for AppendGet.
+// AppendKeys appends a query for the string keys that start with prefix in the table at a
+// path. keys is the path, encoded as for AppendGet.
 func AppendKeys(b []byte, object string, keys []byte, prefix string) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, uint64(Keys))
@@ -48,7 +48,7 @@ type Changed struct {
 	Old, New Seen
 }
 
-// Seen is the value at a path.
+// Seen is the value at a path before or after the explained call.
 type Seen struct {
 	Value    []byte // msgpack; nil if there is no value
 	TooLarge bool   // the value was omitted because of its size
@@ -108,8 +108,7 @@ func appendSeen(b []byte, s Seen) []byte {
 	return append(codec.AppendArrayLen(b, 1), s.Value...)
 }
 
-// DecodeExplanation decodes the output of AppendExplanation. Its byte slices alias d's
-// buffer.
+// DecodeExplanation decodes an Explanation, whose byte slices alias d's buffer.
 func DecodeExplanation(d *codec.Decoder) (e Explanation, err error) {
 	r := d.Reader()
 	r.Array(9)

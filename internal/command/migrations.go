@@ -2,7 +2,7 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// InSteps is the suffix of a report line about a migration that continues after the deploy.
+// InSteps ends the line of a deploy's report that announces a stepwise migration.
 const InSteps = "migrating in steps"
 
 // AppendListMigrations appends a query whose result has one value, a MigrationList.

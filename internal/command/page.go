@@ -19,7 +19,6 @@ const (
 // Path is a location under an object's state, as encoded keys.
 type Path [][]byte
 
-// With returns the path extended by one key.
 func (p Path) With(key []byte) Path { return append(slices.Clip(p), key) }
 
 // Append appends the keys as an array.
@@ -35,16 +34,16 @@ func (p Path) Append(b []byte) []byte {
 type PageQuery struct {
 	Object string
 	Path   Path
-	// If Cursor is not 0, the node retains the version that it read until the last page.
-	// The client picks the number, which is valid only on that connection.
+	// If Cursor is not 0, the node retains the state version that it read until the last
+	// page. The client picks the number, which is valid only on its connection.
 	Cursor uint64
-	// Index is the version to read: the index of the first page, or 0 for the current
-	// version.
+	// Index selects the state version: the log index of the first page, or 0 for the
+	// latest.
 	Index uint64
 	Order Order
 	Key   []byte // encoded key to start at; nil for the first entry
 	After bool   // Key itself is skipped; InPairsOrder always skips it
-	// A page ends after Entries entries, or with the one that takes it past Bytes.
+	// A page ends after Entries entries, or as soon as its size exceeds Bytes.
 	Entries, Bytes int
 }
 
@@ -75,7 +74,7 @@ func DecodePageQuery(d *codec.Decoder) (PageQuery, error) {
 	return q, r.End()
 }
 
-// AppendCloseCursor appends the query that releases the version of a cursor.
+// AppendCloseCursor appends a query that releases the state version that a cursor retains.
 func AppendCloseCursor(b []byte, cursor uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(CloseCursor), cursor)
 }
@@ -87,7 +86,7 @@ type TablePage struct {
 	Length int    // length of the table's sequence
 	Size   int    // number of entries in the whole table
 	Array  bool   // the whole table is encoded as an array, not as a map
-	More   bool   // further entries may follow, or the last one lacks its value
+	More   bool   // further entries may follow, or the last entry's value was omitted
 	// If the last entry's Value is nil, it is a table too large for the page, and must be
 	// read with separate queries.
 	Entries []Entry

@@ -1,5 +1,5 @@
 package command
 
-// DerivedQuota is the name of the hidden setting through which the leader sets the default
-// quota, which applies while state_bytes is not set.
+// DerivedQuota names the hidden setting in which the leader stores the default quota. The
+// default applies while state_bytes is not set.
 const DerivedQuota = "state_bytes_derived"

@@ -21,14 +21,13 @@ type Result struct {
 	Times *Times // latency breakdown, if it was requested and measured
 }
 
-// AppendOK appends a successful result. values is an encoded msgpack array, or nil for
-// none.
+// AppendOK appends a successful result. values is an encoded msgpack array, or nil if
+// empty.
 func AppendOK(b []byte, index uint64, values []byte) []byte {
 	return appendArgs(AppendOKHead(b, index), values)
 }
 
-// AppendOKHead appends the header of a successful result. The caller then appends the
-// values.
+// AppendOKHead appends the header of a successful result. The caller appends the values.
 func AppendOKHead(b []byte, index uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 3), index, uint64(CodeOK))
 }

@@ -2,9 +2,9 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// AppendOpenChosen appends a command that opens a session with an id that the client chose
-// at random from 1 to 2^53-1. before is an index that was applied before the choice. The
-// command is idempotent. Machine version 1 ignores the chosen id.
+// AppendOpenChosen appends an idempotent command that opens a session with an id that the
+// client chose at random from 1 to 2^53-1. before is a log index that was already applied
+// when the id was chosen. Machine version 1 ignores the chosen id.
 func AppendOpenChosen(b []byte, id, before uint64) []byte {
 	return appendHead(b, 3, Head{Kind: Open, Session: id, Serial: before})
 }
@@ -13,7 +13,6 @@ func AppendOpenChosen(b []byte, id, before uint64) []byte {
 // only if the previous one succeeded. Machine version 1 opens an ordinary session instead.
 func AppendOpenOrdered(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open, Serial: 1}) }
 
-// OpensOrdered reports whether h is the header of a command that opens an ordered session.
 func (h Head) OpensOrdered() bool { return h.Kind == Open && h.Session == 0 && h.Serial == 1 }
 
 // AppendOpened appends the result of an Open: [id], or [id, true] for an ordered session.
@@ -45,11 +44,12 @@ func Succeeded(result []byte) bool {
 	return Code(r.Uint()) == CodeOK && r.Err() == nil
 }
 
-// SessionID returns the id of the session that the command at index opens, in a batch with
-// this seed, since machine version 2. The low 32 bits are random, so that a client that
-// outlives its cluster does not match a session in the next one. The bits above them come
-// from the index, and order the sessions of one second by age. The id is below 2^53 and
-// never 0.
+// SessionID returns the id of the session opened by the command at index, in a batch with
+// the given seed. It applies since machine version 2. The id is nonzero and below 2^53.
+//
+// The low 32 bits are random, so that a client of an earlier cluster does not match a
+// session in a new one. The higher bits come from the index, so that sessions opened in the
+// same second sort by age.
 func SessionID(seed, index uint64) uint64 {
 	z := seed + index*0x9e3779b97f4a7c15 // splitmix64
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

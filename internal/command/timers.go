@@ -10,8 +10,8 @@ const (
 	DiscardTimers TimerAction = 2
 )
 
-// AppendTimers appends a command that acts on the failed timer with the given id, or on all
-// if id is 0.
+// AppendTimers appends a command that acts on one failed timer, or on all of them if id is
+// 0.
 func AppendTimers(b []byte, action TimerAction, id uint64) []byte {
 	return codec.AppendUints(appendHead(b, lengths[Timers], Head{Kind: Timers}), uint64(action), id)
 }

@@ -28,10 +28,10 @@ func (t *Times) parts() [5]*int64 {
 	return [...]*int64{&t.Queue, &t.Replicate, &t.Fsync, &t.Apply, &t.Forward}
 }
 
-// resultTimed is the length of a result with times: [index, code, payload, times].
+// resultTimed is the array length of a result that includes Times.
 const resultTimed = 4
 
-// AppendTimed appends an encoded result with the times t, replacing any that it has.
+// AppendTimed appends a copy of an encoded result with its Times set to t.
 func AppendTimed(b, result []byte, t Times) ([]byte, error) {
 	d := codec.NewDecoder(result)
 	r := d.Reader()
@@ -51,7 +51,6 @@ func AppendTimed(b, result []byte, t Times) ([]byte, error) {
 	return b, nil
 }
 
-// readResultLen reads and validates the array length of a result.
 func readResultLen(r *codec.Reader) int {
 	n := r.Len()
 	if n != 3 && n != resultTimed {

@@ -7,15 +7,15 @@ import (
 // BackupChunkBytesMax is the maximum size of one part of a backup.
 const BackupChunkBytesMax = 1 << 20
 
-// BackupRead is the payload of an OpBackup: [backup, offset, length]. If Backup is 0, the
-// node takes a snapshot and keeps it open. Otherwise it reads from that open snapshot.
+// BackupRead is the payload of an OpBackup, encoded as [backup, offset, length]. If Backup
+// is 0, the node takes a snapshot and keeps it open. Otherwise it reads from that snapshot.
 type BackupRead struct {
 	Backup uint64
 	Offset uint64
 	Length uint32
 }
 
-// Backup describes a snapshot file that a node keeps open: [backup, index, bytes, sum].
+// Backup describes a snapshot file that a node keeps open for a client to copy.
 type Backup struct {
 	Backup uint64 // handle to pass in BackupRead
 	Index  uint64
@@ -34,7 +34,6 @@ func DecodeBackupRead(payload []byte) (BackupRead, error) {
 	return read, r.End()
 }
 
-// AppendBackup appends the values of the response that starts a backup.
 func AppendBackup(b []byte, v Backup) []byte {
 	b = codec.AppendUints(codec.AppendArrayLen(b, 4), v.Backup, v.Index, v.Bytes)
 	return codec.AppendBytes(b, v.Sum[:])
@@ -47,7 +46,6 @@ func DecodeBackup(values []byte) (Backup, error) {
 	return v, r.End()
 }
 
-// AppendBackupPart appends the values of the response to a backup read.
 func AppendBackupPart(b, part []byte) []byte {
 	return codec.AppendBytes(codec.AppendArrayLen(b, 1), part)
 }

@@ -14,13 +14,13 @@ const (
 	AskMember = 2 // relay the request to the member whose id follows
 )
 
-// AppendStatusAsk appends the payload of an OpStatus with flags. Older nodes ignore it.
+// AppendStatusAsk appends the payload of an OpStatus. Older nodes ignore the flags in ask.
 func AppendStatusAsk(b []byte, ask uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), ask)
 }
 
-// DecodeStatusAsk returns the flags in the payload of an OpStatus, which is empty or an
-// array that starts with them. For forward compatibility, further values are skipped.
+// DecodeStatusAsk returns the flags of an OpStatus. The payload is either empty or an array
+// that starts with the flags; further elements are skipped for forward compatibility.
 func DecodeStatusAsk(payload []byte) (ask uint64, err error) {
 	if len(payload) == 0 {
 		return 0, nil
@@ -62,9 +62,8 @@ type Calls struct {
 	Failed  []CallSample `msgpack:"failed" json:"failed"`   // most recent failures, newest first
 }
 
-// CallCount counts the calls to one method. If Method is empty, it counts reads of the
-// object's fields. If Object is empty, it counts all calls that have no counter of their
-// own.
+// CallCount counts the calls to one method, or the reads of the object's fields if Method
+// is empty. If Object is empty, it counts all calls without a counter of their own.
 type CallCount struct {
 	Object string `msgpack:"object" json:"object"`
 	Method string `msgpack:"method" json:"method"`
@@ -85,15 +84,14 @@ type CallSample struct {
 	Message string `msgpack:"message,omitempty" json:"message,omitempty"`
 }
 
-// Latency histograms have one bucket per microsecond up to 7, then eight per power of two.
-// The last bucket also counts all longer latencies.
+// A latency histogram has one bucket per microsecond up to 7 µs, then eight buckets per
+// power of two. The last bucket also counts all longer latencies.
 const (
 	latencyBits    = 3
 	latencyBitsMax = 27 // 134 s
 	LatencyBuckets = (latencyBitsMax - latencyBits + 1) << latencyBits
 )
 
-// LatencyBucket returns the histogram bucket for a latency.
 func LatencyBucket(micros int64) int {
 	v := uint64(max(micros, 0))
 	if v < 1<<latencyBits {

@@ -21,7 +21,6 @@ func FrameType(frame []byte) (uint64, error) {
 	return d.Uint()
 }
 
-// appendFrameHead appends the array header and the type of a frame with n values.
 func appendFrameHead(b []byte, n int, frameType uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, n), frameType)
 }
@@ -81,7 +80,7 @@ func DecodeRefuse(frame []byte) (why Refusal, err error) {
 	return why, r.End()
 }
 
-// AppendRequest appends a client's request. Login is omitted: the connection identifies the
+// AppendRequest appends a request frame. r.Login is not sent: the connection identifies the
 // user.
 func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r, nil) }
 
@@ -168,11 +167,10 @@ func DecodeTransfer(payload []byte) (raft.ID, error) {
 	return id, r.End()
 }
 
-// EncodeNodeStatus encodes s for the response to an OpStatus.
 func EncodeNodeStatus(s *NodeStatus) ([]byte, error) { return msgpack.Marshal(s) }
 
-// DecodeStatusValues decodes the values of the response to an OpStatus. It skips unknown
-// fields, so newer nodes can add some.
+// DecodeStatusValues decodes the response to an OpStatus. It skips unknown fields, so that
+// newer nodes can add fields.
 func DecodeStatusValues(values []byte) (*NodeStatus, error) {
 	r := codec.NewReader(values)
 	r.Array(1)

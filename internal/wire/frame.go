@@ -14,8 +14,8 @@ const (
 	magic         = "SYNCSH"
 	preambleBytes = len(magic) + 2
 
-	// FirstByte is the first byte of an unencrypted connection. It tells one from an HTTP
-	// request.
+	// FirstByte is the first byte of an unencrypted connection. The node uses it to
+	// distinguish this protocol from HTTP.
 	FirstByte = 'S'
 
 	// FrameHeadBytes is the size of the length prefix of a frame.
@@ -101,13 +101,14 @@ func NewReader(r io.Reader, maxFrame int) *Reader {
 // SetMax changes the frame size limit. Connections use a low limit during the handshake.
 func (r *Reader) SetMax(maxFrame int) { r.maxFrame = maxFrame }
 
-// SetHold registers a function that accounts for the memory of an incomplete frame. Before
+// SetHold registers a callback that accounts for the memory of an incomplete frame. Before
 // a frame's buffer grows beyond one chunk, the reader calls hold with the new buffer size n
-// and the size of the whole frame. It calls hold with zeros before reading past that frame.
-// If hold fails, Next returns its error.
+// and the size of the whole frame. It calls hold(0, 0) before reading past that frame. If
+// hold fails, Next returns its error.
 func (r *Reader) SetHold(hold func(n, whole int) error) { r.hold = hold }
 
-// SkipRequest discards the request for which hold has just failed, and returns its id.
+// SkipRequest discards the request that the SetHold callback has just rejected, and returns
+// its id.
 func (r *Reader) SkipRequest() (id uint64, err error) {
 	size, _ := r.bodyBytes()
 	body := r.chunk[r.start+FrameHeadBytes : r.end]
@@ -121,7 +122,7 @@ func (r *Reader) SkipRequest() (id uint64, err error) {
 	return id, err
 }
 
-// holds calls hold if n has changed.
+// holds reports the buffer size n to the SetHold callback, if the size has changed.
 func (r *Reader) holds(n, whole int) (err error) {
 	if n <= chunkBytesMax {
 		n, whole = 0, 0
@@ -203,9 +204,8 @@ func (r *Reader) fill(need int) error {
 	return err
 }
 
-// room ensures that at least one byte is free after r.end. A partial frame that does not
-// fit in this chunk moves to a new one. A nearly full chunk is abandoned to avoid small
-// reads.
+// room ensures that at least one byte is free after r.end. It starts a new chunk if the
+// current frame does not fit, or if the old chunk is so full that reads would be small.
 func (r *Reader) room(need int) error {
 	have := r.end - r.start
 	free := len(r.chunk) - r.end
@@ -216,8 +216,8 @@ func (r *Reader) room(need int) error {
 	size := r.next
 	r.next = min(2*r.next, chunkBytesMax)
 	if need > size {
-		// Grow to at most twice the bytes received, so a false length cannot force an
-		// allocation.
+		// Grow to at most twice the bytes received, so that a bogus length prefix cannot
+		// force a large allocation.
 		size = min(need, max(chunkBytesMax, 2*have))
 	}
 	if err := r.holds(size, need); err != nil {

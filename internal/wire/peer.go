@@ -8,7 +8,6 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// AppendPeerHello appends a peer's first frame.
 func AppendPeerHello(b []byte, h PeerHello) []byte {
 	b = appendVersions(appendFrameHead(b, 9, helloFrame(h.Bulk)), h.Versions)
 	b = codec.AppendString(b, h.Cluster)
@@ -37,8 +36,7 @@ func DecodePeerHello(frame []byte) (PeerHello, error) {
 	return h, r.End()
 }
 
-// AppendPeerWelcome appends the response that accepts a PeerHello, with the negotiated
-// version.
+// AppendPeerWelcome appends the response that accepts a PeerHello.
 func AppendPeerWelcome(b []byte, version int) []byte {
 	return codec.AppendUint(appendFrameHead(b, 2, FramePeerWelcome), uint64(version))
 }
@@ -70,11 +68,11 @@ func (m PeerMessage) Since() int {
 	return greeting
 }
 
-// smallReplyBytes is the largest result of a forwarded request that may overtake bulk data.
+// smallReplyBytes is the size up to which a ForwardReply bypasses the bulk connection.
 const smallReplyBytes = 256
 
-// IsBulk reports whether m is sent on the bulk connection, because it can be large or must
-// stay in order with messages that can.
+// IsBulk reports whether m belongs on the bulk connection: it can be large, or it must stay
+// in order with large messages.
 func (m PeerMessage) IsBulk() bool {
 	switch {
 	case m.Raft != nil:
@@ -85,8 +83,8 @@ func (m PeerMessage) IsBulk() bool {
 	return m.Forward != nil
 }
 
-// AppendPeer appends any peer frame other than the hello. m.From is not sent. It panics if
-// m is empty.
+// AppendPeer appends a peer frame other than the hello, omitting m.From. It panics if m is
+// empty.
 func AppendPeer(b []byte, m PeerMessage) []byte {
 	switch {
 	case m.Raft != nil:
@@ -255,8 +253,8 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 	return m, nil
 }
 
-// appendEntries appends [term, span, kind, data] for each entry. Indexes are implied by the
-// message's log index, so the encoding cannot express a gap.
+// appendEntries encodes each entry as [term, span, kind, data]. Indexes are not sent but
+// derived from the message's log index, so the encoding cannot express a gap.
 func appendEntries(b []byte, after raft.Index, entries []raft.Entry) []byte {
 	b = codec.AppendArrayLen(b, len(entries))
 	for i := range entries {
@@ -277,7 +275,7 @@ const entriesAtOnce = 256
 
 func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	n := r.Len()
-	if n > raft.AppendEntriesMax { // a decoded entry is larger than its encoding
+	if n > raft.AppendEntriesMax { // bounds memory: a decoded entry is larger than its encoding
 		r.Refuse(fmt.Errorf("message has %d entries, the limit is %d: %w", n, raft.AppendEntriesMax, codec.ErrRange))
 	}
 	if n == 0 || r.Err() != nil {
@@ -303,8 +301,8 @@ func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 	return out
 }
 
-// appendChunk appends [index, term, bytes, sum, configuration, offset, length, data]. The
-// caller must have filled in c.Data.
+// appendChunk encodes c as [index, term, bytes, sum, configuration, offset, length, data].
+// The caller must have filled in c.Data.
 func appendChunk(b []byte, c *raft.SnapshotChunk) []byte {
 	b = codec.AppendArrayLen(b, 8)
 	b = codec.AppendUints(b, uint64(c.Meta.Index), uint64(c.Meta.Term), c.Meta.Bytes)

@@ -14,12 +14,12 @@ type Report struct {
 	Priority int        // leadership priority
 	Expect   int        // number of voters that a new member requests, or 0
 	Memory   int64      // memory limit of the process in bytes, or 0 if unknown
-	Faulty   bool       // its disk is full, its state diverged, or its log may have lost entries
-	Slow     bool       // its disk is much slower than the other members' disks
-	Watched  bool       // it serves watches and needs each commit immediately; since version 6
+	Faulty   bool       // the member's disk is full, its state diverged, or its log may have lost entries
+	Slow     bool       // the member's disk is much slower than the others'
+	Watched  bool       // the member serves watches, so it needs to learn of each commit at once; since version 6
 }
 
-// Clock is the leader's log clock at a time when its log ended at Index.
+// Clock reports that the leader's log clock read Ms while its last log index was Index.
 type Clock struct {
 	Index raft.Index
 	Ms    int64
@@ -33,10 +33,10 @@ const (
 
 // Limits of a Report.
 const (
-	PriorityMax = 1_000_000 // limits the absolute value
+	PriorityMax = 1_000_000 // maximum absolute value of Priority
 	expectMax   = 128
 	memoryMax   = 1 << 50
-	clockMsMax  = 1 << 50 // limits the absolute value, as for a log entry's clock
+	clockMsMax  = 1 << 50 // maximum absolute value of ClockMs, the same as for a log entry's clock
 )
 
 const (

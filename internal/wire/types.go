@@ -21,9 +21,9 @@ import (
 
 // Frame size limits.
 const (
-	FrameBytesMax      = 80 << 20 // results and arguments may reach 64 MiB together
+	FrameBytesMax      = 80 << 20 // a call's arguments and results may total 64 MiB
 	HelloFrameBytesMax = 4 << 10  // applies until the hello is accepted
-	NameBytesMax       = 255      // names, addresses, build strings
+	NameBytesMax       = 255      // applies to names, addresses and build strings
 )
 
 // Role identifies the kind of dialer.
@@ -32,7 +32,7 @@ type Role byte
 const (
 	RoleClient Role = 'C'
 	RolePeer   Role = 'P'
-	RoleGossip Role = 'G' // the preamble is followed by a memberlist stream, not by frames
+	RoleGossip Role = 'G' // a memberlist stream follows the preamble instead of frames
 )
 
 // Client frames.
@@ -41,20 +41,21 @@ const (
 	FrameWelcome = 2 // [2, version, cluster, node name, node id, build, run]
 	FrameRequest = 3 // [3, id, op, mode, timeout ms, payload binary]
 	FrameReply   = 4 // [4, id, result] where result is a command.Result
-	FrameRefuse  = 5 // [5, reason, message] the connection is closed after it
+	FrameRefuse  = 5 // [5, reason, message]: sent just before the connection is closed
 
 	// Frames that follow the reply to an OpWatch:
-	FrameChange   = 6 // [6, request, index, [[[key...], value]...]] the changes made by one call
+	FrameChange   = 6 // [6, request, index, [[[key...], value]...]]: the changes made by one call
 	FrameEvent    = 7 // [7, request, [index, number, object, topic, [value...]]]
-	FrameWatchEnd = 8 // [8, request, index, reason] the watch has ended
-	FrameAlive    = 9 // [9] keepalive
+	FrameWatchEnd = 8 // [8, request, index, reason]: the watch has ended
+	FrameAlive    = 9 // [9]: a keepalive
 
 	// Since version 6, if the watch requests them:
-	FramePage     = 10 // [10, request, page] more of the initial value
+	FramePage     = 10 // [10, request, page]: the next page of the initial value
 	FrameProgress = 11 // [11, request, index, number, elapsed ms]
 )
 
-// Op is the operation of a Request.
+// Op is the operation of a Request. The comments below give the payload of the request and
+// the values of a successful response.
 type Op uint8
 
 const (
@@ -67,7 +68,7 @@ const (
 	OpMember   Op = 7  // payload: [[learner to promote...], [member to remove...]]; responds once the change is committed
 	OpTransfer Op = 8  // payload: [member id], 0 for any; responds once the leadership transfer has started
 	OpBackup   Op = 9  // payload: a BackupRead; values: a Backup, or one binary
-	OpWatch    Op = 10 // payload: a Watch; values: the initial value, or a Replay; frames follow
+	OpWatch    Op = 10 // payload: a Watch; values: the initial value or a Replay; updates follow as frames
 
 	opMax = OpWatch
 )
@@ -81,26 +82,24 @@ func (o Op) String() string {
 type Mode uint64
 
 const (
-	Linearizable Mode = 0 // the default; needs a ReadIndex round
+	Linearizable Mode = 0 // the default; the leader confirms the read with a quorum (ReadIndex)
 	Stale        Mode = 1 // served immediately from the node's applied state
-	Lease        Mode = 2 // like Linearizable, but skips the round while the leader has a lease
-	bounded      Mode = 3 // the bits above the low byte hold the bound in ms
+	Lease        Mode = 2 // like Linearizable, but needs no quorum while the leader holds a lease
+	bounded      Mode = 3 // see Bounded; the bits above the low byte hold the staleness bound in ms
 
 	// Timed, on an OpPropose, requests a latency breakdown in the response.
 	Timed Mode = 4
 )
 
-// Bounded returns the mode for reads that see every call acknowledged more than within
-// before the node received them. The bound is rounded down to milliseconds.
+// Bounded returns the mode for reads that are stale by at most the duration within,
+// measured when the node receives them. The duration is rounded down to milliseconds.
 func Bounded(within time.Duration) Mode {
 	return bounded | Mode(min(max(within.Milliseconds(), 0), math.MaxUint32))<<8
 }
 
-// Within returns the staleness bound in milliseconds. ok is false unless m is a bounded
-// mode.
+// Within returns the staleness bound in milliseconds, and whether m came from Bounded.
 func (m Mode) Within() (ms uint64, ok bool) { return uint64(m >> 8), m&0xff == bounded }
 
-// valid reports whether m is a valid mode for op.
 func (m Mode) valid(op Op) bool {
 	ms, ok := m.Within()
 	return m <= Lease || ok && ms <= math.MaxUint32 || m == Timed && op == OpPropose
@@ -114,7 +113,6 @@ func (m Mode) String() string {
 	return [...]string{"linearizable", "stale", "lease", "?", "timed", "?"}[min(m, 5)]
 }
 
-// Request is a request from a client.
 type Request struct {
 	ID        uint64 // chosen by the client; unique among the connection's in-flight requests
 	Op        Op
@@ -122,9 +120,8 @@ type Request struct {
 	TimeoutMs uint32 // the node responds with CodeTimeout after this long; 0 means its default
 	head      Head   // cached by ReadHead; placed here to fit in the struct's padding
 	Payload   []byte
-	// Login identifies the user, as authenticated by the node that the user is connected
-	// to. It is empty for members, for holders of the cluster key, and if the cluster has
-	// no key.
+	// Login identifies the user, as authenticated by the node that received the request. It
+	// is empty for members and holders of the cluster key, and in a cluster without a key.
 	Login string
 }
 
@@ -161,7 +158,6 @@ func (r *Request) ReadHead() (Head, error) {
 	return r.head, nil
 }
 
-// Refusal explains why a connection was rejected.
 type Refusal struct {
 	Reason uint64 // a constant below, or 0 if the peer should retry
 	Text   string
@@ -180,7 +176,7 @@ type Welcome struct {
 	NodeName string
 	NodeID   raft.ID
 	Build    string
-	Run      uint64 // random for each start; distinguishes a node from a copy with the same id
+	Run      uint64 // random for each process start; distinguishes a node from a copy with the same id
 }
 
 // NodeStatus is what one node reports about itself and its cluster.
@@ -282,14 +278,14 @@ const (
 	FrameForward      = 19 // [19, login, id, op, mode, timeout ms, payload]: a follower forwards a client's request to the leader, once
 	FrameForwardReply = 20 // [20, id, result]
 	FrameJoin         = 21 // [21, id, role, name, addr]: asks the leader to add the sender
-	FrameDigest       = 22 // [22, index, digest]
-	FrameRuns         = 23 // [23, machine version]: the highest that the sender supports, to the leader
+	FrameDigest       = 22 // [22, index, digest]: the sender's state digest at that index
+	FrameRuns         = 23 // [23, machine version]: reports the sender's highest supported version to the leader
 	FrameJoinRefused  = 24 // [24, id, addr]: see JoinRefused
 	FrameAgain        = 25 // [25]: the last frame before the sender reconnects with new keys
-	FrameReport       = 30 // [30, clock, applied, priority, expect, memory, flags]: the sender's health, to the leader; since version 5
+	FrameReport       = 30 // [30, clock, applied, priority, expect, memory, flags]: a Report; since version 5
 	FrameClock        = 31 // [31, index, clock]: the leader's response to a report; since version 6
 	FrameBulkHello    = 26 // like FramePeerHello, for the bulk connection
-	FramePing         = 27 // [27, sent]: echoed on the same connection
+	FramePing         = 27 // [27, sent]: the receiver echoes it on the same connection
 )
 
 // PeerHello is the first frame of a peer connection.
@@ -316,16 +312,15 @@ type PeerMessage struct {
 	Report       *Report
 	Clock        *Clock
 	Ping         *Ping
-	Again        bool // FrameAgain
+	Again        bool // the sender is about to reconnect with new keys; see FrameAgain
 }
 
-// Ping measures the round-trip time.
 type Ping struct {
 	Sent uint64 // the sender's clock; opaque to the receiver
 }
 
-// JoinRefused is the leader's response to a Join that uses the name of a live member. The
-// zero value means that the cluster is full.
+// JoinRefused is the leader's rejection of a Join whose name belongs to a live member. The
+// zero value means instead that the cluster is full.
 type JoinRefused struct {
 	By   raft.ID // the member that has the name
 	Addr string  // that member's address

@@ -11,8 +11,8 @@ import (
 const Version = 6
 
 // greeting is the handshake version, which covers the preamble and the position of Versions
-// in a hello. It never changes, so that any two releases can detect that they are
-// incompatible.
+// in a hello. It never changes, so that any two releases can at least compare their
+// versions.
 const greeting = 4
 
 // Versions is an inclusive range of protocol versions.
@@ -22,14 +22,13 @@ type Versions struct{ Lowest, Highest int }
 // nodes and clients must keep working.
 const oldest = 4
 
-// Spoken returns the protocol versions that this program supports: those of every release.
-//
-// A message is only sent to a side whose version supports it. docs/ARCHITECTURE.md explains
-// how to add one.
+// Spoken returns the protocol versions that this program supports, which include those of
+// all releases. A message is sent only if the receiver's version supports it;
+// docs/ARCHITECTURE.md explains how to add a message.
 func Spoken() Versions { return Versions{oldest, Version + len(ahead)} }
 
-// ahead is set with -ldflags in test builds. Each character raises the highest version by
-// one.
+// ahead lets test builds pose as a later release. It is set with -ldflags, and each
+// character raises the highest version by one.
 var ahead string
 
 func (v Versions) String() string {

@@ -20,8 +20,8 @@ const (
 	watchTopic = 2
 )
 
-// Reasons for a node to end a watch. Except after EndDropped, the client resubscribes;
-// after EndNoLeader it uses another node.
+// Reasons for a node to end a watch. The client resubscribes after all but EndDropped, and
+// moves to another node after EndNoLeader.
 const (
 	EndLagged   = 1 // the client read too slowly, or a change was too large
 	EndReplaced = 2 // a snapshot has replaced the state
@@ -30,8 +30,7 @@ const (
 	endMax      = EndDropped
 )
 
-// WatchOptionsSince is the first protocol version with WatchOptions and the frames they
-// enable.
+// WatchOptionsSince is the first protocol version that supports WatchOptions.
 const WatchOptionsSince = 6
 
 // Flags of a Watch.
@@ -58,8 +57,8 @@ type WatchOptions struct {
 	Paged        bool   // send the initial value in pages: the first in the reply, the rest in frames
 	UntilDropped bool   // dropping the object ends the watch
 	HeartbeatMs  uint64 // interval between Progress frames; 0 disables them
-	// If Sync is not 0, the request starts no watch. Instead, the connection's watches send
-	// a Progress frame as soon as they have passed this index.
+	// If Sync is not 0, the request does not start a watch. Instead, each existing watch on
+	// the connection sends a Progress frame as soon as it has passed this log index.
 	Sync uint64
 }
 
@@ -137,7 +136,7 @@ type Progress struct {
 	Request    uint64
 	Index, Seq uint64 // everything up to this log index and event number has been sent
 	// ElapsedMs is the time from the arrival of the watch request until a quorum confirmed
-	// that nothing later was committed.
+	// that nothing after Index had been committed.
 	ElapsedMs uint64
 }
 
@@ -227,8 +226,9 @@ func DecodeEventFrame(frame []byte) (request uint64, e Event, err error) {
 	return request, e, r.End()
 }
 
-// Replay is the response to a topic watch: the retained events that the watch starts with.
-// If Live is false there are more, and the client repeats the request starting after Last.
+// Replay is the response to a topic watch, and holds the past events that the watch starts
+// with. If Live is false, more remain, and the client repeats the request starting after
+// Last.
 type Replay struct {
 	Live   bool
 	Last   uint64 // sequence number of the last event that the response covers
@@ -264,7 +264,6 @@ func (e WatchEnd) Error() string {
 	return [...]string{"", "the watch fell behind", "the node installed a snapshot", "the node has no leader", "the object was dropped"}[e.Reason]
 }
 
-// AppendWatchEnd appends the last frame of a watch.
 func AppendWatchEnd(b []byte, e WatchEnd) []byte {
 	return codec.AppendUints(appendFrameHead(b, 4, FrameWatchEnd), e.Request, e.Index, e.Reason)
 }

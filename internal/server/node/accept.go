@@ -19,9 +19,9 @@ const (
 	// log segment stops the node.
 	clientsMax    = 12_000
 	filesReserved = 96
-	// unprovenMax bounds the unauthenticated connections in each of the first two queues. A
-	// program may open hundreds at once before it writes to any. A connection that stalls
-	// in its handshake uses 33 KB.
+	// unprovenMax bounds the unauthenticated connections in each of the queues fromAnywhere
+	// and fromMember. It is large because a program may open hundreds before it writes to
+	// any. A connection that stalls in its handshake uses 33 KB.
 	unprovenMax = 1024
 	// streamersMax bounds the unauthenticated HTTP/2 connections. Each may have a hundred
 	// rejected requests in flight and never read the responses.
@@ -35,11 +35,12 @@ func (n *Node) clientsLimit() int {
 	return max(4, min(clientsMax, n.connectionsMax(), FilesMax()-filesReserved-2*unprovenLimit()))
 }
 
-// usersLimit returns the number of clients at which users and HTTP are rejected. The rest
-// is reserved for administrators, so that a user can't lock them out.
+// usersLimit returns the number of clients beyond which users and HTTP connections are
+// rejected. The remaining slots are reserved, so that a user can't lock out administrators.
 func (n *Node) usersLimit() int { return n.clientsLimit() - max(n.clientsLimit()/8, 1) }
 
-// countClient counts a connection unless the node is at usersLimit. n.clients.Add(-1) undoes that.
+// countClient takes a client slot unless the node is at usersLimit. n.clients.Add(-1) frees
+// it.
 func (n *Node) countClient() bool {
 	if n.clients.Add(1) <= int64(n.usersLimit()) {
 		return true
@@ -49,9 +50,9 @@ func (n *Node) countClient() bool {
 	return false
 }
 
-// admitClient counts a native protocol connection until leave is called. If the reserve is
-// full too, an administrator evicts its oldest connection, since without a key every client
-// is an administrator.
+// admitClient takes a client slot for a native protocol connection until leave is called.
+// If the slots reserved for administrators are full too, the oldest of them is evicted,
+// since without a cluster key every client is an administrator.
 func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	switch _, inProcess := c.socket.(pipeEnd); {
 	case inProcess: // uses no file descriptor, and HTTP probes depend on it
@@ -70,8 +71,9 @@ func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	}, nil
 }
 
-// unprovenLimitNow may exceed unprovenLimit while the cluster has no key. A new connection
-// then uses only 5 KB and may be a client, so it can also use the free client slots.
+// unprovenLimitNow returns the current limit on unauthenticated connections. In a cluster
+// without a key they use only 5 KB and are probably clients, so they may also use free
+// client slots.
 func (n *Node) unprovenLimitNow() int {
 	limit := unprovenLimit()
 	if n.keys() == nil {
@@ -113,8 +115,9 @@ func (u *unproven) add(conn net.Conn, which, most int) {
 	*queue = append(*queue, conn)
 }
 
-// stream moves a connection to the HTTP/2 queue, and reports whether it did. If the queue
-// is full, it evicts the oldest only if must is set or all have had time to log in.
+// stream moves a connection to the HTTP/2 queue, and reports whether it did. If that queue
+// is full, its oldest connection is evicted only if must is set or all have had time to log
+// in.
 func (u *unproven) stream(conn net.Conn, must bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -142,7 +145,6 @@ func (u *unproven) remove(conn net.Conn) {
 	}
 }
 
-// accept accepts connections on the service port.
 func (n *Node) accept() {
 	if n.listener == nil {
 		return
@@ -166,8 +168,8 @@ func (n *Node) accept() {
 	}
 }
 
-// serve authenticates a connection and serves it. For an in-process connection, within is
-// its user, and there is no authentication.
+// serve authenticates a connection and serves it. An in-process connection is not
+// authenticated; within is then its user.
 func (n *Node) serve(conn net.Conn, within *access.User) {
 	release := context.AfterFunc(n.ctx, func() { conn.Close() })
 	given := false // the connection was handed off, and its new owner closes it
@@ -213,7 +215,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 		select {
 		case <-n.gossipStarted:
 		default:
-			return // the other side retries
+			return // gossip has not started yet; the other side will retry
 		}
 		if n.gossip == nil {
 			return
@@ -231,7 +233,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 type caller struct {
 	net.Conn
 	socket net.Conn    // the connection beneath TLS
-	user   access.User // as of login; empty for a member, an administrator, or anyone if there is no key
+	user   access.User // the user as of login; empty for a member, a key holder, or anyone if there is no key
 	known  func()      // called when the handshake is complete
 }
 
@@ -241,8 +243,8 @@ func (c *caller) greeted() error {
 	return c.SetDeadline(time.Time{})
 }
 
-// refuse sends the reason for closing the connection. This is a best-effort final write, so
-// errors are ignored.
+// refuse sends the reason for closing the connection. It is best effort, and ignores
+// errors.
 func refuse(conn net.Conn, why wire.Refusal) {
 	b, mark := wire.BeginFrame(nil)
 	conn.SetWriteDeadline(time.Now().Add(time.Second))

@@ -65,11 +65,11 @@ func (a *raisedAlarm) active(now time.Time) bool { return a.held || now.Sub(a.la
 // alarms or a raft.AlarmKind. Any goroutine may call it.
 func (n *Node) alarm(kind, text string) { n.raise(kind, text, false) }
 
-// setAlarm raises the alarm of a condition, which stays until clearAlarm. Calling it
-// again updates the text. Any goroutine may call it.
+// setAlarm raises an alarm that stays until clearAlarm is called. Calling it again updates
+// the text. Any goroutine may call it.
 //
-// Every alarm appears in status and doctor, and as syncsh_alarms{alarm=kind} in the
-// metrics, on which contrib/monitoring/alerts.yml fires.
+// Every alarm appears in status and doctor, and as the metric syncsh_alarms{alarm=kind},
+// which contrib/monitoring/alerts.yml alerts on.
 func (n *Node) setAlarm(kind, text string) { n.raise(kind, text, true) }
 
 // clearAlarm clears an alarm, if it is raised. Any goroutine may call it.

@@ -11,9 +11,9 @@ import (
 
 var errTooManyRequests = &command.Error{Code: command.CodeOverloaded, Message: "the node is receiving too many large requests; nothing happened"}
 
-// countArriving charges r's incomplete frames to all, if they are larger than the read
-// buffer, until end is called. The reader returns a *command.Error for a frame that does
-// not fit.
+// countArriving charges the memory of r's incomplete frames to the holder all, until end is
+// called. Frames that fit in the read buffer are free. If a frame exceeds the holder's
+// limit, r returns a *command.Error.
 func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
 	held := 0
 	r.SetHold(func(n, whole int) error {
@@ -32,8 +32,8 @@ func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
 	return func() { all.Add(-int64(held)) }
 }
 
-// skipRequest discards a request that does not fit and responds with the error, so that the
-// connection's other requests can continue.
+// skipRequest discards a request that exceeds the memory limit and responds with the error,
+// so that the connection's other requests can continue.
 func (c *clientConn) skipRequest(r *wire.Reader, refusal *command.Error) error {
 	id, err := r.SkipRequest()
 	if err == nil {

@@ -26,12 +26,13 @@ const (
 // because its data belongs to another cluster or its name is taken.
 var ErrRefused = errors.New("can't join")
 
-// An answer is a probed node's description of itself and, if requested, of its members.
+// An answer is a node's response to a probe: its identity and, if requested, its member
+// list.
 type answer struct {
 	addr    string
 	welcome wire.Welcome
 	members []wire.MemberStatus
-	refusal error // the node requires a different key, and reveals nothing else
+	refusal error // set if the node requires a different key; only addr is then valid
 
 	roundTrip time.Duration // from hello to welcome
 }
@@ -172,8 +173,9 @@ func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 	return a, nil
 }
 
-// refusalsMax is how many rejections of its name, at two per second, the node tolerates per
-// second of election timeout. A dead member still counts as live for an election timeout.
+// refusalsMax is how often the leader may reject this node's name, per second of election
+// timeout, before the node gives up. Rejections arrive twice a second, and may be
+// temporary: a dead member with that name still counts as live for one election timeout.
 const refusalsMax = 6
 
 // joinRefused handles the leader's report that the name is taken or the cluster is full.

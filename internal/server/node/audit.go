@@ -16,7 +16,7 @@ import (
 // auditTextMax bounds the length of a client-supplied field in an audit line.
 const auditTextMax = 256
 
-// audited is the Replier of an administrative request. It logs the user, action, target and
+// audited is the Replier of an administrative request, and logs its user, target and
 // outcome.
 type audited struct {
 	replica.Replier
@@ -24,7 +24,6 @@ type audited struct {
 	attrs []any
 }
 
-// audit returns a Replier that writes an audit line for req.
 func (c *clientConn) audit(req *wire.Request) replica.Replier {
 	return &audited{c, c.node.log, c.auditAttrs(req)}
 }

@@ -46,8 +46,8 @@ func (done localBackup) Reply(_ uint64, result []byte) {
 	done <- err
 }
 
-// ChangedAt returns a log index after which no command has been applied on this node.
-// Elections and membership changes advance the log and the digest, but not this index.
+// ChangedAt returns a log index after which this node has applied no command. Unlike the
+// applied index, it is not advanced by elections and membership changes.
 func (n *Node) ChangedAt() uint64 { return n.backups.changedAt.Load() }
 
 func (b *backups) noteChange(w *replica.Work) {

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// backupsMax bounds the snapshots held open for backups, since each holds on to its
-	// disk space.
+	// backupsMax bounds the snapshots held open for backups, since each pins its disk
+	// space.
 	backupsMax = 4
 	// backupIdle is how long an open snapshot may go unread before it is closed.
 	backupIdle = time.Minute
@@ -34,7 +34,7 @@ type backups struct {
 	open map[uint64]openBackup
 }
 
-// A backupAsk counts a backup request as in flight until its response.
+// A backupAsk is a Replier that counts its request in backups.asks until the response.
 type backupAsk struct {
 	replica.Replier
 	of *backups
@@ -56,7 +56,6 @@ func (n *Node) failBackup(to replica.Replier, id uint64, code command.Code, mess
 	n.flushReplies()
 }
 
-// backup handles OpBackup.
 func (l *loop) backup(to replica.Replier, req wire.Request) {
 	read, err := wire.DecodeBackupRead(req.Payload)
 	if err != nil {
@@ -83,8 +82,9 @@ func (l *loop) backup(to replica.Replier, req wire.Request) {
 	l.replica.Submit(b, b.req)
 }
 
-// beginBackup obtains the snapshot for a backup. It first does a read, so that the snapshot
-// includes every acknowledged call, and is the Replier of both requests.
+// beginBackup obtains the snapshot for a backup. It first issues a read, so that the
+// snapshot includes every acknowledged call. It is the Replier of both the read and the
+// snapshot request.
 type beginBackup struct {
 	node  *Node
 	to    replica.Replier
@@ -119,7 +119,6 @@ func (b *beginBackup) Reply(_ uint64, result []byte) {
 	b.node.inbox.do(b.dump)
 }
 
-// dump requests a snapshot.
 func (b *beginBackup) dump(l *loop) {
 	if !b.dumping {
 		b.dumping, b.least = true, l.replica.Applied().Index
@@ -186,8 +185,9 @@ func (b *backups) closeAll() {
 	}
 }
 
-// makeRoom runs before a node without a data directory stores another snapshot. It closes the
-// backups whose snapshots do not fit in memory beside one of their size; their clients start over.
+// makeRoom frees memory before a node without a data directory stores another snapshot. It
+// closes each backup that leaves no room for a new snapshot of equal size. Its client then
+// starts over.
 func (b *backups) makeRoom(budget *replica.Budget) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,8 +19,8 @@ type book struct {
 
 func newBook() *book { return &book{known: map[raft.ID]raft.Member{}} }
 
-// note records a nonempty name and address. A hint does not overwrite known values. The
-// caller holds mu.
+// note records a member's name and address, ignoring empty values. If hint is set, known
+// values are not overwritten. The caller holds mu.
 func (b *book) note(id raft.ID, name, addr string, hint bool) {
 	m := b.known[id]
 	if name != "" && !(hint && m.Name != "") {
@@ -91,9 +91,9 @@ func hostOf(addr string) string {
 	return host
 }
 
-// wasRemoved reports whether id is a former member. Such a node may never have received the
-// entry that removed it, so it is notified when it connects. Only committed removals count:
-// until then the node may be needed for a majority.
+// wasRemoved reports whether id is a former member. Only committed removals count, because
+// until then the node may be needed for a majority. A former member may never have received
+// the entry that removed it, so it is notified when it connects.
 func (b *book) wasRemoved(id raft.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

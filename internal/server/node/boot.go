@@ -18,12 +18,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// bootstrapFile stores the promises made while the bootstrap is in progress.
+// bootstrapFile stores the node's gossip.BootstrapState, so that its promises survive a
+// restart.
 const bootstrapFile = "bootstrap"
 
-// lookDir determines the node's identity. An existing data directory is locked and must
-// belong to this node. A new one is not created yet, so that a refused start changes
-// nothing.
+// lookDir determines the node's identity. It locks an existing data directory, which must
+// belong to this node. It does not create a new one, so that a failed start leaves nothing
+// behind.
 func (n *Node) lookDir() error {
 	n.id = raft.ID(random64())
 	if n.durability().Forgets() {
@@ -119,7 +120,6 @@ func (n *Node) foundAlone() error {
 	return n.store.Found(n.recovered, raft.Configuration{Members: []raft.Member{{ID: n.id, Role: raft.Voter, Name: n.cfg.Name, Addr: n.advertise}}})
 }
 
-// startGossip starts discovering other nodes.
 func (n *Node) startGossip() error {
 	state, err := n.readBootstrap()
 	if err != nil {
@@ -149,7 +149,8 @@ func (n *Node) startGossip() error {
 	return err
 }
 
-// bootInterval is how often a node without a cluster reconsiders what gossip knows.
+// bootInterval is how often a node without a cluster checks whether it can bootstrap or
+// join one.
 const bootInterval = 200 * time.Millisecond
 
 // boot waits until the node belongs to a cluster, then starts the replica.
@@ -226,7 +227,7 @@ func (l *loop) answerUnfounded(in *inputs) {
 	l.flushReplies()
 }
 
-// publishBootstrap makes a promise durable and then gossips it.
+// publishBootstrap stores the node's bootstrap state durably and then gossips it.
 func (n *Node) publishBootstrap(d gossip.Decision) error {
 	if d.Store {
 		if err := n.dir.WriteNote(bootstrapFile, d.State.Encode()); err != nil {
@@ -249,8 +250,9 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	return gossip.DecodeState(b)
 }
 
-// machineOptions logs the output of replicated code and the errors of calls and timers. If
-// Config.Print is set, output goes there instead, and only while this node is the leader.
+// machineOptions returns options that log the output of replicated code and the errors of
+// calls and timers. If Config.Print is set, it receives the output instead, but only on the
+// leader.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
 		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed, Failed: n.callFailed}
@@ -343,7 +345,7 @@ func (l *loop) askToJoin() {
 	}
 }
 
-// announceReady marks the node as ready, once, when it can serve requests.
+// announceReady closes l.ready as soon as the node can serve requests.
 func (l *loop) announceReady() {
 	if l.isReady || l.replica.Leader() == 0 || l.role() == "joining" {
 		return

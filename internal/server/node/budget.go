@@ -23,7 +23,6 @@ func NewHolder(limit int64) *Holder {
 	return h
 }
 
-// Limit returns the holder's share of the memory, in bytes.
 func (h *Holder) Limit() int64 { return h.limit.Load() }
 
 // Shed records that something was refused or evicted because of the limit.
@@ -39,8 +38,8 @@ func (h *Holder) Take(n int64) bool {
 	return false
 }
 
-// Admits reports whether n bytes that are already allocated may be added. A mostly empty
-// holder admits any size, so that nothing is permanently too large.
+// Admits reports whether n already allocated bytes may be added. A holder that is less than
+// a quarter full admits any size, so that no item is rejected forever.
 func (h *Holder) Admits(n int) bool {
 	if used := h.Load(); used+int64(n) <= h.Limit() || used < h.Limit()/4 {
 		return true
@@ -49,19 +48,19 @@ func (h *Holder) Admits(n int) bool {
 	return false
 }
 
-// holders are the parts of replica.Budget that the node counts itself.
+// holders tracks the use of the parts of replica.Budget that the node enforces itself.
 type holders struct {
 	budget    replica.Budget
-	arriving  Holder                        // Requests
-	unfetched Holder                        // Responses
-	watching  Holder                        // Watches
-	querying  Holder                        // Queries
-	retained  Holder                        // Versions
-	peering   Holder                        // Peers
+	arriving  Holder                        // limited by Budget.Requests
+	unfetched Holder                        // limited by Budget.Responses
+	watching  Holder                        // limited by Budget.Watches
+	querying  Holder                        // limited by Budget.Queries
+	retained  Holder                        // limited by Budget.Versions
+	peering   Holder                        // limited by Budget.Peers
 	machine   atomic.Pointer[luafsm.Memory] // as last reported by the applier
 	entering  Holder                        // partially received peer messages
 
-	overcommitted bool // account has logged its warning
+	overcommitted bool // the limits exceed the node's memory, and a warning was logged
 }
 
 // Requests returns the holder for partially received requests and HTTP request bodies.
@@ -83,7 +82,6 @@ const (
 	enteringBytesMax = 256 << 20
 )
 
-// connectionsMax returns how many client connections fit in the budget.
 func (h *holders) connectionsMax() int { return int(max(h.budget.Connections/connectionBytes, 64)) }
 
 func (h *holders) setBudget(b replica.Budget) {

@@ -23,14 +23,14 @@ const (
 	callKeysMax = 256
 	// callSweep is how often idle methods may be evicted to make room for others.
 	callSweep = time.Minute
-	// The slowKept slowest calls of the last slowWindow are kept.
+	// The slow list holds the slowKept slowest calls of the last slowWindow.
 	slowKept   = 16
 	slowWindow = time.Minute
 	failedKept = 32
 	// callTextMax bounds the length of the names and message in a call sample.
 	callTextMax = 200
-	// callNamesMax bounds the object and method names that are kept while a call is in
-	// flight. Calls with longer names go to the shared counter.
+	// callNamesMax bounds the size of the object and method names that are kept for a call
+	// in flight. Calls with longer names are counted in calls.other.
 	callNamesMax = 1 << 10
 	// openCallsMax bounds the calls of one connection that are timed at once. Further calls
 	// are counted but not timed.
@@ -44,8 +44,8 @@ type calls struct {
 	// counts is keyed by the encoded object and method names. The map is copied on write.
 	counts atomic.Pointer[map[string]*callCount]
 	other  callCount
-	// A call that takes longer than slowLeast, or ends after slowUntil, is a candidate for
-	// the slow list. Both are in nanoseconds.
+	// A call may enter the slow list if it takes longer than slowLeast, or if it ends after
+	// slowUntil, when the oldest sample expires. Both are in nanoseconds.
 	slowLeast, slowUntil atomic.Int64
 
 	mu       sync.Mutex // guards the fields below, and replacement of counts
@@ -56,12 +56,11 @@ type calls struct {
 	failures uint64 // the next failure goes to failed[failures%failedKept]
 }
 
-// callCount counts the calls of one method.
 type callCount struct {
 	object, method string
 	calls, failed  atomic.Uint64
 	latency        [wire.LatencyBuckets]atomic.Uint64
-	swept          uint64 // calls at the last sweep
+	swept          uint64 // value of calls at the last eviction sweep
 }
 
 // A callSample records one slow or failed call.
@@ -110,7 +109,6 @@ func (o openCalls) take(id uint64) (call openCall, ok bool) {
 	return call, call.used()
 }
 
-// used reports whether c is not the zero value.
 func (c *openCall) used() bool { return c.count != nil || c.names != nil }
 
 // now returns the time since c.began, the time base of this file.
@@ -137,7 +135,8 @@ func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) [
 	return arrived
 }
 
-// begin records the arrived calls as open. A call whose slot is taken is only counted.
+// begin records the arrived calls as open. A call whose slot is taken is counted but not
+// timed.
 func (c *calls) begin(open *openCalls, arrived []openCall) {
 	for _, call := range arrived {
 		switch {
@@ -182,7 +181,6 @@ func splitNames(names []byte) (object, method string) {
 	return object, method
 }
 
-// end records a completed call.
 func (c *calls) end(call *openCall, result []byte, now time.Duration) {
 	took := now - call.began
 	code := resultCode(result)
@@ -262,8 +260,8 @@ func (c *calls) sample(call *openCall, took, now time.Duration, code command.Cod
 	return s
 }
 
-// cut truncates text, which may come from a client, to callTextMax bytes. A truncated
-// result does not retain the original.
+// cut truncates text to callTextMax bytes. It copies the prefix, so that a long string from
+// a client can be garbage collected.
 func cut(text string) string {
 	if len(text) <= callTextMax {
 		return text
@@ -275,7 +273,6 @@ func cut(text string) string {
 	return strings.Clone(text[:n]) + "..."
 }
 
-// keepSlow adds a call to the slow list if it is among the slowest.
 func (c *calls) keepSlow(s callSample) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -308,10 +305,9 @@ func (c *calls) keepFailed(s callSample, result []byte) {
 	c.mu.Unlock()
 }
 
-// report returns the collected statistics.
 func (c *calls) report(now time.Duration) *wire.Calls {
 	r := &wire.Calls{Counts: []wire.CallCount{}, Slowest: []wire.CallSample{}, Failed: []wire.CallSample{}}
-	c.mu.Lock() // read both together, so that each method is in exactly one
+	c.mu.Lock() // read counts and dropped together, so that each method appears in exactly one
 	counts, dropped := *c.counts.Load(), c.dropped
 	c.mu.Unlock()
 	r.Dropped = latencyPairs(func(i int) uint64 { return dropped[i] })

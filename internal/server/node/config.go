@@ -30,9 +30,9 @@ type Config struct {
 	Durability    string        // fsync (default), async, memory
 	FlushInterval time.Duration // how often the log is flushed with async; default 100 ms
 
-	Expect   int      // bootstrap a cluster once this many new nodes agree
+	Expect   int      // bootstrap a cluster once this many new nodes have found each other
 	Join     []string // addresses of nodes through which to find the cluster
-	Observer bool     // never votes
+	Observer bool     // the node replicates the log but never votes
 	Priority int      // leadership moves to the healthy voter with the highest priority
 	// LeaseReads makes the node grant leases to the leader and, as leader, serve reads
 	// under its lease. See replica.LeaseMs for the assumptions.
@@ -40,8 +40,8 @@ type Config struct {
 	// ElectionTimeout, if not 0, overrides the timeout derived from measured round trips.
 	ElectionTimeout time.Duration
 	// KeyFile names the file with the cluster keys, which is reloaded when it changes. A
-	// client without a key must log in as a user. If KeyFile is empty, nobody is
-	// authenticated.
+	// client without a key must log in as a user. If KeyFile is empty, authentication is
+	// off.
 	KeyFile string
 	// Cert and CertKey name the certificate and private key files for HTTPS. They are
 	// reloaded when they change.
@@ -87,7 +87,8 @@ type Config struct {
 	onWork func(*replica.Work)
 	// segmentBytes, if not 0, overrides the size of log segments.
 	segmentBytes int64
-	// onNews, if set, is called by the watch distributor before it takes the next changes.
+	// onNews, if set, is called by the watch distributor before it takes its next tasks.
+	// Tests use it.
 	onNews func()
 }
 
@@ -258,8 +259,8 @@ func Loopback(addr string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// checkHostPort validates a host:port. If least is 0, the host may be empty and port 0 lets
-// the system choose.
+// checkHostPort validates a host:port whose port must be at least least. If least is 0, the
+// host may be empty, and port 0 lets the system choose.
 func checkHostPort(field, what, addr string, least uint64) error {
 	if len(addr) > gossip.AddrBytesMax {
 		return badConfig(field, "%s of %d bytes exceeds the limit of %d", what, len(addr), gossip.AddrBytesMax)

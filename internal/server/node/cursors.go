@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A cursor retains the old contents of everything that is overwritten while it is open;
-// pins bounds that memory. When a client or the node has too many cursors, its least
-// recently used one is closed.
+// An open cursor keeps the old contents of all overwritten data in memory, within the bound
+// enforced in pins.go. If a client or the node has too many cursors, the least recently
+// used one is closed.
 const (
 	clientCursorsMax = 128
 	cursorsMax       = 1024
@@ -32,8 +32,8 @@ type cursor struct {
 	idle   *time.Timer
 }
 
-// query is like Querier.Query, but a Page query may read its cursor's version instead of
-// current.
+// query is like Querier.Query, but runs a Page query on its cursor's version, if it has
+// one.
 func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm.Version, query, dst []byte) []byte {
 	d := codec.NewDecoder(query)
 	switch kind, _ := command.DecodeQueryKind(&d); kind { // the querier reports errors
@@ -79,7 +79,7 @@ func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 func (cs *cursors) keep(c *clientConn, id uint64, v *luafsm.Version) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if c.Gone() { // its cursors were closed already
+	if c.Gone() { // the client has disconnected, and closeAll has already run
 		return
 	}
 	cs.closeLocked(func(k *cursor) bool { return k.client == c && k.id == id })
@@ -96,7 +96,6 @@ func (cs *cursors) keep(c *clientConn, id uint64, v *luafsm.Version) {
 	cs.open = append(cs.open, opened)
 }
 
-// closeAll closes the cursors of a disconnected client.
 func (cs *cursors) closeAll(c *clientConn) { cs.close(func(k *cursor) bool { return k.client == c }) }
 
 func (cs *cursors) close(which func(*cursor) bool) {

@@ -11,26 +11,27 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A member must not run twice: the votes and acknowledgements of a process started from a
-// copy of its data directory would count as its own. So when a node starts, or first sees a
-// new run of a peer, it probes that member's known address for a different run. After a
-// plain restart, the new run itself responds there.
+// A member must not run twice: a process started from a copy of its data directory would
+// vote and acknowledge entries under the same id. Each process therefore has a random run
+// id. When a node starts, or first sees a peer's new run id, it probes that member's known
+// address. If a different run responds there, the new one is a copy.
 const (
 	duplicateText = "node %s is already running at %s; can't start a copy of its data directory"
 	removedText   = "node %s (%s) was removed from the cluster; rejoining requires an empty data directory"
 
-	// duplicatePatience is how long startup waits for the other run to exit,
-	// duplicateSilence is how long that run must stay silent, and duplicateAsk bounds one
-	// probe.
+	// At startup, a node waits up to duplicatePatience for another run of itself to exit.
+	// That run counts as gone after duplicateSilence without a response. duplicateAsk
+	// bounds a probe.
 	duplicatePatience = 5 * time.Second
 	duplicateSilence  = 2 * time.Second
-	duplicateAsk      = 2500 * time.Millisecond // four round trips with a key
+	duplicateAsk      = 2500 * time.Millisecond // allows for the four round trips of an authenticated probe
 	// removedGrace is how long a removed member may keep sending responses, since it may be
 	// a leader that removed itself.
 	removedGrace = time.Second
 )
 
-// duplicateOf returns the address at which another run of h's sender responds, or "".
+// duplicateOf returns the address at which another process with h's member id responds, or
+// "".
 func (n *Node) duplicateOf(h wire.PeerHello) string {
 	known := n.book.addr(h.From)
 	if known == "" || (known == h.Addr || h.Bulk) && n.incoming.knows(h.From, h.Run) {
@@ -132,8 +133,8 @@ type incoming struct {
 	duplicates map[raft.ID]uint64 // each member's last run that was rejected as a copy
 }
 
-// refusedBefore records that a run was rejected as a copy, and reports whether it was also
-// the member's previous rejected run.
+// refusedBefore records that a run was rejected as a copy, and reports whether the member's
+// previous rejection was for the same run.
 func (in *incoming) refusedBefore(id raft.ID, run uint64) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// redactedMax bounds the argument values that are searched for in a message. With more,
-	// only the error's position is logged.
+	// redactedMax bounds the argument values that redact searches for. If a call has more,
+	// its whole error message is redacted.
 	redactedMax = 200
 	// A long string is matched by its first redactedPrefix bytes, since a message may
 	// contain only its start.
 	redactedPrefix = 32
 )
 
-// callFailed logs the script error of a client's call or query, at most once per timerWindow
-// for each method and line, so that an expected error does not hide a new one.
+// callFailed logs the script error of a client's call or query. The rate limit, one line
+// per timerWindow, applies to each method and source line, so a frequent error can't hide a
+// new one.
 func (n *Node) callFailed(f luafsm.Failure) {
 	if f.Clock != 0 && f.Clock < n.started.UnixMilli() {
 		return // replayed after a restart
@@ -41,8 +42,8 @@ func (n *Node) callFailed(f luafsm.Failure) {
 // position matches the source position at the start of a script's error message.
 var position = regexp.MustCompile(`^[^\s:]+(:\d+)+: `)
 
-// redact replaces the strings and numbers of encoded arguments in an error message with "?", and
-// drops the message's position. Values that the script has transformed are not recognized.
+// redact replaces each string and number of the encoded args with "?" in an error message,
+// and drops the source position. Values that the script has transformed are not recognized.
 func redact(message string, args []byte) string {
 	message = position.ReplaceAllString(message, "")
 	d := codec.NewDecoder(args)
@@ -93,5 +94,5 @@ func replaceWord(message, value string) string {
 	if err != nil { // not UTF-8
 		return strings.ReplaceAll(message, value, "?")
 	}
-	return word.ReplaceAllString(word.ReplaceAllString(message, "${1}?${2}"), "${1}?${2}") // adjacent matches share a separator
+	return word.ReplaceAllString(word.ReplaceAllString(message, "${1}?${2}"), "${1}?${2}") // twice, because adjacent matches share a separator
 }

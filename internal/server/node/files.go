@@ -15,8 +15,8 @@ const (
 	// filesTicks is how often the node checks that its files exist: 0.1 s. Calls can be
 	// acknowledged for that long after a deletion.
 	filesTicks = 5
-	// repairTicks is how often the node tries to replace missing files with a snapshot: 1
-	// min.
+	// repairTicks is how often the node tries to replace missing files with a snapshot (1
+	// min).
 	repairTicks = 3000
 )
 
@@ -32,12 +32,12 @@ type fileWatch struct {
 // can still save the state.
 type rescue struct {
 	dir atomic.Pointer[persist.Dir]
-	// backupsWaiting counts the backups that wait for a snapshot. Without one, no memory is
-	// spent on a rescue snapshot.
+	// backupsWaiting counts the backups that are waiting for a snapshot. While it is 0, no
+	// snapshot is written to memory.
 	backupsWaiting atomic.Int64
 }
 
-// watchFiles runs every filesTicks.
+// watchFiles checks the data directory every filesTicks, and starts a repair or a rescue.
 func (l *loop) watchFiles() error {
 	f := &l.files
 	if f.missing = l.replica.CheckFiles(); f.missing == nil {

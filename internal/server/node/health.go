@@ -16,15 +16,16 @@ const (
 	// lagAlarmAfter is the lag that raises an alarm. It is longer than a burst of calls or
 	// a normal snapshot transfer would explain.
 	lagAlarmAfter = 30 * time.Second
-	// barrierTimeoutMs bounds one attempt at the read that confirms catching up.
+	// barrierTimeoutMs is the timeout of the linearizable read that checks whether the node
+	// has caught up.
 	barrierTimeoutMs = 2000
 )
 
 // progress tracks whether the state machine keeps up with the log. The loop owns it.
 //
-// The node's own commit index is no evidence: after a restart or a partition it is as stale
-// as the state. So a node counts as caught up only once it has served a linearizable read,
-// the barrier, which waits for everything that the cluster had committed.
+// The node's own commit index can't show that: after a restart or a partition it is as
+// stale as the state. So a node counts as caught up only once it has served a linearizable
+// read, called the barrier, which waits for everything that the cluster had committed.
 type progress struct {
 	caughtUp bool
 	reading  bool // the barrier read is in flight
@@ -36,7 +37,7 @@ type progress struct {
 	transferErr error // why the leader's last snapshot was not installed
 }
 
-// watchProgress runs on every tick.
+// watchProgress measures the state machine's lag on every tick.
 func (l *loop) watchProgress() {
 	p, r, now := &l.progress, l.replica, monotonic()
 	if p.sampledAt == 0 || r.Applied().Index >= p.target && !r.Behind() {
@@ -106,7 +107,6 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 	return ""
 }
 
-// addHealth adds the health fields to a status.
 func (l *loop) addHealth(s *wire.NodeStatus) {
 	s.CatchingUp = !l.progress.caughtUp
 	s.Deploying = l.cfg.Deploying && !l.deployed.Load()

@@ -12,11 +12,11 @@ const (
 	// inboxRequestsMax bounds the number of requests waiting for the loop; Budget.Queue
 	// bounds their size. The connection's goroutine rejects any more as overloaded.
 	inboxRequestsMax = 1 << 16
-	// inboxOwnMax bounds the waiting requests of one connection, which is not read again
-	// until the loop has taken them. Otherwise one client could fill the inbox and get all
-	// the others rejected.
+	// inboxOwnMax bounds the waiting requests of one connection. At the limit, the
+	// connection is not read until the loop has taken them. Otherwise one client could fill
+	// the inbox and cause the requests of all others to be rejected.
 	inboxOwnMax = 4096
-	// inboxOwnShare likewise limits one connection to a fraction of the bytes.
+	// One connection may use at most 1/inboxOwnShare of the inbox's bytes.
 	inboxOwnShare = 8
 	// peerInputBytes is the memory overhead of a peer message, in addition to its frame.
 	peerInputBytes = 512
@@ -81,8 +81,8 @@ type inputs struct {
 	waiting  replica.Backlog // number and size of the requests
 }
 
-// The inbox collects the loop's inputs. The loop is woken at most once per drain, because
-// waking it is most of the cost of the fast path.
+// The inbox collects the loop's inputs. It wakes the loop at most once per batch of inputs,
+// because the wakeup accounts for most of a cheap call's cost.
 type inbox struct {
 	mu     sync.Mutex
 	in     inputs
@@ -140,7 +140,8 @@ func (b *inbox) do(call func(*loop)) {
 	b.add(func(in *inputs) { in.calls = append(in.calls, call) })
 }
 
-// addPeers adds a burst of peer messages of the given total size. See count for wait.
+// addPeers adds a burst of peer messages of the given total size. If wait is not nil, the
+// connection must not be read until it is closed.
 func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		in.peers = append(in.peers, burst...)
@@ -149,8 +150,8 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 	return wait
 }
 
-// addRequests adds a burst of requests from one connection and returns how many fit. See
-// count for wait.
+// addRequests adds a burst of requests from one connection and returns how many fit. If
+// wait is not nil, the connection must not be read until it is closed.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		bytes := 0
@@ -165,7 +166,8 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 	return taken, wait
 }
 
-// smallBatch is the batch size at which the cost of an fsync stops mattering.
+// smallBatch is the batch size above which the fsync is a negligible part of the cost per
+// call.
 const smallBatch = 256
 
 // hasSmallBatch reports whether some requests, but fewer than smallBatch, are waiting.

@@ -14,9 +14,8 @@ import (
 // Dial opens an in-process client connection.
 func (n *Node) Dial(context.Context) (net.Conn, error) { return n.pipe(access.User{}) }
 
-// pipe opens an in-process connection for u; a user without a name has a member's
-// permissions. The node serves it like a socket, with the same permission checks and
-// limits.
+// pipe opens an in-process connection for u, which the node serves like a socket, with the
+// same checks and limits. A user without a name has a member's permissions.
 func (n *Node) pipe(u access.User) (net.Conn, error) {
 	if n.ctx.Err() != nil {
 		return nil, net.ErrClosed
@@ -30,7 +29,7 @@ func (n *Node) pipe(u access.User) (net.Conn, error) {
 type localConn struct {
 	pipeEnd
 	node   *Node
-	member bool // has all permissions
+	member bool // the user has all permissions, like a member
 }
 
 // queriers is a pool of Queriers for ReadStale, which runs on its caller's goroutine.
@@ -58,7 +57,8 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 				n.callFailed(f)
 			}
 		}}
-		// Any number of these reads may run at once, so large ones are left to the readers.
+		// Deny extra memory, since any number of these reads may run at once. Large queries
+		// then fall back to the reader pool.
 		q.Lend = func(int) error { return &command.Error{Code: command.CodeBudget} }
 	}
 	defer n.queriers.Put(q)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// dialTimeout, plus the three round trips of TCP, TLS and authentication, bounds a dial.
+	// A dial may take dialTimeout plus three round trips, for TCP, TLS and authentication.
 	dialTimeout = 3 * time.Second
 	// silenceMax is how long a peer may go without a keepalive before it is redialled.
 	// After a period of packet loss, TCP alone may wait minutes before it retransmits.
@@ -35,7 +35,7 @@ type peerConn struct {
 	net.Conn
 	frames  *wire.Reader
 	version int
-	keys    secure.Keys // the keys it was authenticated with
+	keys    secure.Keys // the cluster keys that the connection was authenticated with
 }
 
 // errRenewed ends a connection that is being replaced.
@@ -82,8 +82,8 @@ func (l *lane) close() {
 	l.version, l.out.buf, l.out.writing, l.out.last = 0, nil, 0, 0
 }
 
-// run sends until the connection breaks or ctx ends. It dials if conn is nil, and for
-// each renewal.
+// run sends messages until the connection breaks or ctx is done. It dials a new connection
+// if conn is nil, and after each call to renew.
 func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error) {
 	for ; ; conn = nil {
 		if conn == nil {
@@ -104,7 +104,6 @@ func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error)
 	}
 }
 
-// dial connects and exchanges hellos.
 func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 	p, n := l.peer, l.peer.node
 	addr := n.book.addr(p.id)
@@ -152,7 +151,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 	return &peerConn{conn, r, version, keys}, nil
 }
 
-// write sends on one connection, and closes it.
+// write sends queued messages on conn until it breaks or is renewed, and then closes it.
 func (l *lane) write(ctx context.Context, conn *peerConn) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -163,16 +162,15 @@ func (l *lane) write(ctx context.Context, conn *peerConn) error {
 		l.listen(conn)
 	})
 	l.out.wake.set() // send the messages queued during the dial
-	// directWrite would not recognize the wrapped connection.
+	// Pass the inner connection, because directWrite does not recognize a peerConn.
 	err := l.out.write(conn.Conn, gone)
 	if l.bulk && errors.Is(err, errRenewed) {
-		<-gone // a new connection would cut off data still in transit on a slow link
+		<-gone // wait for the peer to close; a new connection would cut off data still in transit
 	}
 	return err
 }
 
-// listen reads the peer's keepalives, its ping echoes, and its reason for closing the
-// connection.
+// listen reads the peer's keepalives, ping echoes and refusals.
 func (l *lane) listen(conn *peerConn) {
 	p, n := l.peer, l.peer.node
 	for {

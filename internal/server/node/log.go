@@ -8,16 +8,17 @@ import (
 )
 
 // Log lines are rate limited per message, because remote parties could otherwise fill the
-// disk. The next line written reports how many were suppressed. If the first attribute is
-// "what", each of its values is limited separately, so that nobody can hide a backup in a
-// flood of other audit lines.
+// disk. The next line written reports how many were suppressed.
+//
+// If the first attribute is "what", each of its values has its own limit, so that nobody
+// can suppress the audit line of a backup by flooding the log with other actions.
 const (
 	linesMax    = 20
 	linesWindow = 10 * time.Second
 	// timerWindow is the minimum interval between logged errors of one method.
 	timerWindow = time.Minute
-	// textsMax bounds the messages that are tracked, since there may be thousands of
-	// objects.
+	// textsMax bounds the distinct messages that are tracked, since they may name any
+	// object.
 	textsMax = 1000
 )
 
@@ -28,7 +29,7 @@ type fewLines struct {
 }
 
 type seenLines struct {
-	most   int // lines per message and window
+	most   int // maximum number of lines per message in each window
 	window time.Duration
 	mu     sync.Mutex
 	by     map[string]*linesOf // keyed by message

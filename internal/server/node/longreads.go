@@ -12,9 +12,9 @@ import (
 // longReadsMax bounds the long queries in progress. Each pins a version of the state.
 const longReadsMax = 16
 
-// longReads tracks the queries that have run past the budget of a call. The reader pool
-// replaces the worker of each, so short reads never queue behind one. Long queries take
-// turns on at most half of the CPUs.
+// longReads tracks long queries: those that have exceeded the instruction budget of a call.
+// For each, the reader pool starts a replacement worker, so short reads never queue behind
+// it. Long queries take turns on at most half of the CPUs.
 type longReads struct {
 	turns chan struct{} // semaphore that bounds how many run at once
 
@@ -28,8 +28,9 @@ type longRead struct {
 	hasTurn   bool
 }
 
-// add registers a query; it returns nil if there are too many. Each keeps its own copy of the
-// scripts' constants, and the budget has room for the given number of copies.
+// add registers a long query, or returns nil if there are too many. Each query keeps its
+// own copy of the scripts' constants, and copies is how many of those fit in the memory
+// budget.
 func (ls *longReads) add(t replica.Ticket, copies int64) *longRead {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -48,7 +49,8 @@ func (ls *longReads) remove(l *longRead) {
 	ls.running = slices.DeleteFunc(ls.running, func(other *longRead) bool { return other == l })
 }
 
-// cancel ends a client's query at its next turn, if it is a long one.
+// cancel aborts a client's query at its next turn. It does nothing unless the query is
+// long.
 func (ls *longReads) cancel(from replica.Replier, id uint64) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

@@ -91,8 +91,8 @@ type Node struct {
 // cluster. It does not wait for the cluster; use Ready for that.
 func Start(cfg Config) (*Node, error) { return StartContext(context.Background(), cfg) }
 
-// StartContext is like Start, but gives up when starting is done. Once it has returned, the
-// context has no effect on the node.
+// StartContext is like Start, but gives up if the context is cancelled. Once it has
+// returned, the context has no effect on the node.
 func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	if err := cmp.Or(cfg.complete(), starting.Err()); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (n *Node) open() error {
 		return err
 	}
 	n.group.Go(n.watchKeys)
-	n.group.Go(n.accept) // other starting nodes probe this one at the same time
+	n.group.Go(n.accept) // accept first, since other nodes that are starting probe this one
 	if err := n.askAround(); err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (n *Node) listen() error {
 	}
 }
 
-// live runs the node from boot to shutdown. It is the loop goroutine.
+// live is the loop goroutine. It runs the node from boot to shutdown.
 func (l *loop) live() {
 	err := l.boot()
 	if err == nil {
@@ -248,7 +248,6 @@ func (n *Node) Addr() string { return n.advertise }
 // ID returns the node's id, chosen at random when its data directory was created.
 func (n *Node) ID() raft.ID { return n.id }
 
-// Name returns the node's name.
 func (n *Node) Name() string { return n.cfg.Name }
 
 // Cluster returns the cluster id, or "" if the node has no cluster yet.
@@ -290,8 +289,7 @@ func (n *Node) Kill() {
 	<-n.done
 }
 
-// leave transfers leadership or removes this member, as described at Stop, and then closes
-// done.
+// leave transfers leadership or removes this member (see Stop), and then closes done.
 func (l *loop) leave(done chan struct{}) {
 	r := l.replica
 	switch {

@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A nonblockingConn is the TCP connection beneath TLS. The loop writes to peers directly
-// around its fsync, and must not block on a peer that is not reading. TLS can't take back a
-// record, so a goroutine writes whatever the kernel has no room for.
+// A nonblockingConn is the TCP connection beneath TLS. It lets the loop write to a peer
+// without blocking if the peer is not reading. A TLS record can't be partly written and
+// retried, so a goroutine writes the bytes that the kernel has no room for.
 type nonblockingConn struct {
 	net.Conn
 	direct  func(b []byte) int // see directWrite; nil if unsupported

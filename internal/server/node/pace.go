@@ -17,13 +17,13 @@ const (
 	// paceFloor is the latency below which a leader is never replaced. Disks on shared
 	// hosts are occasionally this slow.
 	paceFloor = 16 * time.Millisecond
-	// paceFactor is how many times slower the leader's disk must be than the slowest disk
-	// that a majority would need without it. A transfer costs an election, so the margin
-	// ensures that the next leader does not transfer again.
+	// The leader steps down if its disk is paceFactor times slower than the slowest disk in
+	// the fastest majority of the other voters. A transfer costs an election, so the wide
+	// margin ensures that the next leader does not transfer again.
 	paceFactor = 8
-	// paceEvery is how often the leader checks, and paceLooks is how many consecutive
-	// checks must fail. Ticks are not used, because a loop that waits for its disk misses
-	// most.
+	// The leader checks its latency every paceEvery, and acts after paceLooks consecutive
+	// slow results. The interval is not in ticks, because a loop that waits for its disk
+	// misses most.
 	paceEvery = time.Second
 	paceLooks = 3
 	// paceOfferEvery is the minimum interval between transfer attempts.
@@ -79,12 +79,11 @@ func tooSlow(own time.Duration, others []time.Duration) bool {
 	// A majority without the leader needs this many of the others.
 	need := (len(others)+1)/2 + 1
 	if need > len(others) {
-		return false // every majority includes this node, whoever leads
+		return false // every majority includes this node, so a transfer would not help
 	}
 	return own >= paceFactor*max(others[need-1], time.Millisecond)
 }
 
-// watchPace checks the disk's latency every paceEvery.
 func (l *loop) watchPace() {
 	now := monotonic()
 	if now-l.pace.looked < paceEvery {
@@ -111,7 +110,7 @@ func (l *loop) watchPace() {
 		others = append(others, p)
 	}
 	slow := best != 0 && tooSlow(l.pace.typical, others)
-	l.replica.SetSlow(slow) // otherwise its priority would win leadership straight back
+	l.replica.SetSlow(slow) // otherwise leader placement could transfer leadership straight back
 	if !slow || !l.replica.IsLeader() {
 		l.pace.slow = 0
 		return

@@ -27,8 +27,8 @@ const (
 // connections that it dials.
 //
 // There are two lanes, each a TCP connection. Entries, snapshots and forwarded calls take
-// the bulk lane, in order. Heartbeats, votes and acknowledgements take the control lane,
-// where no kernel buffer holds seconds of data ahead of them. A peer that speaks protocol 4
+// the bulk lane, in order. Heartbeats, votes and acknowledgements take the control lane, so
+// that they don't wait behind seconds of buffered data. A peer that speaks protocol 4
 // accepts only one connection, and gets everything on the control lane.
 type peer struct {
 	node          *Node
@@ -82,13 +82,11 @@ func (l *loop) countPeers() {
 	l.peering.Store(bytes)
 }
 
-// flush sends the queued messages; see outbox.flush.
 func (p *peer) flush(directly bool) {
 	p.bulk.out.flush(directly)
 	p.control.out.flush(directly)
 }
 
-// renew replaces both connections; see lane.renew.
 func (p *peer) renew() {
 	p.control.renew()
 	p.bulk.renew()
@@ -131,7 +129,7 @@ func (p *peer) connect(ctx context.Context) error {
 	p.control.open(conn.version)
 	var running sync.WaitGroup
 	if p.split.Load() {
-		p.bulk.open(conn.version) // queues messages during the dial
+		p.bulk.open(conn.version) // open before dialing, so that messages are queued meanwhile
 		running.Go(func() { fail(p.bulk.run(ctx, nil, conn.version)) })
 		running.Go(func() { p.ping(ctx) })
 	} else {
@@ -193,7 +191,6 @@ func (n *Node) servePeer(conn *caller) error {
 	return err
 }
 
-// sayAlive sends a keepalive every aliveEvery.
 func sayAlive(conn net.Conn, ended <-chan struct{}) {
 	tick := time.NewTicker(aliveEvery)
 	defer tick.Stop()
@@ -214,9 +211,9 @@ func appendAlive(b []byte) []byte {
 	return wire.EndFrame(wire.AppendAlive(b), mark)
 }
 
-// checkHello rejects nodes with another cluster or an incompatible version, nodes that
-// expect another id at this address, removed members, and the second run of a member. If
-// the peer is accepted, why.Text is empty.
+// checkHello decides whether to accept a peer; if so, why.Text is empty. It rejects a peer
+// that has another cluster id or an incompatible version, expects another node at this
+// address, was removed, or is a second process with a member's id.
 func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	refuse := func(reason uint64, format string, args ...any) (int, wire.Refusal) {
 		return 0, wire.Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
@@ -239,7 +236,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 		return refuse(wire.RefusedRemoved, removedText, h.Name, h.From)
 	}
 	if at := n.duplicateOf(h); at != "" {
-		if n.incoming.refusedBefore(h.From, h.Run) { // the first may be a delayed hello from a run that has exited
+		if n.incoming.refusedBefore(h.From, h.Run) { // alarm only the second time: the first may be a late hello from a process that has exited
 			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s is running at %s; refused a copy of it at %s", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)
@@ -290,7 +287,7 @@ func (n *Node) readPeer(r *wire.Reader, conn net.Conn, hello wire.PeerHello) err
 		}
 		clear(burst)
 		burst, bytes = burst[:0], 0
-		for hello.Bulk && n.backlogged.Load() && n.ctx.Err() == nil { // TCP flow control slows the leader
+		for hello.Bulk && n.backlogged.Load() && n.ctx.Err() == nil { // stop reading, so that TCP flow control slows the leader
 			time.Sleep(TickInterval)
 		}
 	}

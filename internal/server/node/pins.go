@@ -35,7 +35,7 @@ type pin struct {
 	version *luafsm.Version // nil once it is released; guarded by of.mu
 }
 
-// pin retains v, which the caller holds.
+// pin retains v. The caller must hold a reference to v.
 func (ps *pins) pin(v *luafsm.Version) *pin {
 	v.Retain()
 	p := &pin{ps, v}
@@ -120,8 +120,8 @@ func (n *Node) boundVersions(a *replica.Applier) {
 	}
 }
 
-// awaitDump waits for the most recently started snapshot, and reports whether there was
-// one.
+// awaitDump waits for the most recently started snapshot. It returns false if there is
+// none.
 func (n *Node) awaitDump() bool {
 	done := n.pins.dump.done
 	if n.pins.dump.done = nil; done != nil {

@@ -13,8 +13,7 @@ import (
 const pipeBytesMax = 64 << 10
 
 // A pipeEnd is one end of an in-process connection. Unlike net.Pipe it is buffered, so a
-// request or response can be written directly instead of waking a writer goroutine that
-// would then wait for the reader.
+// request or response can be written without blocking, and thus without a writer goroutine.
 type pipeEnd struct{ in, out *pipeBuffer }
 
 // pipeBuffer is one direction of a pipe.
@@ -27,7 +26,6 @@ type pipeBuffer struct {
 	reader, writer pipeSide
 }
 
-// pipeSide is the state of a buffer's reader or writer.
 type pipeSide struct {
 	closed   bool
 	deadline time.Time

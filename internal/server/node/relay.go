@@ -37,7 +37,7 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint
 	}
 	timeout := relayTimeout
 	if p := l.peers[member]; p != nil {
-		timeout += 5 * p.roundTrip() // TCP, TLS, authentication, hello, request
+		timeout += 5 * p.roundTrip() // one each for TCP, TLS, authentication, hello and request
 	}
 	l.relays.Add(1)
 	l.group.Go(func() {
@@ -53,7 +53,6 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint
 	})
 }
 
-// statusAt requests the status of the node at addr.
 func (n *Node) statusAt(ctx context.Context, addr string, ask uint64) (*wire.NodeStatus, error) {
 	conn, err := n.dialNode(ctx, addr)
 	if err != nil {

@@ -16,7 +16,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 	switch req.Op {
 	case wire.OpPropose, wire.OpDeploy:
 		return access.OfCommand(head.Command, req.Payload[head.Bytes:])
-	case wire.OpCheck: // even for a call: unlimited dry runs reveal what a real call would reveal only once
+	case wire.OpCheck: // also for a call, since repeated dry runs could probe the state without leaving a trace
 		return access.Need{Right: access.Deploy}, nil
 	case wire.OpQuery:
 		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
@@ -27,7 +27,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 		}
 		return access.Need{Right: access.Read, Object: w.Object}, err
 	case wire.OpStatus:
-		if ask, _ := wire.DecodeStatusAsk(req.Payload); ask&^wire.AskMember != 0 { // reveals other users' calls and their errors
+		if ask, _ := wire.DecodeStatusAsk(req.Payload); ask&^wire.AskMember != 0 { // call statistics reveal other users' calls and errors
 			return access.Need{Right: access.Read}, nil
 		}
 		return access.Need{Right: access.None}, nil
@@ -78,7 +78,8 @@ func (l *loop) denied(req *wire.Request) (command.Code, string) {
 }
 
 // isAct reports whether a privileged request belongs in the audit log, because it changes
-// something or starts a backup. The others are frequent, and would use up the rate limit.
+// something or starts a backup. Other requests are frequent, and would use up the rate
+// limit.
 func isAct(req *wire.Request) bool {
 	if req.Op == wire.OpBackup {
 		read, err := wire.DecodeBackupRead(req.Payload)
@@ -96,8 +97,9 @@ func what(req *wire.Request) string {
 	return head.Command.String()
 }
 
-// rights returns the user's current permissions. A user whose login was replaced has none:
-// the connection is about to close, and the stored permissions belong to the new login.
+// rights returns the user's current permissions, or none if the user's secret has been
+// replaced. In that case the connection is about to close, and must not inherit the new
+// login's permissions.
 func (c *clientConn) rights() access.Rights {
 	u, known := c.node.users().Of(c.login)
 	if !known {
@@ -106,8 +108,8 @@ func (c *clientConn) rights() access.Rights {
 	return u.Rights
 }
 
-// statusFor removes information about objects and scripts that the user may not read from a
-// status. An empty login stands for a member.
+// statusFor returns s without the objects and scripts that the user may not read. An empty
+// login stands for a member, which may read everything.
 func (n *Node) statusFor(login string, s wire.NodeStatus) *wire.NodeStatus {
 	u, known := n.users().Of(login)
 	if login != "" && !(known && u.Rights.Reads("")) {

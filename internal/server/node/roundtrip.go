@@ -11,7 +11,7 @@ import (
 
 const (
 	pingEvery = 500 * time.Millisecond
-	// greetEvery is how often a peer without ping support is measured by connecting to it.
+	// greetEvery is how often the round trip to a peer without ping support is measured.
 	greetEvery = 5 * time.Second
 	// roundTripSamples is how many recent samples are kept. Their minimum estimates the
 	// network's latency, so that a busy host does not lengthen the timeouts.
@@ -22,7 +22,6 @@ const (
 	roundTripTicks = 10
 )
 
-// roundTrips holds the latest measurements for one peer.
 type roundTrips struct {
 	mu      sync.Mutex
 	samples [roundTripSamples]time.Duration // ring buffer
@@ -59,7 +58,8 @@ func (p *peer) echoed(ping *wire.Ping) {
 	}
 }
 
-// greet replaces ping for a peer that speaks protocol 4.
+// greet measures round trips by timing handshakes, for a protocol 4 peer, which has no
+// pings.
 func (p *peer) greet(ctx context.Context) {
 	repeat(ctx, greetEvery, func() {
 		ctx, cancel := context.WithTimeout(ctx, greetEvery)

@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	// spaceTicks is how often the node checks the disk state that other members gossip: 1
-	// s.
+	// spaceTicks is how often the node checks gossip for other members' full disks (1 s).
 	spaceTicks = 50
 	// handOverTicks is how often a leader with a full disk attempts a leadership transfer.
 	// Each attempt blocks calls for up to an election timeout.
@@ -69,7 +68,7 @@ func (l *loop) offerLead() {
 	}
 }
 
-// offerLeadTo starts a leadership transfer, and reports whether it could.
+// offerLeadTo starts a leadership transfer, and reports whether raft accepted it.
 func (l *loop) offerLeadTo(id raft.ID, why string, attrs ...any) bool {
 	if err := l.replica.Transfer(id); err != nil {
 		l.log.Debug("leadership transfer failed", "to", l.nameOf(id), "err", err)

@@ -20,8 +20,7 @@ type seen struct {
 	leader string
 }
 
-// role returns the node's role for display: leader, follower, candidate, learner, observer,
-// joining or removed.
+// role returns the node's role as shown in its status and log.
 func (l *loop) role() string {
 	if l.removed { // peers ignore a removed node, so it would appear as a candidate forever
 		return "removed"
@@ -45,8 +44,8 @@ func (l *loop) role() string {
 // statusAskBytesMax bounds the payload of an OpStatus, which is decoded on the loop.
 const statusAskBytesMax = 4 << 10
 
-// answerStatus handles OpStatus. All requests in one drain of the inbox share one status,
-// so that a flood of them can't delay heartbeats.
+// answerStatus handles OpStatus. The status is computed once for all requests in a batch of
+// inputs, so that a flood of them can't delay heartbeats.
 func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 	ask, err := uint64(0), error(nil)
 	if size := len(req.Payload); size > statusAskBytesMax {
@@ -77,7 +76,7 @@ func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 	l.reports.push(reportAsk{to, req.ID, t.status})
 }
 
-// statusAnswers caches the status for one drain of the inbox.
+// statusAnswers caches the status while the loop handles one batch of inputs.
 type statusAnswers struct {
 	status  *wire.NodeStatus  // nil until requested
 	results map[string][]byte // encoded responses, by login
@@ -113,7 +112,6 @@ func (n *Node) reportCalls() {
 	}
 }
 
-// statusResult encodes the response to OpStatus.
 func statusResult(s *wire.NodeStatus) []byte {
 	b, err := wire.EncodeNodeStatus(s)
 	if err != nil {
@@ -167,7 +165,6 @@ func (l *loop) status() (s wire.NodeStatus) {
 	return s
 }
 
-// addConsistency adds the results of digest comparisons to a status.
 func addConsistency(s *wire.NodeStatus, c replica.Consistency) {
 	s.AgreedIndex, s.Diverged, s.Undecided = uint64(c.Agreed), c.Diverged, c.Undecided
 	if c.Count > 0 {

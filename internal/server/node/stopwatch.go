@@ -7,16 +7,17 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// These bound the time that a call's charges can account for, at about ten times the norm.
+// The longest plausible time per call, per instruction and per allocated byte. Each is
+// about ten times the usual value.
 const (
 	callTimeMax = 100 * time.Microsecond
 	stepTimeMax = 200 * time.Nanosecond
 	byteTimeMax = 10 * time.Nanosecond
 )
 
-// A stopwatch times calls for admission control. It excludes time that their charges can't
-// account for: on a busy host the applier is descheduled in the middle of cheap calls,
-// which would then be queued with the expensive ones.
+// A stopwatch times calls for admission control, capping each reading at the longest time
+// that the calls' work could plausibly take. On a busy host the applier may be descheduled
+// during a cheap call, which would otherwise be classified as expensive.
 type stopwatch struct {
 	at      time.Duration // time of the last reading
 	charged luafsm.Charges

@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// timed is the Replier of a call whose latency is to be reported. The replica has no clock,
-// so the breakdown uses what the node knows: when the loop took the call, how long the
-// latest log write (the call's own) took, and when the applier began its entry.
+// timed is the Replier of a call whose latency breakdown was requested. The replica has no
+// clock, so the breakdown uses the node's measurements: when the loop took the call, how
+// long the latest log write took, and when the applier began the call's entry.
 type timed struct {
 	node  *Node
 	to    replica.Replier
@@ -54,7 +54,7 @@ func (w *timed) times(r *command.Result) (t command.Times, ok bool) {
 	case r.Times != nil:
 		t = *r.Times
 		t.Forward = max(now.Sub(w.came).Microseconds()-t.Total(), 0)
-	case r.Index == 0 || w.taken.IsZero() || decided.Before(w.taken): // not logged, or not proposed here
+	case r.Index == 0 || w.taken.IsZero() || decided.Before(w.taken): // the call never entered the log, or another node proposed it
 		return t, false
 	default:
 		t.Queue, t.Replicate = w.taken.Sub(w.came).Microseconds(), decided.Sub(w.taken).Microseconds()

@@ -8,14 +8,14 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// asyncFile exists in the data directory while a host crash could lose acknowledged
-// entries: a node with durability async is running, or crashed and has not caught up since.
-// The file contains the host's boot id.
+// asyncFile contains the host's boot id. It exists while acknowledged entries may not be on
+// disk: while a node with durability async runs, and after a crash until the node has
+// caught up.
 const asyncFile = "async"
 
 // mayLack reports whether the log may be missing acknowledged entries, because the host
-// crashed while a node with durability async had it open. A process crash alone loses
-// nothing, since the operating system has the data. The boot id distinguishes the two.
+// crashed under a node with durability async. A crash of only the process loses nothing,
+// since the operating system has the data. A changed boot id identifies a host crash.
 func (n *Node) mayLack() bool {
 	was, err := n.dir.ReadNote(asyncFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -47,7 +47,6 @@ func (c *census) take(a *replica.Applier) {
 	c.next, c.due = start.Add(max(censusEvery, censusShare*time.Since(start))), nil
 }
 
-// ObjectUsages converts object sizes to their form in a status.
 func ObjectUsages(sizes []luafsm.ObjectSize) []wire.ObjectUsage {
 	list := make([]wire.ObjectUsage, len(sizes))
 	for i, s := range sizes {

@@ -24,8 +24,8 @@ const (
 	// with the decoded keys, while the watch is open.
 	watchPathBytesMax = 4 << 10
 	// A watch is lagging when its queued updates exceed backlogBytes plus backlogPerValue
-	// times the size of its initial value. Below that, catching up is faster than starting
-	// over.
+	// times the size of its initial value. A smaller backlog is faster to send than a new
+	// initial value.
 	backlogBytes    = 4 << 20
 	backlogPerValue = 4
 	// batchBytes is the size at which Next stops adding updates to its result.
@@ -51,9 +51,9 @@ type Watch struct {
 
 	// Guarded by s.mu.
 	handles      []*luafsm.Watch
-	version      *pin      // the initial value's version, while more pages remain
-	held, loaded int       // bytes of the initial value: now in memory, and in total
-	queue, taken []*Update // updates not yet returned by Next, and last returned
+	version      *pin      // the state version of the initial value, pinned while more pages remain
+	held, loaded int       // bytes of the initial value that are in memory, and that were loaded in total
+	queue, taken []*Update // the updates that Next has yet to return, and those it returned last
 	queued       int       // bytes in queue
 	allowance    int       // limit on queued
 	reported     time.Time // time of the last heartbeat
@@ -81,7 +81,8 @@ type Update struct {
 	texts [2][]byte
 }
 
-// Text returns the update in encoding 0 or 1. The result is cached for all watches.
+// Text returns the update as encoded by encode. The result is cached for all watches in the
+// slot given by encoding, which is 0 or 1.
 func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byte, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -61,7 +61,7 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 	c.node.flushReplies()
 	res, err := decodeResult(result)
 	if r := codec.NewReader(res.Values); err != nil || w.spec.Topic != "" && r.Len() > 0 && !r.Bool() {
-		return // rejected, or a partial Replay, after which the client requests the rest
+		return // the watch was rejected, or the Replay is partial and the client will request the rest
 	}
 	if w.spec.Paged && w.spec.Topic == "" {
 		err = w.Load(c.ctx, res.Values, func(p Page) ([]byte, error) {
@@ -77,7 +77,7 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 			err = c.send(sizeOf(updates), func(b []byte) []byte { return w.appendFrames(b, id, updates) })
 		}
 	}
-	end := wire.WatchEnd{Reason: wire.EndLagged} // the default, as when a page did not fit the budget
+	end := wire.WatchEnd{Reason: wire.EndLagged} // used for errors that are not a WatchEnd, such as a page that exceeds the budget
 	errors.As(err, &end)
 	end.Request = id
 	_ = c.send(0, func(b []byte) []byte { // fails if the client is gone

@@ -18,12 +18,12 @@ const (
 	aliveEvery = time.Second
 	// heartbeatMin is the shortest interval between a watch's progress reports.
 	heartbeatMin = 100 * time.Millisecond
-	// watchedFor is how long a node still requests immediate commit notifications after its
-	// last watch has closed, since lock waiters come and go.
+	// watchedFor is how long a node keeps requesting immediate commit notifications after
+	// its last watch has closed. Clients that wait for locks open and close watches
+	// frequently.
 	watchedFor = 10 * time.Second
-	// leaderlessTicks is how long a node may be without a leader, or lagging, before it
-	// ends its watches: 3 s. It may be partitioned or out of disk space while the cluster
-	// continues.
+	// leaderlessTicks (3 s) is how long a node may lag or lack a leader before it ends its
+	// watches. The rest of the cluster may be making progress without it.
 	leaderlessTicks = 150
 	// Memory overheads of an Update, of each change in it, and of its slot in a queue.
 	updateBytes, changeBytes, slotBytes = 288, 64, 16
@@ -38,21 +38,21 @@ const (
 type watches struct {
 	node    *Node
 	open    atomic.Int64
-	applied atomic.Uint64 // changes up to this index have been handed over
+	applied atomic.Uint64 // changes up to this index have been passed to the distributor
 	turns   chan struct{} // semaphore for encoding pages
 
 	newsMu    sync.Mutex
 	news      []func() // tasks that the distributor runs in order, holding mu
 	newsBytes int      // size of the changes in news
-	lost      bool     // the last task reports that changes were dropped
+	lost      bool     // changes were dropped, and the last task in news ends all watches
 	wake      signal
 
 	mu                    sync.Mutex
-	all                   map[*Watch]bool // watches from their start position until Close
+	all                   map[*Watch]bool // the watches that have started and are not yet closed
 	by                    map[*luafsm.Watch]map[*Watch]bool
 	queueBytes, loadBytes int
 	wanted                map[*Watch]wanted
-	index, seq            uint64    // distributed so far
+	index, seq            uint64    // the last log index and event number distributed
 	current               time.Time // when the last confirmed probe was sent
 	probing               bool
 	watched               bool      // last value passed to Replica.SetWatched
@@ -84,8 +84,8 @@ func (s *watches) add(do func()) {
 	s.wake.set()
 }
 
-// addChanges queues an entry's changes. If the distributor is too far behind, all watches
-// are ended as lagging.
+// addChanges queues an entry's changes, or ends all watches if the distributor lags too
+// far.
 func (s *watches) addChanges(changes []luafsm.Change) {
 	size, index := 0, changes[0].Index
 	for i := range changes {
@@ -128,7 +128,7 @@ func (s *watches) checkUser(w *Watch) {
 	}
 }
 
-// run is the distributor.
+// run is the distributor goroutine.
 func (s *watches) run() {
 	tick := time.NewTicker(heartbeatMin)
 	defer tick.Stop()
@@ -169,7 +169,7 @@ func (s *watches) grow(u *Update, n int) {
 	}
 }
 
-// This and the following methods require the caller to hold mu.
+// charge adds n bytes to the queues' memory use. It and the following methods require mu.
 
 func (s *watches) charge(n int) {
 	s.queueBytes += n
@@ -203,7 +203,8 @@ func (s *watches) distribute(changes []luafsm.Change) {
 		for w := range s.by[first.Watch] {
 			switch e := u.Event; {
 			case e != nil:
-				// A watch opened with a stale read may see events from before its cursor.
+				// A watch opened on a lagging node may be offered events from before its
+				// start position.
 				early := w.spec.Start == wire.WatchAfterIndex && e.Index <= w.spec.After || w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After
 				if !early && w.mayRead(e.Object) {
 					s.push(w, u)
@@ -282,12 +283,12 @@ func (s *watches) lag(w *Watch) {
 	w.queued = 0
 }
 
-// makeRoom enforces the memory limit. A slow watch first loses its queue, and then its
-// connection if it is still writing earlier updates.
+// makeRoom enforces the memory limit by ending the slowest watches. It drops their queues
+// and, if that is not enough, interrupts their writes of earlier updates.
 func (s *watches) makeRoom() {
 	backlog := func(w *Watch) int { return w.queued + sizeOf(w.taken) }
-	// A quarter is reserved for news. Initial values may use half, or a single one any
-	// amount.
+	// A quarter of the limit is reserved for undistributed changes. Initial values take up
+	// to half of it from the queues.
 	for limit := s.limit(); s.queueBytes > limit*3/4-min(s.loadBytes, limit/2); {
 		most := 0
 		for w := range s.all {
@@ -335,8 +336,9 @@ func (s *watches) endAll(reason uint64, index raft.Index) {
 	}
 }
 
-// tick sends a probe if a heartbeat is due, and triggers keepalives on idle watches. A node
-// whose loop is blocked on its disk sends none, so that its clients move to another node.
+// tick sends a probe if a heartbeat is due, and triggers keepalives on idle watches. No
+// keepalives are sent while the loop is blocked on the disk, so that clients move to
+// another node.
 func (s *watches) tick() {
 	now, clock := time.Now(), s.node.clock.Load()
 	alive := now.Sub(s.aliveAt) >= aliveEvery-heartbeatMin/2 && clock != s.clock
@@ -366,13 +368,13 @@ func (w *Watch) heartbeatDue(now time.Time) bool {
 	return w.spec.HeartbeatMs > 0 && w.end.Reason == 0 && now.Sub(w.reported) >= time.Duration(w.spec.HeartbeatMs)*time.Millisecond-heartbeatMin/2
 }
 
-// passed records that all changes up to index have been distributed, and completes the
-// Syncs that were waiting for it. If others remain it sends a probe, which makes the leader
-// announce its commit index.
+// passed records that all changes up to index have been distributed, and completes the Sync
+// requests that were waiting for them. If other requests remain, it sends a probe, which
+// makes the leader announce its commit index.
 func (s *watches) passed(index uint64) {
 	s.index = max(s.index, index)
 	for w, want := range s.wanted {
-		if want.index <= s.index || want.since.Before(s.current) { // the latter means that this cluster has no such index
+		if want.index <= s.index || want.since.Before(s.current) { // if a later probe did not reach the index, it does not exist in this cluster
 			delete(s.wanted, w)
 			s.push(w, s.progress(s.current))
 		}
@@ -383,7 +385,8 @@ func (s *watches) passed(index uint64) {
 }
 
 // A probe is a linearizable read shared by all watches; only one is in flight. When the
-// applier reaches it, everything committed before it was sent has been handed over.
+// applier reaches it, all changes committed before it was sent have been passed to the
+// distributor.
 type probe struct {
 	s         *watches
 	sent      time.Time

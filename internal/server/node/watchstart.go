@@ -18,8 +18,8 @@ const (
 	// watchPageBytes is the page size of an initial value. It is small because each slow
 	// client holds one page in memory.
 	watchPageBytes = 32 << 10
-	// startFreeBytes is the size of initial value that is always admitted, since a socket
-	// accepts that much at once.
+	// An initial value of up to startFreeBytes is exempt from the memory limit, since a
+	// socket accepts that much at once.
 	startFreeBytes = 4 << 10
 	// These bound the number and size of the retained events in one response, and the
 	// number of events scanned for it.
@@ -87,8 +87,9 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	return buf
 }
 
-// hold accounts for the next size bytes of the initial value, which occupy memory bytes. It
-// reports false if all loading watches together would exceed limit. The caller holds s.mu.
+// hold accounts for the next part of the initial value, given its encoded size and its
+// memory use. It returns false if all loading watches together would exceed limit. The
+// caller holds s.mu.
 func (w *Watch) hold(size, memory, limit int) bool {
 	others := w.s.loadBytes - w.held
 	if size > startFreeBytes && others > 0 && others+memory > limit {
@@ -109,7 +110,7 @@ func (w *Watch) unload() {
 	}
 }
 
-// Start waits until the watch's position is fixed. For a topic, the result holds a
+// Start waits until the watch has a position in the log. For a topic, the result holds a
 // wire.Replay. For a path, it holds the initial value or, with Paged, its first page.
 func (w *Watch) Start(ctx context.Context) (command.Result, error) {
 	return decodeResult(w.result(ctx))
@@ -126,7 +127,7 @@ func (w *Watch) result(ctx context.Context) []byte {
 	}
 }
 
-// decodeResult reads a result that this node has encoded.
+// decodeResult decodes a result that is known to be well formed, and returns its error.
 func decodeResult(result []byte) (command.Result, error) {
 	d := codec.NewDecoder(result)
 	res, _ := command.DecodeResult(&d)
@@ -170,7 +171,7 @@ func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byt
 	return load(Page{Values: first, First: true})
 }
 
-// encodePage encodes p. If p has no values yet, it first reads the page after the given
+// encodePage encodes p. If p is still empty, it first reads the entries after the given
 // key.
 func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode func(Page) ([]byte, error)) (text []byte, err error) {
 	s := w.s
@@ -211,7 +212,6 @@ func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode fu
 	return text, err
 }
 
-// path returns the watched path extended by below.
 func (w *Watch) path(below command.Path) command.Path {
 	r := codec.NewReader(w.spec.Keys)
 	return append(codec.List(&r, (*codec.Reader).Raw), below...)
@@ -259,16 +259,16 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 	}
 	if r.Live {
 		r.Last = v.LastEvent()
-		if w.spec.Start == wire.WatchAfterNumber { // a stale read may not have reached the cursor
+		if w.spec.Start == wire.WatchAfterNumber { // a lagging node may not have reached the client's position
 			r.Last = max(r.Last, w.spec.After)
 		}
 	}
 	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
 }
 
-// expired returns the error for a cursor whose next events are no longer retained. The unit
-// is "index" or "event". The message gives the oldest usable cursor in that unit, and the
-// error value gives it in both.
+// expired returns the error for a start position whose next events are no longer retained.
+// unit is "index" or "event". The message gives the oldest valid position in that unit, and
+// the error value gives it in both units.
 func expired(v *luafsm.Version, unit string, cursor uint64) []byte {
 	index, number := uint64(v.EventsLost()), v.LastEvent()
 	if kept, _ := v.EventsAfter(0, 1); len(kept) > 0 {

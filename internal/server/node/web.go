@@ -79,8 +79,8 @@ func (l webListener) Addr() net.Addr { return l.n.listener.Addr() }
 // errWeb is returned by prove when it has handed a connection to the HTTP server.
 var errWeb = errors.New("connection handed to the HTTP server")
 
-// giveWeb hands a connection to the HTTP server. A surplus connection stays in the unproven
-// queue, which bounds their number.
+// giveWeb hands a connection to the HTTP server. Surplus connections stay in Node.unproven,
+// which bounds their number.
 func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 	w.Surplus = !n.countClient()
 	w.SetDeadline(time.Time{}) // the next read reports any error
@@ -99,8 +99,7 @@ func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 	}
 }
 
-// Overloaded logs, with rate limiting, that an HTTP request was rejected because of a
-// limit.
+// Overloaded logs, with rate limiting, that an HTTP request was rejected by a limit.
 func (n *Node) Overloaded(why string) {
 	n.log.Warn("overloaded: an HTTP request was refused", "why", why)
 }
@@ -165,9 +164,9 @@ func (n *Node) loadCertificate() error {
 	return nil
 }
 
-// webConfig returns the TLS config for a client that offers the given protocols. While
-// there are too many unauthenticated HTTP/2 connections, it prefers HTTP/1.1 to evicting
-// one of them, which the same client may just have opened.
+// webConfig returns the TLS config for a client that offers the given protocols. If there
+// are too many unauthenticated HTTP/2 connections, it selects HTTP/1.1 rather than evict
+// one, since the same client may just have opened it.
 func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
 	config := n.certificate.config
 	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
@@ -196,7 +195,7 @@ func (n *Node) rereadCertificate() {
 	} else if why := err.Error(); why != c.unread {
 		c.unread = why
 		n.log.Warn("failed to read the certificate; keeping the current one", "err", err)
-	} else { // failed twice, so not a replacement in progress
+	} else { // the same error twice means that the files are not just being replaced
 		n.setAlarm(wire.AlarmCertificate, why)
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Admission control. Whatever enters the log must be applied, and every later call waits
-// for it. So the leader admits only as much work as the applier is estimated to finish
-// within a short budget (cost.go). The excess waits outside the log in one queue per
-// client, where it can still be reordered, rejected or dropped.
+// Admission control. Everything that enters the log must be applied, and delays all later
+// calls. So the leader admits only as much work as the applier is estimated to finish
+// within a short time (cost.go). The excess waits outside the log in one queue per client,
+// where it can still be reordered, rejected or dropped.
 //
-// The queues take turns of equal estimated time, on two paths: an express path for queues
-// whose next call is cheap, and a regular one. So the latency of a cheap call does not
-// depend on how many expensive calls wait. The paths have separate budgets, so neither
-// starves.
+// The queues are served round-robin, with equal estimated time per turn. Queues whose next
+// call is cheap use the express path, and the others the regular path, so the latency of a
+// cheap call does not depend on how many expensive calls are waiting. Each path has its own
+// budget, so neither starves.
 
 const (
 	// workBudgetNs bounds the estimated work that each path has admitted and the applier
@@ -22,18 +22,19 @@ const (
 	// entries in flight to the followers do not keep the applier busy.
 	workBudgetNs      = 50 * nsPerMs
 	commitAllowanceMs = 500
-	// cheapNs is the highest estimate of a call on the express path.
+	// cheapNs is the highest estimated cost that qualifies a call for the express path.
 	cheapNs = 1 * nsPerMs
-	// turnNs is the estimated work of one client's turn, and of one log entry.
+	// turnNs bounds the estimated work of one client's turn, and of one log entry.
 	turnNs = 10 * nsPerMs
-	// queuedCallsMax and OpenBytesMax bound the queues. A client with nothing queued gets
-	// twice the limit, so that clients who fill the queues can't lock it out.
+	// queuedCallsMax and OpenBytesMax bound all queues together. The limits are doubled for
+	// a client with nothing queued, so that other clients can't lock it out by filling the
+	// queues.
 	queuedCallsMax = 1 << 17
-	// answerMarginMs plus two commit latencies is what a call needs from admission to its
-	// response. With less time left it is rejected: "nothing happened" is more useful than
+	// A call needs answerMarginMs plus twice the commit latency from admission to response.
+	// A call with less time left is rejected, since a definite failure is more useful than
 	// a timeout with an unknown outcome.
 	answerMarginMs = 200
-	// retryGraceMs is how long a call that timed out keeps its place for its retry.
+	// retryGraceMs is how long the queue keeps the place of a timed-out call for its retry.
 	retryGraceMs = 2000
 
 	nsPerMs = 1_000_000
@@ -51,35 +52,36 @@ const (
 // admission is the leader's admission state. It starts empty in every term.
 type admission struct {
 	costs    costs
-	work     [paths]int64 // ns, by path: admitted and not yet applied
+	work     [paths]int64 // estimated ns of work that was admitted but not yet applied, by path
 	commitMs int64        // smoothed time from proposal to commit
 	window   window       // limits uncommitted bytes; see window.go
 	next     path         // the path to serve first, since both share the window
 
-	queues map[uint64]*clientQueue // none is empty
+	queues map[uint64]*clientQueue // by client; empty queues are removed
 	turns  [paths][]*clientQueue   // the same queues, in round-robin order
 	queued Backlog
 
-	applierBound bool // admission last stopped for the applier, rather than for the network
+	applierBound bool // admission was last limited by the applier rather than by the network
 }
 
 // A clientQueue holds one client's waiting calls, in the order in which it made them.
 type clientQueue struct {
 	client uint64
 	calls  []queuedCall
-	credit int64 // ns left of its turn; negative after a call that cost more
+	credit int64 // ns left in the client's turn; negative if its last call exceeded that
 
-	pipelined bool // it has held several calls at once
+	pipelined bool // the client has had several calls queued at once
 }
 
 type queuedCall struct {
 	proposal
 	since   int64  // arrival time, on Replica.Clock
 	serial  uint64 // sequence number in its session; 0 without a session
-	retryBy int64  // once the call has timed out, how long its place is kept
+	retryBy int64  // for a timed-out call, when its place in the queue is given up
 }
 
-// An Abandoner is a Replier whose client can disconnect, which drops its queued calls.
+// An Abandoner is a Replier that reports whether its client has disconnected. The queued
+// calls of such a client are dropped.
 type Abandoner interface{ Gone() bool }
 
 // mayAdmit reports whether more work may enter the log on a path now.
@@ -87,7 +89,6 @@ func (r *Replica) mayAdmit(on path) bool {
 	return !r.clocks.unsure && !r.logFull() && r.hasBudget(on) && r.admission.window.admits(int(r.raft.UncommittedBytes())+r.openBytes)
 }
 
-// hasBudget reports whether the applier can take more work of a path.
 func (r *Replica) hasBudget(on path) bool {
 	a := &r.admission
 	return a.work[on] < workBudgetNs+min(a.commitMs, commitAllowanceMs)*nsPerMs
@@ -117,8 +118,8 @@ func (r *Replica) admit(p proposal) {
 	a.enqueue(q, queuedCall{proposal: p, since: r.ran, serial: serialOf(p.payload)})
 }
 
-// enqueue keeps a session's calls in sequence order. A retry replaces the attempt that
-// timed out.
+// enqueue queues a call, keeping a session's calls in sequence order. A retry replaces the
+// attempt that timed out.
 func (a *admission) enqueue(q *clientQueue, c queuedCall) {
 	a.queued.Add(len(c.payload))
 	at := len(q.calls)
@@ -164,13 +165,12 @@ func (r *Replica) duePath() (on path, due bool) {
 	return 0, false
 }
 
-// admissionDue reports whether admitQueued has something to do.
 func (r *Replica) admissionDue() bool {
 	_, due := r.duePath()
 	return due
 }
 
-// admitQueued moves queued calls to the open batch while the budgets last.
+// admitQueued moves queued calls to the open batch until the budgets are used up.
 func (r *Replica) admitQueued() {
 	a := &r.admission
 	for on, due := r.duePath(); due; on, due = r.duePath() {
@@ -205,9 +205,9 @@ func (a *admission) committedAfter(ms int64) {
 
 // expireQueued rejects queued calls that are near their deadline or whose client is gone.
 //
-// Pipelined calls that wait for the applier are an exception. Their client gives each
-// attempt only part of the call's timeout, and rejecting some calls would reorder them. So
-// they time out as they would in the log, and stay queued for the client's retry.
+// Pipelined calls that are waiting for the applier are not rejected: that would reorder
+// them, and their deadline covers only one attempt, not the whole call. Instead they time
+// out as they would in the log, and keep their place for the client's retry.
 func (r *Replica) expireQueued() {
 	margin := answerMarginMs + 2*r.admission.commitMs
 	hopeless := 3 * r.admission.commitMs / 2 // minimum margin, however short the call's timeout
@@ -228,7 +228,6 @@ func (r *Replica) expireQueued() {
 	})
 }
 
-// rejectQueued fails the queued calls that reject selects.
 func (r *Replica) rejectQueued(code command.Code, message string, reject func(*clientQueue, *queuedCall) bool) {
 	a := &r.admission
 	emptied := func(q *clientQueue) bool {

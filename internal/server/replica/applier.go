@@ -14,7 +14,8 @@ import (
 
 // Effects performs I/O and other side effects for an Applier.
 type Effects interface {
-	// Read runs queries on a version, responds to them and releases the version.
+	// Read runs queries on a version of the state, responds to them and releases the
+	// version.
 	Read(v *luafsm.Version, queries []Query)
 	// Dump writes a version as a snapshot, releases it and calls Replica.Dumped.
 	Dump(v *luafsm.Version, meta raft.SnapshotMeta)
@@ -25,8 +26,8 @@ type Effects interface {
 	// Replaced is called when the state machine was replaced from a snapshot. The new one
 	// reports no changes until watches are registered again.
 	Replaced(index raft.Index)
-	// Users receives the users who may log in, at startup and on each change, before any
-	// later read is dispatched.
+	// Users receives the users who may log in. It is called at startup and on each change,
+	// before any later read is dispatched.
 	Users(access.Users)
 }
 
@@ -36,7 +37,7 @@ type Applier struct {
 	machine *luafsm.Machine
 	lost    error // why machine is nil
 	effects Effects
-	users   *access.Users // as last passed to effects
+	users   *access.Users // the value last passed to Effects.Users
 	results luafsm.Results
 	tickets []Ticket // tickets of the entry being applied
 	timer   runTimer
@@ -72,7 +73,7 @@ func (a *Applier) Sweep(tables int) bool { return a.machine.Sweep(tables) }
 // Publish returns a version of the current state, which the caller must release.
 func (a *Applier) Publish() *luafsm.Version { return a.machine.Publish() }
 
-// Largest returns the largest objects, at most most of them, in descending order of size.
+// Largest returns the largest objects in descending order of size, up to the given number.
 func (a *Applier) Largest(most int) []luafsm.ObjectSize { return a.machine.Largest(most) }
 
 // State returns a summary of the state machine.
@@ -127,10 +128,11 @@ func (a *Applier) Do(w *Work, done *Done) {
 	}
 }
 
-// dryRun runs a command and rolls it back. For a deploy, lint findings replace the result:
-// they block the proposal, and say more than the run's first error. Lint is skipped for
-// scripts that exceed the budget, which are too large for it, and for a retry of a deploy
-// that was already applied, which returns the earlier result.
+// dryRun runs a command and rolls it back. If a deploy has lint findings, they are returned
+// as its error, since they are more informative than the first runtime error.
+//
+// Lint is skipped if the scripts exceeded the budget, as they are too large to lint. It is
+// also skipped for a retry of an applied deploy, which must return the earlier result.
 func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	result := a.machine.DryRun(payload, clock, nil)
 	c, err := command.Decode(payload)
@@ -152,8 +154,8 @@ func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	return command.AppendError(nil, 0, command.CodeBadArgument, strings.Join(lines, "\n"), "", nil)
 }
 
-// install replaces the state machine with a snapshot. It fails if the log has meanwhile
-// taken the state machine past the snapshot, unless the state is known to have diverged.
+// install replaces the state machine with a snapshot. It fails if the state machine has
+// already reached the snapshot's index, unless its state is known to have diverged.
 func (a *Applier) install(w *Work, done *Done) error {
 	meta := w.Meta
 	if i := a.machine.Index(); i >= meta.Index && !w.Replace {
@@ -208,8 +210,8 @@ func (a *Applier) apply(w *Work, done *Done) {
 	}
 }
 
-// answer sends each result as soon as it is ready, because all the results of an entry
-// together may not fit in memory.
+// answer sends one call's result immediately, because the results of a whole entry may not
+// fit in memory together.
 func (a *Applier) answer(i int, result []byte) {
 	a.timer.callEnded()
 	if a.tickets == nil || a.machine.Err() != nil { // after an error the call was not applied

@@ -8,24 +8,25 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The autopilot's policy: which membership change to make next. It is a pure function of a
-// roster; membership.go builds the roster and proposes the change.
+// This file decides which membership change the autopilot makes next. The decision is a
+// pure function of a roster; membership.go builds the roster and proposes the change.
 //
 // No change lowers fault tolerance. A voter loses its vote only if it is down, and only in
-// the same step in which a healthy learner gains one. An observer that stays down expires, and
-// joins again if it returns.
+// the same step in which a healthy learner gains one. An observer that stays down expires,
+// and joins again if it returns.
 
 const (
-	// replaceAfterMs is how long a voter must be down, and a learner of the same name
-	// healthy, before the learner replaces it. The shared name shows that this is intended.
+	// replaceAfterMs is how long a voter must be down, and a learner with the same name
+	// healthy, before the learner replaces it. It is short, as reusing the name signals
+	// intent.
 	replaceAfterMs = 500
-	// stableAfterMs is how long any other learner must be healthy to be promoted.
+	// stableAfterMs is how long a learner must be healthy before an ordinary promotion.
 	stableAfterMs = 3000
-	// removeAfterMs is how long a demoted voter has to come back with its data.
+	// removeAfterMs is how long a demoted voter may stay away before it is removed.
 	removeAfterMs = 3 * 24 * 3600 * 1000
 )
 
-// A roster is the policy's input.
+// A roster describes the cluster's members and settings to nextChange.
 type roster struct {
 	voters      int // target number of voters
 	deadAfterMs int64
@@ -33,7 +34,7 @@ type roster struct {
 	members     []standing
 }
 
-// standing is one member's condition. Each duration is 0 unless the condition holds.
+// standing records how long a member has been in each condition, or 0 if it is not in it.
 type standing struct {
 	raft.Member
 	priority  int
@@ -70,33 +71,35 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 			return raft.ConfigChange{Demote: []raft.ID{dead.ID}, Promote: []raft.ID{best.ID}},
 				fmt.Sprintf("demoting %s, which has been down for %d s, and promoting %s", dead.Name, dead.downMs/1000, best.Name)
 		}
-		// An even number of voters tolerates no more failures than one fewer, and has one
-		// more that can fail. So it is only an intermediate step, unless it is the target.
+		// An even number of voters tolerates no more failures than the odd number below it,
+		// yet has one more node that can fail. So it is allowed only as the target or as a
+		// passing step.
 		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
 			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter %d of %d", best.Name, n, r.voters)
 		}
 	}
 
 	for _, l := range learners {
-		// The learner may be a voter that was demoted while its replacement was catching
-		// up.
+		// Remove a demoted voter that is still down once a healthy node has taken its name.
 		replaces := func(m standing) bool { return m.Name == l.Name && m.Name != "" && m.healthyMs >= replaceAfterMs }
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v), whose name a new node has taken", l.Name, l.ID)
 		}
-		// After a full cluster outage, a demoted member gets as long to respond as a voter.
+		// Check downMs too, so that after a full outage the member has as long to return as
+		// a voter.
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}
 	}
-	// The observer may be the last member with the old build, and an upgrade can't be undone.
+	// Expire no observer while an upgrade is pending. It may be the last member with the
+	// old build, and the upgrade that its removal would allow can't be undone.
 	if o, ok := longestDown(r.members, r.deadAfterMs); ok && !r.upgrading {
 		return raft.ConfigChange{Expire: []raft.ID{o.ID}}, fmt.Sprintf("expiring observer %s, which has been down for %d s", o.Name, o.downMs/1000)
 	}
 	return raft.ConfigChange{}, ""
 }
 
-// longestDown returns the observer that has been down longest, if that is at least leastMs.
+// longestDown returns the observer that has been down longest, and for at least leastMs.
 func longestDown(members []standing, leastMs int64) (observer standing, ok bool) {
 	for _, m := range members {
 		if m.Role == raft.Observer && m.downMs >= leastMs && m.downMs > observer.downMs {

@@ -11,7 +11,7 @@ import (
 // derive from its quota instead (luafsm/quota.go), so that all replicas agree on them.
 // docs/OPERATIONS.md lists both, and a test in package node checks that their sum fits.
 type Budget struct {
-	State       int64 // the default quota if this is the smallest voter
+	State       int64 // becomes the default quota if this node is the voter with the least memory
 	Connections int64 // buffers and goroutines of client connections
 	Requests    int64 // partially received requests, and HTTP bodies
 	Queues      int64 // requests that wait for the loop, the log or a reader
@@ -39,8 +39,8 @@ func NewBudget(memory int64, d Durability) Budget {
 	return b
 }
 
-// queues is the number of queues bounded by Queue: the host's inbox, two for admission or
-// forwarding, two for reads and one for dry runs.
+// queues is the number of request queues that share Budget.Queues: the host's inbox, two
+// for admission or forwarding, two for reads and one for dry runs.
 const queues = 6
 
 // Queue returns the byte limit of each request queue.
@@ -68,13 +68,13 @@ func (r *Replica) logFull() bool {
 }
 
 // dumpBreaksTransfer reports whether a routine snapshot should be postponed, because it
-// would evict the in-memory snapshot that a follower is receiving.
+// would evict the in-memory snapshot that a follower is still receiving.
 func (r *Replica) dumpBreaksTransfer() bool {
 	return r.budget.Snapshots > 0 && r.snapshot.Bytes > r.budget.snapshotsKept()/2 && r.raft.LogBytes() < r.cfg.SnapshotBytes &&
 		slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.Alive && f.State == "snapshot" })
 }
 
-// snapshotsKept returns how many bytes of older snapshots may stay in memory with a new
+// snapshotsKept returns how many bytes of older snapshots may stay in memory beside a new
 // one.
 func (b *Budget) snapshotsKept() uint64 { return uint64(b.Snapshots / 8) }
 

@@ -1,25 +1,25 @@
 package replica
 
-// A snapshot takes time in proportion to the state's size, and saves a restart from
-// replaying the entries since the previous one. With Config.SnapshotByCost the replica
-// measures both costs and balances them.
+// Writing a snapshot takes time in proportion to the state's size, but shortens the log
+// that a restart must replay. With Config.SnapshotByCost the replica measures and balances
+// both costs.
 const (
-	// workPerDump is the ratio of apply time to snapshot time. It keeps snapshots below a
-	// tenth of the node's CPU time.
+	// workPerDump is the target ratio of apply time to snapshot time. It keeps snapshots
+	// below a tenth of the node's CPU time.
 	workPerDump = 10
-	// replayNsMax triggers a snapshot earlier, however few the entries, to bound restart
-	// time.
+	// replayNsMax bounds restart time: a log that takes this long to replay triggers a
+	// snapshot.
 	replayNsMax = 6000 * nsPerMs
-	// workPerDumpMin in turn overrides replayNsMax. A state that is so slow to snapshot
-	// takes longer to load than the log takes to replay.
+	// workPerDumpMin is the lowest ratio that replayNsMax may force. Below it, a restart
+	// would spend more time loading the snapshot than replaying the log.
 	workPerDumpMin = 4
 )
 
 // cadence holds the measured costs, in nanoseconds.
 type cadence struct {
-	replayNs  int64 // applying the entries since the newest snapshot
+	replayNs  int64 // time spent applying the entries since the newest snapshot
 	coveredNs int64 // the part of replayNs that the snapshot in progress covers
-	dumpNs    int64 // writing the last snapshot; 0 before the first
+	dumpNs    int64 // time taken to write the last snapshot; 0 before the first
 }
 
 // due reports whether a snapshot is worth its cost. The argument says whether

@@ -9,40 +9,43 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The log clock cannot go back, so one entry stamped a year ahead would expire every lock and
-// leave now() wrong for good. Therefore no single wall clock is trusted:
+// The log clock cannot go back, so one entry stamped a year ahead would expire every lock
+// and leave now() permanently wrong. Therefore no single wall clock is trusted:
 //
-//   - Between stamps the log clock advances by the monotonic clock, on every member.
-//   - The leader slews it towards the voters' wall clocks, which it knows from their reports.
-//   - A new leader lets it jump forward, because all nodes may have been down for a night,
+//   - Between entries, every member advances the log clock by its monotonic clock.
+//   - The leader slews it towards the voters' wall clocks, which it knows from their
+//     reports.
+//   - A new leader lets it jump forward, because all nodes may have been down overnight,
 //     but only to a time that a majority of the voters has reached.
 
 const (
 	// slewPart sets the slew rate: the log clock runs 1/20 faster or slower until it agrees
 	// with the wall clocks.
 	slewPart = 20
-	// agreeMs is how far apart two clocks may be and still agree. It covers the time that a
-	// report takes to arrive.
+	// agreeMs is how far apart two clocks may be and still agree. It allows for network
+	// delay.
 	agreeMs = 1000
 	// skewAlarmMs is the difference between clocks that is reported as a fault.
 	skewAlarmMs = 10_000
-	// quorumWaitMs is how long a new leader waits for more reports if the first majority
-	// disagrees. A call stamped just before a jump would have its TTL cut short.
+	// quorumWaitMs is how long a new leader waits for more reports if the first clocks to
+	// report disagree. Waiting avoids a later jump, which would shorten the TTLs set just
+	// before it.
 	quorumWaitMs = 1000
 )
 
 // clocks is the leader's view of the voters' wall clocks. They are kept as offsets from its
 // monotonic clock, in ms, so that they stay current between reports.
 type clocks struct {
-	// A majority of the voters has reached low, and a majority has not passed high. The two
-	// are equal if an odd number of voters has reported, and valid only if known is set.
+	// A majority of the voters' clocks is at or above low, and a majority is at or below
+	// high. The two are equal if an odd number of voters has reported, and valid only if
+	// known is set.
 	low, high int64
 	known     bool
-	own       int64 // this member's offset when they were computed
+	own       int64 // this member's offset when low and high were computed
 
 	since   int64 // time of the election, on Replica.Clock
-	unsure  bool  // the leader's wall clock disagrees with the log clock; stamp nothing yet
-	mayJump bool  // until all voters have reported, or a majority has confirmed this leader's clock
+	unsure  bool  // the leader's wall clock disagrees with the log clock, so no entry is stamped yet
+	mayJump bool  // set until all voters have reported, or a majority has confirmed this leader's clock
 }
 
 // SetClocks sets the wall and monotonic clocks, in ms. The host must read them after the
@@ -70,9 +73,9 @@ func (r *Replica) logClock() int64 { return r.now / 1000 }
 
 func agree(a, b int64) bool { return max(a-b, b-a) <= agreeMs }
 
-// trueTime returns the leader's best estimate of the time: the log clock, unless a majority
-// of the voters is ahead of or behind it. If the leader's wall clock agrees with the
-// estimate, it is preferred, because it includes no network delay.
+// trueTime returns the leader's best estimate of the time. That is the log clock, clamped
+// to the range that a majority of the voters supports. If the leader's wall clock agrees
+// with the estimate, it is used instead, because it includes no network delay.
 func (r *Replica) trueTime() int64 {
 	t := r.logClock()
 	if c := &r.clocks; c.known {
@@ -92,7 +95,7 @@ func (r *Replica) takeOverClock() {
 	r.compareClocks()
 }
 
-// compareClocks updates the leader's view, and lets the log clock jump if it may.
+// compareClocks recomputes r.clocks from the reports, and jumps the log clock if allowed.
 func (r *Replica) compareClocks() {
 	c, config := &r.clocks, r.Configuration()
 	c.own = r.wall - int64(r.mono)
@@ -105,8 +108,8 @@ func (r *Replica) compareClocks() {
 	has := func(id raft.ID) bool { _, ok := offsets[id]; return ok }
 	complete := !slices.ContainsFunc(config.Voters(), func(id raft.ID) bool { return !has(id) })
 	if !config.Majority(has) {
-		// Builds that run only machine version 1 send no reports. Where they are needed for a
-		// majority, the leader has to trust its own clock, as they do.
+		// Builds that support only machine version 1 don't report their clocks. If they are
+		// needed for a majority, assume that they agree with this leader's clock.
 		for id, runs := range r.upgrades.heard {
 			if runs.version == 1 && !has(id) {
 				offsets[id] = c.own
@@ -149,8 +152,8 @@ func majorityRange(config raft.Configuration, values map[raft.ID]int64) (low, hi
 // ClockSettled reports whether the leader's log clock can no longer jump.
 func (r *Replica) ClockSettled() bool { return !r.clocks.mayJump }
 
-// ClockSkew describes the clocks that the leader finds wrong. It is empty if there are none,
-// and on other members.
+// ClockSkew describes the clocks that disagree with the leader's estimate of the time. It
+// returns "" if there are none, or if this member is not the leader.
 func (r *Replica) ClockSkew() string {
 	if !r.IsLeader() || !r.clocks.known {
 		return ""

@@ -12,33 +12,34 @@ import (
 // A call's cost is known only after it has run. The leader estimates it from the time that
 // its applier took for the same client's earlier calls of the same method.
 //
-// The error in an estimate is multiplied by the number of calls admitted on it. So, as in
-// TCP slow start, an estimate is trusted only for windowGrowth times as many concurrent
-// calls as were in flight when it was last confirmed. Further calls are charged unknownNs.
+// An estimation error is multiplied by the number of calls admitted with that estimate. So,
+// as in TCP slow start, trust grows gradually: an estimate covers only windowGrowth times
+// as many concurrent calls as were in flight at its last measurement. Further calls are
+// charged unknownNs.
 
 const (
-	// unknownNs is charged for a call without a trusted estimate. It is of the order of the
-	// default instruction budget.
+	// unknownNs is charged for a call without a trusted estimate. It is roughly the time
+	// that a call takes to use up the default instruction budget.
 	unknownNs    = 5 * nsPerMs
 	windowGrowth = 4
-	// historyNs is how much of the most recent measured time a mean covers.
+	// historyNs is how much recent execution time is averaged into an estimate.
 	historyNs = 50 * nsPerMs
-	// costsMax bounds the estimates. When it is reached all are forgotten, and those still in
-	// use are relearned within a few commits.
+	// costsMax bounds the number of estimates. At the limit all are discarded, and those
+	// still in use are relearned within a few commits.
 	costsMax = 1 << 15
 	// targetBytesMax bounds the encoded object and method names; no valid pair is longer.
 	targetBytesMax = 160
 )
 
 // Clients are identified by their session, which survives forwarding and reconnects.
-// Commands outside a session share these ids.
+// Commands outside a session are attributed to these pseudo-clients.
 const (
 	noSession      = 0
 	openingSession = math.MaxUint64 - iota
 	leaderItself
 )
 
-// mean is the time per call over the last historyNs of measurements.
+// mean is a moving average of the time per call over the last historyNs of execution time.
 type mean struct{ ns, calls float64 }
 
 func (m *mean) add(ns int64, calls int) {
@@ -54,9 +55,9 @@ func (m *mean) add(ns int64, calls int) {
 type cost struct {
 	costKey
 	own      mean
-	method   *mean // across all methods with this name; used until own has a measurement
+	method   *mean // average over all methods with this name; used until own has a measurement
 	inFlight int   // admitted and not yet applied
-	window   int   // how many of those the estimate is trusted for
+	window   int   // number of in-flight calls for which the estimate is trusted
 }
 
 type costKey struct {
@@ -64,14 +65,13 @@ type costKey struct {
 	target string
 }
 
-// costs holds a leader's estimates.
 type costs struct {
 	byKey    map[costKey]*cost
 	byMethod map[string]*mean
-	last     *cost // saves the lookup for a pipelined client
+	last     *cost // the most recently used estimate; saves a lookup for a pipelining client
 }
 
-// costOf returns the client of a command in the log's encoding, and its estimate.
+// costOf returns the client that sent an encoded command, and the command's estimate.
 func (r *Replica) costOf(cmd []byte) (client uint64, c *cost) {
 	client, target, method := classify(cmd)
 	if r.cfg.Stopwatch == nil {
@@ -139,8 +139,8 @@ func (c *cost) mean() int64 {
 	return max(int64(m.ns/m.calls), 1)
 }
 
-// path returns the path for the next call. A call is presumed cheap until measured; its
-// higher charge limits the harm if it is not.
+// path returns the admission path for the next call. An unmeasured call is presumed cheap,
+// but is charged unknownNs, which limits the harm if it is expensive.
 func (c *cost) path() path {
 	if c != nil && c.mean() > cheapNs {
 		return regular
@@ -168,7 +168,7 @@ type charge struct {
 	ns   int64
 }
 
-// release returns the charge of calls that were applied or will never be.
+// release frees the budget held by calls that were applied or never will be.
 func (a *admission) release(c charge, calls int) {
 	if c.cost != nil {
 		c.cost.inFlight -= calls
@@ -185,7 +185,7 @@ type Run struct {
 	tookNs int64
 }
 
-// runsOf groups the calls of an entry.
+// runsOf groups an entry's consecutive calls that share an estimate into runs.
 func (r *Replica) runsOf(calls []proposal) (runs []Run) {
 	if r.cfg.Stopwatch == nil {
 		return nil
@@ -202,7 +202,7 @@ func (r *Replica) runsOf(calls []proposal) (runs []Run) {
 	return runs
 }
 
-// measured learns from the runs that the applier finished and releases their charges.
+// measured updates the estimates from finished runs, and releases their charges.
 func (r *Replica) measured(runs []Run) {
 	for _, run := range runs {
 		if run.term != r.wasTerm || r.wasState != raft.Leader {
@@ -217,8 +217,9 @@ func (r *Replica) measured(runs []Run) {
 	}
 }
 
-// Stopwatch returns the nanoseconds since it was last called. The applier calls it before an
-// entry and after each run, with the number of calls since then and the machine's charges so far.
+// A Stopwatch returns the nanoseconds since it was last called. The applier calls it before
+// an entry and after each Run, passing the number of calls run and the state machine's
+// total charges.
 type Stopwatch func(calls int, charged luafsm.Charges) int64
 
 // runTimer times the runs of the entry that is being applied.
@@ -235,7 +236,6 @@ func (t *runTimer) start(m *luafsm.Machine, runs []Run) {
 	}
 }
 
-// callEnded is called after each call of the entry.
 func (t *runTimer) callEnded() {
 	if t.done++; len(t.runs) > 0 && t.done == t.runs[0].calls {
 		t.runs[0].tookNs = t.stopwatch(t.done, t.machine.Charged())

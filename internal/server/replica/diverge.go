@@ -19,15 +19,15 @@ import (
 const (
 	// digestTicks is how often the leader starts a comparison: 0.8 s.
 	digestTicks = 40
-	// checksMax bounds the indexes under comparison. A lagging replica keeps them until it
-	// has caught up.
+	// checksMax bounds the comparisons in progress. A lagging replica keeps them until it
+	// catches up.
 	checksMax = 128
 )
 
 // A Divergence records where this member's state differed from the majority's.
 type Divergence struct {
 	After    raft.Index // the last index at which the state agreed, or was restored
-	At       raft.Index // where it was detected; it arose in (After, At]
+	At       raft.Index // the index at which the divergence was detected; it arose in (After, At]
 	Own      [16]byte   // this member's digest at At
 	Majority [16]byte
 	Healed   raft.Index // index of the snapshot that replaced the state, or 0
@@ -39,13 +39,13 @@ type Consistency struct {
 	// Diverged means that this member is out of service; Last has the details.
 	Diverged bool
 	// Undecided means that the voters' digests differ and none has a majority. There is no
-	// way to know who is right, so all keep serving.
+	// way to know which state is correct, so all members keep serving.
 	Undecided bool
 	Count     uint64     // divergences since the start
 	Last      Divergence // valid if Count is not 0
 }
 
-// digestCheck compares the digests at an index.
+// digestCheck is one comparison of the members' digests at an index.
 type digestCheck struct {
 	index raft.Index
 	own   [16]byte
@@ -61,7 +61,6 @@ type digestVote struct {
 	sum  [16]byte
 }
 
-// consistency holds a replica's state for divergence detection.
 type consistency struct {
 	checks     []digestCheck // in index order
 	floor      raft.Index    // checks up to this index were discarded
@@ -83,8 +82,8 @@ func (r *Replica) Consistency() Consistency {
 	return Consistency{Agreed: c.agreed, Diverged: c.diverged, Undecided: c.split != 0, Count: c.count, Last: c.last}
 }
 
-// check finds or creates the comparison at index i. It returns nil if i is too old, or too
-// far ahead for a full list.
+// check finds or creates the comparison at index i. It returns nil if i is too old, or if
+// the list is full and i is the furthest ahead.
 func (r *Replica) check(i raft.Index) *digestCheck {
 	c := &r.consistency
 	k, found := slices.BinarySearchFunc(c.checks, i, func(x digestCheck, i raft.Index) int { return cmp.Compare(x.index, i) })
@@ -96,7 +95,7 @@ func (r *Replica) check(i raft.Index) *digestCheck {
 	}
 	c.checks = slices.Insert(c.checks, k, digestCheck{index: i})
 	if last := len(c.checks) - 1; last == checksMax && c.checks[last].index > r.applied.Index {
-		c.checks = c.checks[:last] // it will be repeated; bogus future indexes must not fill the list
+		c.checks = c.checks[:last] // drop the newest, which will be repeated; bogus future indexes must not fill the list
 		if k == last {
 			return nil
 		}
@@ -136,7 +135,6 @@ func (r *Replica) tickDigests() {
 	}
 }
 
-// stepDigest handles another member's digest.
 func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 	fromLeader := from == r.Leader()
 	if fromLeader {
@@ -179,7 +177,7 @@ func (r *Replica) lookUpDigests() {
 	}
 }
 
-// digestsDone handles the applier's digests.
+// digestsDone records this member's own digests, as reported by the applier.
 func (r *Replica) digestsDone(own []Digest) {
 	for _, d := range own {
 		x := r.check(d.Index)
@@ -302,8 +300,9 @@ func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 	r.tickDiverged()
 }
 
-// tickDiverged transfers leadership if this member is the leader, and requests a snapshot
-// once no snapshot of the diverged state is being written.
+// tickDiverged drives the recovery of a diverged member. A leader first transfers
+// leadership. A new snapshot is requested once no local snapshot is being written or
+// installed.
 func (r *Replica) tickDiverged() {
 	c := &r.consistency
 	if r.IsLeader() {
@@ -341,7 +340,6 @@ func (r *Replica) handOver() {
 	r.note("diverged, but no other voter can take over leadership")
 }
 
-// outOfService returns the error message of a diverged member.
 func (r *Replica) outOfService() string {
 	d := &r.consistency.last
 	return fmt.Sprintf("this replica is out of service: its state diverged from the majority between index %d and %d; nothing happened", d.After+1, d.At)
@@ -354,15 +352,15 @@ func (r *Replica) refuses(t Ticket, op wire.Op, wasForwarded bool) bool {
 		return false
 	}
 	code := command.CodeDiverged
-	if wasForwarded { // the client's own node is healthy, and so will the next leader be
+	if wasForwarded { // the client's own node is healthy, so it should retry once there is a new leader
 		code = command.CodeNoLeader
 	}
 	r.fail(t, code, r.outOfService())
 	return true
 }
 
-// withhold fails committed calls whose results would be computed from a diverged state.
-// Otherwise it returns the tickets unchanged.
+// withhold fails the tickets of committed calls if this member has diverged, since their
+// results could be wrong. Otherwise it returns the tickets unchanged.
 func (r *Replica) withhold(tickets []Ticket) []Ticket {
 	if !r.consistency.diverged {
 		return tickets
@@ -390,8 +388,8 @@ func (r *Replica) replaced(i raft.Index) {
 const (
 	// Every voter broadcasts its digest when the log passes a multiple of digestEvery.
 	digestEvery = 4096
-	// digestsKept is how many entries' digests the applier retains, and so how far it may
-	// be ahead of the index that the leader asks about.
+	// digestsKept is how many entries' digests the applier retains. It limits how far a
+	// member may be ahead of the index that the leader compares.
 	digestsKept = 8192
 )
 

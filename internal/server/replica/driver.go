@@ -74,15 +74,16 @@ func (d *Driver) Tick() error {
 		d.raft.Stored(d.store.Durable())
 		d.full = err
 		if d.store.durability == Memory && d.IsLeader() && d.snapshot.Bytes > 0 && !d.dumping && d.store.dir.SnapshotBytes() == 0 {
-			d.dumpWanted = true // it was dropped for a new one that never came; followers may need one
+			d.dumpWanted = true // the in-memory snapshot was dropped and never replaced; followers may need one
 		}
 	}
 	return nil
 }
 
 // Next executes and returns the next output, leaving its Work and Save to the host. It
-// returns nil if the replica needs more input. Messages that depend on a pending save are
-// held; those that depend on a save that did not fit are dropped, and raft resends them.
+// returns nil if the replica needs more input. A message that depends on a pending save is
+// held back. If the disk was too full for that save, the message is dropped and raft
+// resends it.
 func (d *Driver) Next() (*Output, error) {
 	if !d.hasOutput() {
 		return nil, nil
@@ -104,7 +105,7 @@ func (d *Driver) Next() (*Output, error) {
 	for _, a := range out.answers {
 		a.ticket.To.Reply(a.ticket.ID, a.result)
 	}
-	if d.out.peer == nil && d.out.answers == nil { // otherwise sending has started the next output
+	if d.out.peer == nil && d.out.answers == nil { // reuse the slices, unless sending has already queued new output
 		d.out.peer, d.out.answers = emptied(out.peer), emptied(out.answers)
 	}
 	if out.Compacted != 0 {
@@ -119,8 +120,9 @@ func (d *Driver) Saved(lsn raft.LSN, err error) error {
 	switch {
 	case err == nil:
 		d.raft.Stored(lsn)
-		// Allocating the next segment may have failed meanwhile. By the next space check
-		// this one may be full too, leaving calls neither rejected nor completed.
+		// Check now whether the next log segment could be allocated. By the next periodic
+		// check the current one may be full too, and calls would hang instead of being
+		// rejected.
 		err = d.store.space()
 	case !errors.Is(err, persist.ErrNoSpace):
 		return err

@@ -18,10 +18,11 @@ type pilot struct {
 	// awaited is the index that must be applied before the autopilot's replicated state is
 	// current: the first entry of this term, or the leader's last change to that state.
 	awaited raft.Index
-	voters  int // the last proposed target; valid until awaited is applied
+	voters  int // the last proposed number of voters; valid until awaited is applied
 }
 
-// ErrClusterFull is returned when a node asks to join, and no member can make room for it.
+// ErrClusterFull is returned when a node asks to join a full cluster and no member can be
+// expired.
 var ErrClusterFull = fmt.Errorf("%w: the cluster has 128 members, and no observer is down; remove one with 'syncsh member remove'", raft.ErrBadConfig)
 
 // makeRoom extends a change that adds a member to a full cluster, so that it expires the
@@ -70,9 +71,9 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 	}
 }
 
-// remaining returns the parts of an operator's change that c does not yet reflect.
-// Replacing a voter with an existing voter stays an error, since it would only remove a
-// voter.
+// remaining returns the parts of an operator's change that c does not yet reflect. If a
+// voter is to be replaced by an existing voter, the promotion is kept so that raft rejects
+// the change; otherwise it would silently remove a voter.
 func remaining(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange {
 	isVoter := func(id raft.ID) bool { return slices.Contains(c.Voters(), id) }
 	change.Remove = slices.DeleteFunc(slices.Clone(change.Remove), func(id raft.ID) bool { return slices.Contains(c.Removed, id) })
@@ -135,7 +136,6 @@ func (r *Replica) steer() {
 	}
 }
 
-// roster describes the members to the policy.
 func (r *Replica) roster() roster {
 	state, config := r.applied.Autopilot, r.Configuration()
 	out := roster{voters: r.votersTarget(), deadAfterMs: state.DeadAfterMs, upgrading: r.applied.Version < r.cfg.Runs}
@@ -166,8 +166,8 @@ func (r *Replica) votersTarget() int {
 	return len(r.Configuration().Voters())
 }
 
-// expects returns the number of voters that this member requests. A new member stops once
-// its request is met, so that it does not override an operator later.
+// expects returns the number of voters that this member requests in its reports. It returns
+// 0 once the request has been met, so that it never overrides an operator's later change.
 func (r *Replica) expects() int {
 	if _, joined := r.config.Member(r.cfg.Self.ID); joined && r.applied.Index >= r.configured && r.votersTarget() >= r.cfg.Expect {
 		r.cfg.Expect = 0

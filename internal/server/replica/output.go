@@ -43,7 +43,6 @@ type DryRun struct {
 	Result  []byte // filled in by the applier
 }
 
-// An answer is a response to a client.
 type answer struct {
 	ticket Ticket
 	result []byte
@@ -58,7 +57,7 @@ type peerSend struct {
 // Output is the replica's output. The host owns its slices and must execute Work and Save;
 // the other fields report what the Driver has done.
 type Output struct {
-	raft.Output          // pass Save, unless empty, to Store.Save and the result to Driver.Saved
+	raft.Output          // unless Save is empty, pass it to Store.Save and that result to Driver.Saved
 	Work        []Work   // for the Applier, in this order
 	Unstored    error    // why Chunks could not be stored; the leader will start over
 	Actions     []string // actions started by the leader's policies, for logging
@@ -78,7 +77,6 @@ type Done struct {
 	Installed *Installed
 }
 
-// Installed is the outcome of a snapshot installation.
 type Installed struct {
 	Meta raft.SnapshotMeta
 	Err  error
@@ -90,14 +88,14 @@ func (r *Replica) Done(d Done) {
 	r.measured(d.Runs)
 	r.cadence.replayNs += d.ApplyNs
 	if clock := 1000 * d.Applied.Clock; d.Applied.Clock != r.applied.Clock && (clock > r.now || !r.IsLeader()) {
-		r.now = clock // a leader only moves forward, since its own stamps trail r.now
+		r.now = clock // a leader's clock only moves forward, since the entries it stamped are older than r.now
 	}
 	if d.Applied.Index >= r.applied.Index || d.Installed != nil {
 		r.applied = d.Applied
 	}
 	if r.tickPending && r.tickIndex != 0 && r.applied.Index >= r.tickIndex {
 		r.tickPending = false
-		r.proposeTimerTick() // more may be due
+		r.proposeTimerTick() // more timers may be due
 	}
 	for _, dry := range d.DryRuns {
 		r.dryRuns.remove(len(dry.Payload))
@@ -109,7 +107,7 @@ func (r *Replica) Done(d Done) {
 		if in.Err == nil {
 			r.snapshot, r.snapshotAt, r.cadence.replayNs = in.Meta, r.ran, 0
 		}
-		if in.Err == nil && r.raft.Handed() == in.Meta.Index { // the snapshot may be ahead of emitted or behind it
+		if in.Err == nil && r.raft.Handed() == in.Meta.Index { // the snapshot's index may be above or below r.emitted
 			r.config, r.out.Changed = in.Meta.Config, true
 			r.emitted, r.emittedTerm = in.Meta.Index, in.Meta.Term
 			r.covered(in.Meta.Index)
@@ -150,8 +148,9 @@ func (r *Replica) Dumped(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// considerDump starts a snapshot if one is due. Only one runs at a time, and none is queued
-// after an installation, which leaves the state machine at an index other than emitted.
+// considerDump starts a snapshot if one is due. Only one runs at a time. None starts while
+// an installation is pending, because the state machine would then not be at index
+// r.emitted.
 func (r *Replica) considerDump() {
 	if r.dumping || r.installing > 0 || r.applied.Index == 0 || r.emitted == 0 || r.consistency.diverged || r.raft.Refetching() {
 		return
@@ -177,7 +176,6 @@ func (r *Replica) considerDump() {
 	r.out.Work = append(r.out.Work, Work{Kind: WorkDump, Meta: raft.SnapshotMeta{Index: r.emitted, Term: r.emittedTerm, Config: r.config}})
 }
 
-// hasOutput reports whether output would return anything.
 func (r *Replica) hasOutput() bool {
 	return len(r.open) > 0 || r.readsDue || len(r.out.Work) > 0 || len(r.out.answers) > 0 ||
 		len(r.out.peer) > 0 || r.raft.HasOutput() || r.admissionDue() || r.forwardDue()

@@ -21,7 +21,8 @@ const (
 	placeDoublingsMax = 7
 	// lossesKeptMs is how long a member's losses of leadership count after its latest one.
 	lossesKeptMs = 600_000
-	// placeSoonMs is how long the leader waits for a better candidate, to save an election.
+	// placeSoonMs is how long the leader waits for a better candidate, to avoid a second
+	// transfer.
 	placeSoonMs = 1000
 )
 
@@ -81,7 +82,7 @@ func (r *Replica) placeLeader() {
 	r.act("transferring leadership to %s, whose priority %d is above %d", best.Name, priority, r.cfg.Priority)
 }
 
-// act records a policy's action for the host to log.
+// act records an action of the autopilot or of leader placement, for the host to log.
 func (r *Replica) act(format string, args ...any) {
 	r.out.Actions = append(r.out.Actions, fmt.Sprintf(format, args...))
 }

@@ -2,22 +2,22 @@ package replica
 
 import "github.com/syncsh/syncsh/internal/wire"
 
-// Entries carry the log clock, so without writes a query's now() would stand still. Instead
-// of logging the time, a leader whose log is fully committed announces its last index and
-// its clock. No later entry can have an earlier timestamp, so a query sees what it would if
-// an empty entry had been committed. A member without a leader keeps its old time along
-// with its old state.
+// The log clock advances with entries, so without writes a query's now() would stand still.
+// Rather than log empty entries, a leader whose log is fully committed announces its last
+// index and its clock. No later entry can have an earlier timestamp, so queries may safely
+// use that time. A member without a leader keeps its old time along with its old state.
 
 // queryClockEveryMs is how far the query clock falls behind before it is advanced.
 const queryClockEveryMs = 200
 
 // queryClock advances the time that queries see between entries.
 type queryClock struct {
-	announced wire.Clock // pending until the applier has its index; zero if none
+	announced wire.Clock // takes effect once its index has been passed to the applier; zero if none
 	emittedMs int64      // the last time given to the applier
 }
 
-// announcement returns the leader's clock, unless recent entries carry it anyway.
+// announcement returns the clock that the leader should announce to its followers. ok is
+// false unless the log is fully committed and has no recent entry.
 func (r *Replica) announcement() (c wire.Clock, ok bool) {
 	c = wire.Clock{Index: r.emitted, Ms: r.logClock()}
 	return c, r.IsLeader() && !r.clocks.unsure && r.emittedTerm == r.Term() && c.Ms-r.applied.Clock >= queryClockEveryMs &&
@@ -37,8 +37,8 @@ func (r *Replica) advanceQueryClock() {
 	*q = queryClock{emittedMs: q.announced.Ms}
 }
 
-// stepClock handles the leader's announcement. As after an entry, this member would
-// continue from that time if it were elected.
+// stepClock handles the leader's clock announcement. It also sets this member's log clock,
+// from which the member would continue if it were elected.
 func (r *Replica) stepClock(m wire.PeerMessage) {
 	if m.From == r.Leader() && !r.IsLeader() {
 		r.queryClock.announced, r.now = *m.Clock, 1000*m.Clock.Ms

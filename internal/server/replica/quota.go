@@ -7,14 +7,15 @@ const (
 	quotaShare = 4
 	// quotaStep rounds the quota, as a host's RAM differs a little between boots.
 	quotaStep = 1 << 20
-	// quotaRetryMs is how long the leader waits for its proposal to be applied.
+	// quotaRetryMs is how long the leader waits before it proposes a quota again.
 	quotaRetryMs = 5000
 	// quotaSince is the first machine version with a quota.
 	quotaSince = 2
 )
 
 // deriveQuota keeps the default of state_bytes in line with the voters' memory. The leader
-// raises it only once all voters have reported, since one that is down may be the smallest.
+// raises it only once all voters have reported, since a missing voter may have the least
+// memory.
 func (r *Replica) deriveQuota() {
 	if r.applied.Version < quotaSince || r.ran < r.reports.quotaRetryAt {
 		return

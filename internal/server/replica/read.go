@@ -18,9 +18,9 @@ const (
 	byLease                 // by the leader's lease, if it has one
 )
 
-// behindMs, plus two round trips, is how long a read on a follower waits for missing
-// entries. Then the client is sent elsewhere, since a full disk or a partition may last a
-// long time.
+// A read on a follower waits for missing entries for behindMs plus two round trips. Then
+// the client is told to use another node, since a full disk or a partition may last a long
+// time.
 const behindMs = 250
 
 // A readyRead is a batch of queries whose read index is known.
@@ -37,8 +37,8 @@ type readRound struct {
 	kind    readKind
 }
 
-// knownIndex is the result of a read round: everything acknowledged before asked, on this
-// member's monotonic clock, is at or below index.
+// knownIndex is the result of a read round. Every call acknowledged before the time asked,
+// on this member's monotonic clock, has a log index of at most index.
 type knownIndex struct {
 	index raft.Index
 	asked uint64 // 0 until a round has completed
@@ -69,14 +69,12 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	}
 }
 
-// readsEnd removes queries from the backlog of reads.
 func (r *Replica) readsEnd(queries []Query) {
 	for i := range queries {
 		r.reads.remove(len(queries[i].Payload))
 	}
 }
 
-// failReads removes queries from the backlog and fails them.
 func (r *Replica) failReads(queries []Query, code command.Code, message string) {
 	r.readsEnd(queries)
 	for i := range queries {
@@ -106,10 +104,12 @@ func (r *Replica) beginReads() {
 	}
 }
 
-// readsAnswered handles the read indexes from raft. A lost read is retried under a new id
-// until its deadline. The retry waits for the next tick, since it may be lost again at once
-// and the host loops while there is output. Lease results are not used for bounded reads,
-// which make no assumptions about other members' clocks.
+// readsAnswered handles the read indexes from raft. A lost request is retried at the next
+// tick until its deadline; an immediate retry could be lost again and make the host's loop
+// spin.
+//
+// Indexes confirmed by a lease are not used for bounded reads, which must not depend on
+// other members' clocks.
 func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 	for _, s := range ready {
 		round, ok := r.readRounds[s.ID]
@@ -129,7 +129,7 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 	}
 }
 
-// releaseReads queues queries for the applier after the entries that they must see.
+// releaseReads dispatches the queries whose read index has been passed to the applier.
 func (r *Replica) releaseReads() {
 	r.readable = slices.DeleteFunc(r.readable, func(s readyRead) bool {
 		if s.index <= r.emitted {

@@ -14,7 +14,7 @@ import (
 // These limits bound memory that a client or a slow component could otherwise grow. On a
 // small node, Budget lowers the byte limits.
 const (
-	// BatchBytesMax ends a batch, so that an entry can be sent and written in one piece.
+	// BatchBytesMax bounds a batch, so that an entry can be sent and written in one piece.
 	BatchBytesMax = 1 << 20
 	// BatchCallsMax bounds the time that the applier spends on one entry.
 	BatchCallsMax = 4096
@@ -33,7 +33,7 @@ const (
 	UnappliedBytesMax = 128 << 20
 	// UnappliedCallsMax bounds the committed calls that a new call may have to wait behind.
 	UnappliedCallsMax = 1 << 17
-	// TimeoutDefaultMs and TimeoutMaxMs bound how long a request may wait here.
+	// TimeoutDefaultMs and TimeoutMaxMs are the default and maximum timeouts of a request.
 	TimeoutDefaultMs = 10_000
 	TimeoutMaxMs     = 600_000
 	// timersMax bounds the replicated timers that one entry fires.
@@ -58,15 +58,15 @@ const (
 )
 
 // PromiseMs, one election timeout, is how long a member promises not to elect another
-// leader. LeaseMs is how long the leader relies on that promise. This is safe as long as no
-// member's clock runs 25% faster than another's (NTP keeps them within 0.1%), and no clock
-// stops while others run, as it can in a paused virtual machine.
+// leader. LeaseMs is how long the leader relies on that promise.
+//
+// This is safe as long as no member's clock runs 25% faster than another's (NTP keeps them
+// within 0.1%), and no clock stops while others run, as it can in a paused virtual machine.
 const (
 	PromiseMs = 600
 	LeaseMs   = 480
 )
 
-// Config configures a replica.
 type Config struct {
 	Self raft.Member // this member as the others see it
 	Raft raft.Config
@@ -75,14 +75,14 @@ type Config struct {
 	// TickMs is the length of a tick; 0 means the constant TickMs. Deadlines and the
 	// snapshot interval are counted in ticks, because the wall clock may jump.
 	TickMs int64
-	// SnapshotEntries, SnapshotBytes and SnapshotIntervalMs trigger a snapshot after that
-	// many applied indexes, bytes of log, or milliseconds with any new entry. 0 means
-	// never.
+	// A snapshot is taken after SnapshotEntries applied indexes, after SnapshotBytes of
+	// log, or after SnapshotIntervalMs if there is any new entry. Zero disables a trigger.
 	SnapshotEntries    uint64
 	SnapshotBytes      uint64
 	SnapshotIntervalMs int64
-	// SnapshotByCost scales SnapshotEntries up if snapshots are expensive and down if
-	// entries are; see cadence. It requires Done.ApplyNs and DumpTook.
+	// SnapshotByCost makes snapshots rarer if they are expensive, and more frequent if
+	// entries are expensive to apply; see cadence.go. It requires Done.ApplyNs and
+	// DumpTook.
 	SnapshotByCost bool
 	// Memory is how many bytes the process may use, or 0 if unknown. The default quota is
 	// derived from the smallest voter's value.
@@ -161,7 +161,7 @@ type Replica struct {
 	admission admission
 
 	pending          []inflight // entries proposed in this term of leadership, in index order
-	fromEarlierTerms []inflight // earlier proposals, undecided until the commit index passes them
+	fromEarlierTerms []inflight // proposals of earlier terms, whose outcome is unknown until their indexes are committed
 	wasTerm          raft.Term
 	wasState         raft.State
 
@@ -174,7 +174,7 @@ type Replica struct {
 	readsDue   bool                      // request read indexes at the next output
 	readRounds map[raft.ReadID]readRound // read index requested
 	readable   []readyRead               // read index known, but not yet passed to the applier
-	known      knownIndex                // for bounded reads
+	known      knownIndex                // the latest confirmed read index, for bounded reads
 
 	dryRuns Backlog // passed to the applier and not yet reported done
 
@@ -186,7 +186,7 @@ type Replica struct {
 	applied     Applied
 	unapplied   uint64 // bytes passed to the applier and not yet reported done
 
-	snapshot    raft.SnapshotMeta // newest known to be on disk
+	snapshot    raft.SnapshotMeta // the newest snapshot known to be on disk
 	dumpWait    int64             // backoff after failed snapshots, in ms; 0 after a success
 	snapshotAt  int64             // value of ran at the last snapshot or attempt
 	cadence     cadence
@@ -222,7 +222,6 @@ func (b *Backlog) Takes(n, countMax, bytesMax int) bool {
 	return b.count == 0 || b.count < countMax && b.bytes+n <= bytesMax
 }
 
-// Add counts an item of n bytes.
 func (b *Backlog) Add(n int) { b.count, b.bytes = b.count+1, b.bytes+n }
 
 func (b *Backlog) remove(n int) { b.count, b.bytes = b.count-1, b.bytes-n }
@@ -276,7 +275,6 @@ func (r *Replica) random() uint64 {
 	return z ^ (z >> 31)
 }
 
-// tick advances the replica's clock by one tick.
 func (r *Replica) tick() {
 	r.ran += r.cfg.TickMs
 	r.raft.Tick()
@@ -293,10 +291,10 @@ func (r *Replica) tick() {
 	}
 }
 
-// proposeTimerTick makes the leader advance the log clock when a replicated timer is due.
-// Each Tick command fires one timer, so that every timer gets its own log index. The number
-// of due timers is unknown here, so the number of Ticks doubles while any remain. A surplus
-// Tick does nothing.
+// proposeTimerTick makes the leader propose Tick commands when a replicated timer is due.
+// Each Tick fires one timer, so that every timer gets its own log index. The number of due
+// timers is unknown here, so each round proposes twice as many Ticks as the last. Surplus
+// Ticks do nothing.
 func (r *Replica) proposeTimerTick() {
 	if !r.IsLeader() || r.consistency.diverged || r.Refusal() != "" || r.tickPending {
 		return
@@ -349,26 +347,30 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 	return nil
 }
 
-// JoinRequest returns the request that this member should now send to all others, or nil.
-// Unless it was removed, a member asks to join while it is not in the configuration or
-// knows no leader. In the latter case its configuration may never have been committed, so
-// that no other member knows of it or would ever contact it. A leader that already knows
-// the member ignores the request.
+// JoinRequest returns the join request that this member should now send to all others, or
+// nil.
+//
+// Unless it was removed, a member asks to join while it is not in its own configuration. It
+// also asks while it knows no leader, because that configuration may never have been
+// committed, in which case nobody would contact it. A leader ignores requests from existing
+// members.
 func (r *Replica) JoinRequest() *raft.Member {
 	config, me := r.raft.Configuration(), r.cfg.Self
 	if _, in := config.Member(me.ID); in && r.raft.Leader() != 0 || config.WasRemoved(me.ID) {
 		return nil
 	}
 	if me.Role == raft.Voter {
-		me.Role = raft.Learner // until it has caught up
+		me.Role = raft.Learner // it is promoted once it has caught up
 	}
 	return &me
 }
 
 // join adds a node as a learner or observer. The node retries until it is a member, so
-// temporary failures get no response. Names are unique among live members, and a node whose
-// name is taken is rejected. An unresponsive learner or observer of the same name is
-// replaced, as after a restart without data; a voter stays until autopilot.go replaces it.
+// temporary failures get no response.
+//
+// The node is rejected if a live member has its name. An unresponsive learner or observer
+// with that name is replaced at once; an unresponsive voter stays until the autopilot
+// replaces it.
 func (r *Replica) join(from raft.ID, m raft.Member) error {
 	if m.ID != from || (m.Role != raft.Learner && m.Role != raft.Observer) {
 		return fmt.Errorf("join request for %v with role %d from %v: %w", m.ID, m.Role, from, raft.ErrBadMessage)
@@ -421,7 +423,6 @@ func (r *Replica) notForwarded(id uint64) {
 	}
 }
 
-// IsLeader reports whether this member is the leader.
 func (r *Replica) IsLeader() bool { return r.raft.State() == raft.Leader }
 
 // Committed returns the latest committed configuration, whereas Configuration may return an
@@ -440,7 +441,6 @@ func (r *Replica) Applying() bool {
 // Clock returns the time since the start in ms, counted in ticks. Ticket deadlines use it.
 func (r *Replica) Clock() int64 { return r.ran }
 
-// Applied returns the applier's latest report of the state machine.
 func (r *Replica) Applied() Applied { return r.applied }
 
 // Snapshot returns the newest snapshot on disk.
@@ -455,7 +455,6 @@ func (r *Replica) reply(t Ticket, result []byte) {
 	r.out.answers = append(r.out.answers, answer{t, result})
 }
 
-// fail responds with an error that has no log index.
 func (r *Replica) fail(t Ticket, code command.Code, message string) {
 	if t.To == nil {
 		return

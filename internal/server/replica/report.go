@@ -6,20 +6,22 @@ import (
 )
 
 // Every member reports its condition to the leader several times a second. The leader's
-// policies judge members by these reports and by what raft knows of them. A member that
-// runs an older build sends none, so no policy ever picks it.
+// policies use these reports together with raft's view of each member. A member that runs
+// an older build sends no reports, so it is never promoted or offered leadership.
 
 const (
 	// reportEveryMs is how often a member reports. It also reports at once to a new leader.
 	reportEveryMs = 200
 	// reportFreshMs is how long a report stays valid.
 	reportFreshMs = 2000
-	// watchedSince is the machine version from which every leader can read Report.Watched.
+	// watchedSince is the first machine version at which every member can decode
+	// Report.Watched.
 	watchedSince = 3
 	// observeTicks is how often the leader reviews the members and runs its policies.
 	observeTicks = 5
-	// A member is caught up if it has applied everything that was committed between lagMs
-	// and twice lagMs ago. Under load, no member is ever level with the leader.
+	// A member is caught up if it has applied the commit index sampled between lagMs and
+	// twice lagMs ago. An exact match is not required, since under load followers always
+	// trail the leader.
 	lagMs = 1000
 )
 
@@ -39,15 +41,15 @@ type reports struct {
 }
 
 // observed is the leader's view of another member. Times are on Replica.Clock, which counts
-// ticks, so that a leader that was paused does not count the pause against anyone.
+// ticks, so that a pause of the leader's process does not count as the member's downtime.
 type observed struct {
 	wire.Report
 	reported   bool
 	reportedAt int64
-	clock      int64 // its wall clock minus the leader's monotonic clock, in ms
+	clock      int64 // the member's wall clock minus the leader's monotonic clock, in ms
 
-	aliveAt   int64 // when it last responded
-	healthy   bool  // responds, is caught up and reports no fault
+	aliveAt   int64 // when the member last responded
+	healthy   bool  // the member responds, is caught up and reports no fault
 	healthyAt int64 // when healthy last changed
 	offers    int   // leadership transfers attempted in this term
 }
@@ -108,7 +110,7 @@ func (r *Replica) tickPolicies() {
 	r.leadChanged()
 	r.report()
 	r.noteLeader()
-	// Until it has committed an entry in its term, a leader can't tell who is caught up.
+	// A leader can't determine which members are caught up until it has committed an entry.
 	if !r.IsLeader() || r.emittedTerm != r.Term() || r.ran/r.cfg.TickMs%observeTicks != 0 {
 		return
 	}

@@ -15,9 +15,9 @@ import (
 const spaceEveryMs = 1000
 
 // Full returns an error while the disk has no room for another log segment. The rest of the
-// current segment is reserved for votes and other small records, so the leader's entries
-// are dropped, except the first of its term. Reads, elections, membership changes and
-// leadership transfers continue.
+// current segment is then reserved for votes and other small records, so entries from the
+// leader are dropped, except the no-op that starts its term. Reads, elections, membership
+// changes and leadership transfers continue.
 func (r *Replica) Full() error { return r.full }
 
 // Refuse makes a leader reject calls with the given message, because other members' disks

@@ -13,9 +13,9 @@ import (
 type Durability uint8
 
 const (
-	Fsync  Durability = iota + 1 // on disk
-	Async                        // written to the operating system; Driver.Tick syncs periodically
-	Memory                       // nothing; only snapshots are kept, in an in-memory file system
+	Fsync  Durability = iota + 1 // the data is on disk
+	Async                        // the operating system has the data; Driver.Tick syncs periodically
+	Memory                       // no guarantee; only snapshots are kept, in an in-memory file system
 )
 
 // Forgets reports whether a member loses all its state, including its vote and acknowledged
@@ -43,7 +43,8 @@ type Store struct {
 	meta     raft.SnapshotMeta
 }
 
-// NewStore returns a store for a loaded directory. Restored state machines use the options.
+// NewStore returns a store for a loaded directory. machine configures restored state
+// machines.
 func NewStore(dir *persist.Dir, d Durability, machine luafsm.Options) *Store {
 	return &Store{dir: dir, durability: d, machine: machine}
 }
@@ -64,9 +65,9 @@ func (s *Store) Found(rec *persist.Recovered, config raft.Configuration) error {
 // Async the operating system has it, and only terms, votes and configurations are on disk.
 func (s *Store) Durable() raft.LSN { return s.durable }
 
-// Save writes a save, and syncs it if the durability requires. After persist.ErrNoSpace the
-// save is retained but not durable; messages that depend on it are not sent, and
-// Driver.Tick reports when it becomes durable. Any other error is fatal.
+// Save writes to the log, and syncs it if the durability setting requires. After
+// persist.ErrNoSpace the data is retained but not durable, and messages that depend on it
+// are not sent; Driver.Tick retries the write. Any other error is fatal.
 func (s *Store) Save(save raft.Save) error {
 	if s.durability == Memory {
 		s.taken, s.durable = save.LSN, save.LSN
@@ -92,8 +93,8 @@ func (s *Store) Save(save raft.Save) error {
 }
 
 // reserve returns persist.ErrNoSpace while the disk has no room for another log segment. It
-// must be called periodically: once there is room, it stores what Save could not, and
-// advances Durable.
+// must be called periodically: once there is room, it writes the data that Save had to
+// retain, and advances Durable.
 func (s *Store) reserve() error {
 	if s.durability == Memory {
 		return nil
@@ -147,7 +148,8 @@ func (s *Store) compact(upTo raft.Index) error {
 	return s.dir.Compact(upTo)
 }
 
-// makeRoom drops the in-memory snapshots before a new one starts, unless they are small.
+// makeRoom drops the in-memory snapshots before a new one is written, unless they are
+// small.
 func (s *Store) makeRoom() error {
 	if s.keptBytes == 0 || s.dir.SnapshotBytes() <= s.keptBytes {
 		return nil
@@ -227,7 +229,6 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 	return m, r.Finish()
 }
 
-// Restore reads a state machine from a snapshot.
 func (s *Store) Restore(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	r, err := s.dir.OpenSnapshot(meta)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// An inflight is an entry that this replica proposed as leader, with an unknown outcome.
+// An inflight is an entry that this replica proposed as leader and that is not yet
+// committed.
 type inflight struct {
 	first, last raft.Index
 	term        raft.Term
@@ -47,8 +48,7 @@ func (r *Replica) ticket(to Replier, req wire.Request) Ticket {
 	return Ticket{To: to, ID: req.ID, Deadline: r.ran + min(wait, TimeoutMaxMs)}
 }
 
-// submit handles a request. A forwarded request is never forwarded again, to rule out
-// loops.
+// submit handles a request. To rule out loops, a forwarded request is not forwarded again.
 func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 	if r.refuses(t, req.Op, wasForwarded) {
 		return
@@ -91,7 +91,6 @@ func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 	}
 }
 
-// forward passes a request to the leader.
 func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 	leader := r.Leader()
 	switch {
@@ -163,7 +162,7 @@ func (r *Replica) propose(p proposal) {
 	case r.consistency.diverged:
 		r.refuse(p, command.CodeNoLeader, r.outOfService())
 		return
-	case len(p.payload) > OpenBytesMax: // can never fit
+	case len(p.payload) > OpenBytesMax: // too large even for an empty batch
 		r.refuse(p, command.CodeBadArgument, commandTooLarge(len(p.payload)))
 		return
 	case r.Refusal() != "": // the disk filled up during a deploy's dry run
@@ -217,7 +216,7 @@ func (r *Replica) dryRunDone(d DryRun) {
 		t := d.Ticket
 		t.To = withValues{t.To, res.Values}
 		r.propose(proposal{ticket: t, payload: d.Payload})
-		r.admission.costs = costs{} // they were measured on the old code
+		r.admission.costs = costs{} // the cost estimates were measured on the old code
 	}
 }
 
@@ -352,7 +351,8 @@ func (r *Replica) stamped() int64 {
 	return 0
 }
 
-// claim returns the tickets waiting for a committed entry, and fails those it overwrote.
+// claim returns the tickets of the calls in a committed entry. It fails the calls of any
+// other proposal that had the same indexes.
 func (r *Replica) claim(e raft.Entry) (tickets []Ticket, runs []Run) {
 	is := func(f *inflight) bool { return f.first == e.First() && f.last == e.Index && f.term == e.Term }
 	for len(r.pending) > 0 && r.pending[0].first <= e.Index {

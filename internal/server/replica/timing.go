@@ -9,8 +9,8 @@ const inflightAppendsMax = 4096
 // RaftConfig returns the consensus settings of a real node, without ID and Seed. An
 // election timeout of 0 adapts to the network; see SetRoundTrip.
 //
-// Promise and lease durations never depend on the election timeout. A leader assumes that
-// others promise for as long as it does, so all members of all releases must agree on them.
+// PromiseMs and LeaseMs never depend on the election timeout. A leader assumes that all
+// members use the same PromiseMs, so it must be equal on all members of all releases.
 func RaftConfig(electionMs int64, leases bool) raft.Config {
 	c := raft.Config{ElectionTicks: ElectionTicks, HeartbeatTicks: HeartbeatTicks, InflightMessagesMax: inflightAppendsMax}
 	if electionMs != 0 {
@@ -24,13 +24,12 @@ func RaftConfig(electionMs int64, leases bool) raft.Config {
 }
 
 // SetRoundTrip sets the round-trip time to the most distant voter, which lengthens the
-// timeouts. Less than a tick has no effect.
+// timeouts. A value below one tick has no effect.
 func (r *Replica) SetRoundTrip(ms int64) {
 	r.roundTripMs = ms
 	r.raft.SetRoundTrip(int(ms / r.cfg.TickMs))
 }
 
-// ElectionTimeoutMs returns the current election timeout.
 func (r *Replica) ElectionTimeoutMs() int64 { return int64(r.raft.ElectionTicks()) * r.cfg.TickMs }
 
 // Backlogged reports whether the host should stop reading the leader's entries until the

@@ -33,11 +33,11 @@ type upgrades struct {
 	led     int // ticks since this member became leader
 	retryIn int // ticks until the leader may propose another upgrade
 	held    []heldRequest
-	bytes   Backlog // size of held
+	bytes   Backlog // number and size of the requests in held
 	refusal string  // why the state machine refused the last upgrade
 }
 
-// heldRequest is a deploy or setting that waits for the version.
+// heldRequest is a deploy or setting that waits until the machine version is settled.
 type heldRequest struct {
 	ticket Ticket
 	req    wire.Request
@@ -73,9 +73,9 @@ func (r *Replica) restartUpgrades() {
 	u.heard, u.leader, u.led, u.retryIn, u.refusal = nil, 0, 0, 0, ""
 }
 
-// considerUpgrade proposes the highest version that all members support. Unless the log has
-// no commands yet, a dry run comes first: the log may already contain that upgrade, or a
-// deployed script may not load under the new version.
+// considerUpgrade proposes the highest machine version that all members support. Unless the
+// log has no commands yet, it does a dry run first, because the log may already contain
+// that upgrade, or a deployed script may not load under the new version.
 func (r *Replica) considerUpgrade() {
 	u := &r.upgrades
 	if u.retryIn > 0 || r.applied.Version == 0 || r.applied.Version >= r.cfg.Runs || r.consistency.diverged {
@@ -124,7 +124,6 @@ func (r *Replica) versionPending() bool {
 	return u.led < runsFreshTicks
 }
 
-// hold keeps a request until the version is settled.
 func (r *Replica) hold(t Ticket, req wire.Request) {
 	u := &r.upgrades
 	if !u.bytes.Takes(len(req.Payload), heldMax, r.budget.Queue()) {
@@ -148,7 +147,6 @@ func (r *Replica) releaseHeld() {
 	}
 }
 
-// stepRuns handles a member's version report.
 func (r *Replica) stepRuns(from raft.ID, w *wire.Runs) {
 	if _, member := r.raft.Configuration().Member(from); !member || !r.IsLeader() {
 		return

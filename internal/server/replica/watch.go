@@ -14,8 +14,8 @@ type Watcher interface {
 	Watch(m *luafsm.Machine)
 }
 
-// NextChange splits the argument of Effects.Changed. The first part is one event, or one
-// call's changes to one watched path.
+// NextChange splits the changes passed to Effects.Changed. first holds either one event, or
+// all the changes that one call made to one watched path.
 func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 	c, n := &changes[0], 1
 	for c.Event.Seq == 0 && n < len(changes) && changes[n].Watch == c.Watch && changes[n].Index == c.Index {

@@ -9,13 +9,15 @@ import (
 
 // A call that is queued on a slow link can't be withdrawn: when it times out, its outcome
 // is unknown and the retry lengthens the queue. So a leader limits its uncommitted bytes,
-// and a follower its forwarded bytes, to the amount confirmed recently. The excess waits in
-// the replica, where it can still be rejected as overloaded.
+// and a follower its forwarded bytes, to a window of the size that was recently
+// acknowledged. The excess waits in the replica, where it can still be rejected as
+// overloaded.
 
 const (
-	// windowMs, plus two round trips, is how many ms worth of data may be in flight.
+	// The window holds as much data as the link delivers in windowMs plus two round trips.
 	windowMs = 300
-	// windowBytesMin is the window of an idle link. It doubles with every round trip.
+	// windowBytesMin is the window of an idle link. Under load, the window doubles every
+	// round trip.
 	windowBytesMin = 1 << 20
 	// heldBytesMin is the smallest forwarded request that has to wait for the window.
 	heldBytesMin = 1 << 10
@@ -43,7 +45,7 @@ type forwarding struct {
 	window window
 	bytes  int // size of the requests awaiting the leader's response
 
-	queues map[uint64][]unforwarded // by client; none is empty
+	queues map[uint64][]unforwarded // by client; empty queues are removed
 	turns  []uint64                 // the same clients, in round-robin order
 	held   Backlog
 }
@@ -52,11 +54,11 @@ type forwarding struct {
 type unforwarded struct {
 	ticket Ticket
 	req    wire.Request
-	until  int64 // expiry on Replica.Clock, leaving time for the link and the leader
+	until  int64 // when the request is rejected, on Replica.Clock; early enough that it could not have completed
 }
 
-// holdBack queues or rejects a request that can't be forwarded now, and reports whether it
-// did.
+// holdBack queues or rejects a request that can't be forwarded yet. It returns false if the
+// request can be sent at once.
 func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	f := &r.forwarding
 	free := len(req.Payload) < heldBytesMin || len(f.turns) == 0 && f.window.admits(f.bytes)
@@ -83,13 +85,12 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	return true
 }
 
-// forwardDue reports whether forwardQueued would forward a request.
 func (r *Replica) forwardDue() bool {
 	f := &r.forwarding
 	return len(f.turns) > 0 && f.window.admits(f.bytes)
 }
 
-// forwardQueued forwards one request of each client in turn while the window lasts.
+// forwardQueued forwards queued requests, round-robin by client, until the window is full.
 func (r *Replica) forwardQueued() {
 	for f := &r.forwarding; r.forwardDue(); {
 		client := f.turns[0]
@@ -110,7 +111,8 @@ func (r *Replica) forwardQueued() {
 	}
 }
 
-// expireUnforwarded rejects the requests whose time would run out on the way.
+// expireUnforwarded rejects the queued requests that have too little time left to be
+// forwarded.
 func (r *Replica) expireUnforwarded() {
 	f := &r.forwarding
 	f.turns = slices.DeleteFunc(f.turns, func(client uint64) bool {
