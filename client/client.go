@@ -27,8 +27,7 @@ const (
 	retryMax = 500 * time.Millisecond
 )
 
-// Backoff computes the delays between retries of a request. The zero value is ready for
-// use.
+// Backoff computes the delays between retries. The zero value is ready for use.
 type Backoff struct{ last time.Duration }
 
 // Next returns the next delay. Delays start at 10 ms and double up to 500 ms.
@@ -37,7 +36,7 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
-// jitter varies a delay by up to 50% either way, so that clients don't all retry at once.
+// jitter varies a delay by up to 50% either way, so that clients don't retry in step.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause) }
 
 const (
@@ -51,9 +50,9 @@ const (
 	Lease Mode = wire.Lease
 )
 
-// Bounded returns a mode for reads that are at most within out of date when the node
-// receives them, by the node's monotonic clock. Such a read fails if no leader confirms
-// this before the timeout.
+// Bounded returns a mode for reads that are stale by at most the duration within, measured
+// on the node's monotonic clock when it receives them. Such a read fails if no leader
+// confirms the bound before the timeout.
 func Bounded(within time.Duration) Mode { return wire.Bounded(within) }
 
 // Config configures a Client.
@@ -121,7 +120,7 @@ type Client struct {
 	prefetch  *prefetch // set by Dial only
 	atLeader  bool      // the current node was the leader in its latest status
 	seenIndex uint64    // a node's applied index, if the cluster allows client-chosen session ids; else 0
-	chosen    bool      // the client has already chosen a session id once
+	chosen    bool      // the client has used up its one self-chosen session id
 }
 
 // Dial connects to the first node that responds. If none does, it returns an *Error that
@@ -247,14 +246,13 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 
 func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mode Mode, payload []byte) (Result, error) {
 	backoff, tried := Backoff{}, false
-	// At the deadline, return the last attempt's error, which says more than a timeout
-	// would.
+	// At the deadline, prefer the last attempt's error to a plain timeout.
 	var last error = errorf(CodeNoLeader, "deadline exceeded before the call was sent; nothing happened")
 	for {
 		c.mu.Lock()
 		generation, leaving := c.generation, c.rotate
 		c.mu.Unlock()
-		if leaving { // the current node has just rejected other requests
+		if leaving { // the client is about to switch nodes; give it a moment
 			c.pause(ctx, retryMin)
 		}
 		left := time.Until(end)
@@ -267,7 +265,7 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		}
 		res, err := c.once(ctx, r, left)
 		if question := (&request{op: op}).repeatable(); question && tried && left < time.Second && CodeOf(err) == CodeTimeout {
-			return command.Result{}, last // this attempt had too little time to be meaningful
+			return command.Result{}, last // this attempt was too short for its timeout to mean anything
 		}
 		tried = true
 		if err == nil || !c.tryAgain(err, generation) {
@@ -277,8 +275,8 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		pause := jitter(backoff.Next())
 		need := pause
 		if CodeOf(err) == CodeOverloaded {
-			// A retry would queue for about as long again. If it timed out, "nothing
-			// happened" would become an unknown outcome.
+			// Allow for a retry to queue as long as this attempt did. If it timed out, a
+			// definite failure would become an unknown outcome.
 			need += left - time.Until(end)
 		}
 		if time.Until(end) <= need || !c.pause(ctx, pause) {
@@ -299,8 +297,7 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// tryAgain reports whether a retry is safe and may succeed. It switches nodes if that may
-// help.
+// tryAgain reports whether a retry is safe and useful, and switches nodes if needed.
 func (c *Client) tryAgain(err error, generation uint64) bool {
 	code := CodeOf(err)
 	if code.Retry() == command.Elsewhere {
@@ -339,7 +336,7 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	c.do(r, timeout)
 	select {
 	case o := <-ch:
-		c.mailboxes.Put(w) // not after ctx is done, when the outcome may still arrive
+		c.mailboxes.Put(w) // reuse it only now; after ctx is done, an outcome may still arrive
 		return o.result, o.err
 	case <-ctx.Done():
 	}
@@ -447,8 +444,7 @@ func (c *Client) Describe(ctx context.Context) (Description, error) {
 // DescribeSince is like Describe, but returns nil if the description has not changed since
 // log index known.
 func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d *Description, index uint64, err error) {
-	// Prefer Catalog, which sends a prototype's methods once. Describe repeats them per
-	// instance.
+	// Prefer Catalog: Describe repeats a prototype's methods for every instance.
 	res, err := c.Exec(ctx, wire.OpQuery, mode, command.AppendCatalogQuery(nil, command.CatalogQuery{Since: known, Others: command.AllObjects}))
 	old := command.Unsupported(err)
 	if old {
@@ -475,7 +471,6 @@ func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d 
 	return &all.Description, res.Index, nil
 }
 
-// decodeOne decodes a result that has exactly one value.
 func decodeOne[T any](res command.Result, decode func(*codec.Decoder) (T, error)) (out T, err error) {
 	d := codec.NewDecoder(res.Values)
 	if err = d.FixedArray(1); err == nil {

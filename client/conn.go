@@ -33,11 +33,11 @@ type conn struct {
 	addr   string
 	local  wire.Local // nil unless the node is in this process
 	node   wire.Welcome
-	since  int64        // when it became the current connection
+	since  int64        // when this became the client's current connection
 	heard  atomic.Int64 // when data last arrived, or the connection stopped being idle
 	// quietMax is the read timeout, or 0 for none. Only the frame reader uses it.
 	quietMax time.Duration
-	// connectTime is how long it took from the dial to the welcome.
+	// connectTime is the time from the start of the dial until the Welcome frame.
 	connectTime time.Duration
 
 	wake    chan struct{} // signals the writer that out is not empty or err is set
@@ -53,7 +53,7 @@ type conn struct {
 	answered  uint64 // highest request.end among the requests that got a response
 	sentAhead int    // number of upcoming requests that were already sent with the hello
 	asked     int64  // when the last liveness probe was sent; see silent
-	corked    bool   // the reader is running callbacks and will flush afterwards
+	corked    bool   // the reader is running callbacks, and will flush their requests afterwards
 	retired   bool   // replaced by another connection; close once idle
 	err       error  // why the connection failed
 }
@@ -71,7 +71,6 @@ func (k *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// send queues a request on the connection.
 func (k *conn) send(r *request) {
 	if s := r.sess; s != nil && s.unconfirmed != 0 {
 		k.c.confirm(k, s)
@@ -124,8 +123,7 @@ func (k *conn) wakeWriter() {
 	}
 }
 
-// fail closes the connection. Both goroutines exit, and the reader settles the open
-// requests.
+// fail closes the connection, which makes the reader settle the open requests.
 func (k *conn) fail(err error) {
 	if k.err == nil {
 		k.err = err
@@ -229,8 +227,8 @@ func (k *conn) run() {
 	k.settle()
 }
 
-// read waits for a response and then takes all that are buffered. It corks the connection,
-// so that requests made by the callbacks are sent in one write.
+// read waits for a response and then takes all that are buffered. It suspends flushing
+// (corked), so that requests made by the callbacks are sent in one write.
 func (k *conn) read(batch []finished) ([]finished, error) {
 	frame, err := k.frames.Next()
 	if err != nil {
@@ -255,14 +253,13 @@ func (k *conn) read(batch []finished) ([]finished, error) {
 	return batch, nil
 }
 
-// giveUp passes the responses that preceded a bad frame to the keep goroutine for delivery.
+// giveUp has the keep goroutine deliver the responses that preceded a bad frame.
 func (k *conn) giveUp(batch []finished) []finished {
 	k.c.ended = append(k.c.ended, batch...)
 	k.c.kick()
 	return batch[:0]
 }
 
-// answer handles one response frame.
 func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 	id, result, err := wire.DecodeReply(frame)
 	if err != nil {

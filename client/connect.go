@@ -37,8 +37,7 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.message }
 
-// openConn dials a node and performs the handshake, sending the frames in ahead with the
-// hello.
+// openConn dials a node and performs the handshake. ahead is sent with the hello.
 func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)

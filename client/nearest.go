@@ -15,8 +15,7 @@ const (
 	nearerMax = 5 * time.Minute
 )
 
-// planNearer schedules the first search for a nearer node if k is distant. The caller holds
-// c.mu.
+// planNearer schedules seekNearer if k's node is distant. The caller holds c.mu.
 func (c *Client) planNearer(k *conn) {
 	c.nearerAt, c.nearerWait = 0, nearerMin
 	if k.connectTime > headStart {

@@ -36,8 +36,7 @@ func appendPrefetch(b []byte) []byte {
 	return b
 }
 
-// startPrefetch registers the requests that were sent with k's hello. The caller holds
-// c.mu.
+// startPrefetch registers the requests sent with k's hello. The caller holds c.mu.
 func (c *Client) startPrefetch(k *conn) {
 	k.sentAhead = 2
 	c.learn(k)

@@ -12,8 +12,7 @@ import (
 type Progress struct {
 	Index uint64 // everything up to this log index has been yielded
 	Seq   uint64 // for a topic, every event up to this sequence number has been yielded
-	// Current is a time at which nothing after Index had been committed, as confirmed by a
-	// quorum.
+	// Current is a time at which a quorum confirmed that Index was the latest commit.
 	Current time.Time
 }
 
@@ -67,8 +66,7 @@ type WatchSync struct {
 	wake  chan struct{} // nil while the watch is disconnected
 }
 
-// Request schedules a call to OnProgress for when the watch has passed index. It does not
-// block.
+// Request asks for a call to OnProgress once the watch passes index. It never blocks.
 func (s *WatchSync) Request(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,8 +18,7 @@ const (
 	// graceMax is how long the client waits beyond a request's timeout for the node's own
 	// CodeTimeout response, which is more informative.
 	graceMax = 200 * time.Millisecond
-	// silenceMax is how long a connection with an overdue request may be silent before it
-	// is closed.
+	// A connection with an overdue request is closed after silenceMax without data.
 	silenceMax = 3 * time.Second
 )
 
@@ -43,8 +42,7 @@ type request struct {
 	opens bool          // the request opens a session
 	limit int64         // the deadline without the grace period
 	spent time.Duration // part of the call's timeout that Exec's earlier attempts have used
-	// tryEnd is when the current attempt times out or, during a backoff, when the next
-	// begins.
+	// tryEnd is when the current attempt times out, or when the backoff ends.
 	tryEnd int64
 	// State of a session call; see session.go.
 	sess    *session // nil until the request joins a session, if it ever does
@@ -188,8 +186,7 @@ func (c *Client) end(r *request, err error) finished {
 	return f
 }
 
-// endLater has the keep goroutine call done, so that Do never runs a callback
-// synchronously.
+// endLater has the keep goroutine call done, so that Do never calls it directly.
 func (c *Client) endLater(done func(command.Result, error), err error) {
 	f := finished{done: done, err: err}
 	if c.closed { // the keep goroutine has exited

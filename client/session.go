@@ -208,8 +208,7 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	return again
 }
 
-// retry schedules another attempt after a backoff. It returns false if there is no time
-// left.
+// retry schedules another attempt after a backoff. It returns false if out of time.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
 	at := now + int64(jitter(r.backoff.Next()))

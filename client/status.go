@@ -17,8 +17,7 @@ import (
 const (
 	// statusTimeout is how long a member has to respond to a status request.
 	statusTimeout = 1500 * time.Millisecond
-	// statusTimeout is extended by this many round trips: one each for TCP, TLS, hello and
-	// request.
+	// statusTimeout is extended by a round trip each for TCP, TLS, hello and request.
 	statusRoundTrips = 4
 	// statusAtOnce limits the number of concurrent status requests.
 	statusAtOnce = 32
@@ -27,8 +26,7 @@ const (
 	relayAfter = 300 * time.Millisecond
 )
 
-// Status is an overview of the cluster. Its JSON form is the output of `syncsh status
-// --json`.
+// Status is an overview of the cluster, as printed by `syncsh status --json`.
 type Status struct {
 	Healthy   bool         `json:"healthy"` // whether Health is Healthy
 	Cluster   string       `json:"cluster"`
@@ -190,8 +188,7 @@ func (c *Client) status(ctx context.Context, ask uint64) (*Status, error) {
 	return aggregate(first, c.askAll(ctx, own, ask)), nil
 }
 
-// askAll returns the status of each member in first.Members, with nil for those that are
-// down.
+// askAll returns the status of each member in first.Members, or nil if it is down.
 func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed {
 	c.mu.Lock()
 	network := statusRoundTrips * c.roundTrip()

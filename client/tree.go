@@ -75,8 +75,7 @@ func entry(table, key any) any {
 	return nil
 }
 
-// withEntry sets or removes an entry, and converts the table to the Go type that fits its
-// keys.
+// withEntry sets or removes an entry. The table's Go type may change to fit its keys.
 func withEntry(table, key, value any) any {
 	if value == nil && entry(table, key) == nil {
 		return table
@@ -110,8 +109,7 @@ func withEntry(table, key, value any) any {
 	return simplest(t)
 }
 
-// simplest converts a table to a slice or to a map with string keys, if its keys allow
-// that.
+// simplest converts a table to a slice or a map[string]any, if its keys allow that.
 func simplest(t map[any]any) any {
 	if n := int64(len(t)); t[int64(1)] != nil && t[n] != nil {
 		var list []any

@@ -12,8 +12,7 @@ type UpgradeBlocker struct {
 	Why  string `json:"why"`
 }
 
-// addMachine fills in the fields about the state machine. answers[i] is the status of
-// members[i].
+// addMachine fills in the state machine's status. answers[i] comes from members[i].
 func (s *Status) addMachine(members []Member, answers []*timed) {
 	highest := 0
 	for _, a := range answers {

@@ -84,8 +84,7 @@ func hasHole(r *codec.Reader) bool {
 	return false
 }
 
-// appendValue appends the canonical encoding of v. The package doc lists the supported
-// types.
+// appendValue appends the canonical encoding of v; see the package doc for the types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > valueDepthMax {
 		return nil, fmt.Errorf("nested deeper than %d", valueDepthMax)

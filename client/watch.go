@@ -39,8 +39,7 @@ type WatchOptions struct {
 	// everything after index. For a topic, seq is the sequence number of the last event up
 	// to that index.
 	OnStart func(index, seq uint64)
-	// Timeout is how long the watch may be without a usable node. The default is
-	// Config.Timeout.
+	// Timeout is how long the watch may lack a usable node. It defaults to Config.Timeout.
 	Timeout time.Duration
 	// OnOutage, if set, is called once per outage when Timeout expires; a watch that has
 	// already started then keeps retrying. If OnOutage is nil, the watch fails instead.
@@ -183,8 +182,7 @@ type watch struct {
 	current time.Time
 	elapsed time.Duration
 	since   time.Time // when the watch started or last heard from a node
-	// answered is set if the last node responded to the request instead of refusing to
-	// connect.
+	// answered is set if the last node accepted the connection and responded.
 	answered bool
 
 	slow        bool          // the last response took more than two heartbeats

@@ -78,8 +78,7 @@ func (d *Description) prototypes() map[string]Object {
 	return found
 }
 
-// DecodeCatalogResult decodes a non-empty result. Instances share their prototype's
-// Methods.
+// DecodeCatalogResult decodes a non-empty result. Instances alias prototypes' Methods.
 func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	r := codec.NewReader(values)
 	r.Array(4)

@@ -169,8 +169,7 @@ func AppendSetting(b []byte, session, serial uint64, name string, value float64)
 	return codec.AppendNumber(b, value)
 }
 
-// AppendSetUser appends a command that creates or replaces a user. Nil keys remove the
-// user.
+// AppendSetUser appends a command that sets a user, or removes it if the keys are nil.
 func AppendSetUser(b []byte, session, serial uint64, name string, public, node []byte, rights []string) []byte {
 	b = appendHead(b, lengths[SetUser], Head{Kind: SetUser, Session: session, Serial: serial})
 	b = codec.AppendBytes(codec.AppendBytes(codec.AppendString(b, name), public), node)
@@ -189,15 +188,13 @@ func AppendTick(b []byte) []byte { return appendHead(b, 3, Head{Kind: Tick}) }
 
 func AppendOpen(b []byte) []byte { return appendHead(b, 3, Head{Kind: Open}) }
 
-// CanBeIn reports whether the command can join a session: its kind allows that, and it has
-// no session yet.
+// CanBeIn reports whether the command has no session yet and may join one.
 func (h Head) CanBeIn() bool { return !h.In && h.Session == 0 && h.Kind != Tick && h.Kind != Open }
 
 // HeadBytesMax is the maximum number of bytes that AppendHeadIn appends.
 const HeadBytesMax = 1 + 1 + 3*9
 
-// AppendHeadIn appends the header of a session command. The caller then appends the fields
-// returned by Split.
+// AppendHeadIn appends a session command's header, to precede the fields from Split.
 func AppendHeadIn(b []byte, kind Kind, session, serial, acked uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, lengths[kind]+1), uint64(kind), session, serial, acked)
 }
@@ -240,8 +237,7 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 	return h, cmd[d.Offset():], nil
 }
 
-// queryLengths holds the array length of each kind of query, without Describe's optional
-// index.
+// queryLengths holds the minimum array length of each kind of query.
 var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
@@ -319,16 +315,14 @@ const (
 	BatchHeadBytesMax = 1 + 1 + 9 + 9 + 5
 )
 
-// BatchHead is the header of a batch. It supplies the time and the random seed for its
-// commands.
+// BatchHead supplies the time and the random seed for the commands of a batch.
 type BatchHead struct {
 	Clock int64  // the leader's clock in Unix milliseconds; the log clock is the highest seen so far
 	Seed  uint64 // chosen at random by the leader
 	Count int    // number of commands; equals the entry's Span
 }
 
-// AppendBatchHead appends a batch header. The commands follow, each added by
-// codec.AppendBytes.
+// AppendBatchHead appends a batch header. Add each command with codec.AppendBytes.
 func AppendBatchHead(b []byte, h BatchHead) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, batchVersion)
@@ -394,8 +388,7 @@ func AppendBy(b []byte, login string, cmd []byte) []byte {
 	return codec.AppendBytes(codec.AppendString(b, login), cmd)
 }
 
-// DecodeBy unwraps a By command. For any other command it returns an empty login and cmd
-// itself.
+// DecodeBy unwraps a By command. Any other command is returned with an empty login.
 func DecodeBy(cmd []byte) (login string, inner []byte) {
 	if len(cmd) < 2 || cmd[1] != byte(By) {
 		return "", cmd

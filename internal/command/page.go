@@ -37,8 +37,7 @@ type PageQuery struct {
 	// If Cursor is not 0, the node retains the state version that it read until the last
 	// page. The client picks the number, which is valid only on its connection.
 	Cursor uint64
-	// Index selects the state version: the log index of the first page, or 0 for the
-	// latest.
+	// Index is the log index of the state that the first page read, or 0 for the latest.
 	Index uint64
 	Order Order
 	Key   []byte // encoded key to start at; nil for the first entry

@@ -21,8 +21,7 @@ type Result struct {
 	Times *Times // latency breakdown, if it was requested and measured
 }
 
-// AppendOK appends a successful result. values is an encoded msgpack array, or nil if
-// empty.
+// AppendOK appends a successful result. values is an encoded msgpack array or nil.
 func AppendOK(b []byte, index uint64, values []byte) []byte {
 	return appendArgs(AppendOKHead(b, index), values)
 }

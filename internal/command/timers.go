@@ -10,8 +10,7 @@ const (
 	DiscardTimers TimerAction = 2
 )
 
-// AppendTimers appends a command that acts on one failed timer, or on all of them if id is
-// 0.
+// AppendTimers appends a command for one failed timer, or for all of them if id is 0.
 func AppendTimers(b []byte, action TimerAction, id uint64) []byte {
 	return codec.AppendUints(appendHead(b, lengths[Timers], Head{Kind: Timers}), uint64(action), id)
 }

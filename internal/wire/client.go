@@ -80,8 +80,7 @@ func DecodeRefuse(frame []byte) (why Refusal, err error) {
 	return why, r.End()
 }
 
-// AppendRequest appends a request frame. r.Login is not sent: the connection identifies the
-// user.
+// AppendRequest appends a request frame. It omits Login, which the connection implies.
 func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r, nil) }
 
 // AppendSplitRequest appends a request whose payload is head followed by r.Payload.

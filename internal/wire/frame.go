@@ -107,8 +107,7 @@ func (r *Reader) SetMax(maxFrame int) { r.maxFrame = maxFrame }
 // hold fails, Next returns its error.
 func (r *Reader) SetHold(hold func(n, whole int) error) { r.hold = hold }
 
-// SkipRequest discards the request that the SetHold callback has just rejected, and returns
-// its id.
+// SkipRequest discards a request that the SetHold callback rejected, and returns its id.
 func (r *Reader) SkipRequest() (id uint64, err error) {
 	size, _ := r.bodyBytes()
 	body := r.chunk[r.start+FrameHeadBytes : r.end]

@@ -10,7 +10,6 @@ type Local interface {
 	// ReadStale runs a query in mode Stale on the caller's goroutine and returns the encoded
 	// command.Result. If ok is false the caller sends it as a request instead.
 	ReadStale(query []byte) (result []byte, ok bool)
-	// WriteNow writes either all of b or nothing, without blocking, and returns the number
-	// of bytes written.
+	// WriteNow writes all of b or nothing, without blocking. It returns len(b) or 0.
 	WriteNow(b []byte) int
 }

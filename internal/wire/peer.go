@@ -83,8 +83,7 @@ func (m PeerMessage) IsBulk() bool {
 	return m.Forward != nil
 }
 
-// AppendPeer appends a peer frame other than the hello, omitting m.From. It panics if m is
-// empty.
+// AppendPeer appends the frame for m, omitting m.From. It panics if m is empty.
 func AppendPeer(b []byte, m PeerMessage) []byte {
 	switch {
 	case m.Raft != nil:

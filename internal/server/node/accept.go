@@ -39,8 +39,7 @@ func (n *Node) clientsLimit() int {
 // rejected. The remaining slots are reserved, so that a user can't lock out administrators.
 func (n *Node) usersLimit() int { return n.clientsLimit() - max(n.clientsLimit()/8, 1) }
 
-// countClient takes a client slot unless the node is at usersLimit. n.clients.Add(-1) frees
-// it.
+// countClient takes a client slot, unless at usersLimit. n.clients.Add(-1) frees it.
 func (n *Node) countClient() bool {
 	if n.clients.Add(1) <= int64(n.usersLimit()) {
 		return true
@@ -243,8 +242,7 @@ func (c *caller) greeted() error {
 	return c.SetDeadline(time.Time{})
 }
 
-// refuse sends the reason for closing the connection. It is best effort, and ignores
-// errors.
+// refuse tries to send the reason for closing the connection, ignoring errors.
 func refuse(conn net.Conn, why wire.Refusal) {
 	b, mark := wire.BeginFrame(nil)
 	conn.SetWriteDeadline(time.Now().Add(time.Second))

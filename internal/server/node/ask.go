@@ -26,8 +26,7 @@ const (
 // because its data belongs to another cluster or its name is taken.
 var ErrRefused = errors.New("can't join")
 
-// An answer is a node's response to a probe: its identity and, if requested, its member
-// list.
+// An answer holds a probed node's identity and, if requested, its member list.
 type answer struct {
 	addr    string
 	welcome wire.Welcome

@@ -16,8 +16,7 @@ import (
 // auditTextMax bounds the length of a client-supplied field in an audit line.
 const auditTextMax = 256
 
-// audited is the Replier of an administrative request, and logs its user, target and
-// outcome.
+// audited is a Replier that logs the outcome of an administrative request.
 type audited struct {
 	replica.Replier
 	log   *slog.Logger

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// backupsMax bounds the snapshots held open for backups, since each pins its disk
-	// space.
+	// backupsMax bounds the snapshots open for backups, since each pins disk space.
 	backupsMax = 4
 	// backupIdle is how long an open snapshot may go unread before it is closed.
 	backupIdle = time.Minute

@@ -18,8 +18,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// bootstrapFile stores the node's gossip.BootstrapState, so that its promises survive a
-// restart.
+// bootstrapFile stores the node's gossip.BootstrapState across restarts.
 const bootstrapFile = "bootstrap"
 
 // lookDir determines the node's identity. It locks an existing data directory, which must
@@ -149,8 +148,7 @@ func (n *Node) startGossip() error {
 	return err
 }
 
-// bootInterval is how often a node without a cluster checks whether it can bootstrap or
-// join one.
+// bootInterval is how often a node without a cluster tries to bootstrap or join one.
 const bootInterval = 200 * time.Millisecond
 
 // boot waits until the node belongs to a cluster, then starts the replica.

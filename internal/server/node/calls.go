@@ -135,8 +135,7 @@ func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) [
 	return arrived
 }
 
-// begin records the arrived calls as open. A call whose slot is taken is counted but not
-// timed.
+// begin records the arrived calls as open. If its slot is taken, a call is not timed.
 func (c *calls) begin(open *openCalls, arrived []openCall) {
 	for _, call := range arrived {
 		switch {

@@ -87,8 +87,7 @@ type Config struct {
 	onWork func(*replica.Work)
 	// segmentBytes, if not 0, overrides the size of log segments.
 	segmentBytes int64
-	// onNews, if set, is called by the watch distributor before it takes its next tasks.
-	// Tests use it.
+	// onNews is a test hook that runs before the watch distributor takes its tasks.
 	onNews func()
 }
 

@@ -22,23 +22,23 @@ const (
 	deadlineSlack = time.Second
 	// writeBytesMax bounds a single write, so that a slow link does not hit writeTimeout.
 	writeBytesMax = 1 << 20
-	// arrivingTimeout is how long a large request may take to double the bytes received so
-	// far. Without it, a client that stalls in mid-request would hold memory forever.
+	// arrivingTimeout is how long a client has to double the received part of a large
+	// request. Without it, a client that stalls in mid-request would hold memory forever.
 	arrivingTimeout = time.Minute
 	// connBytesMax bounds a client's unread responses. Beyond it, the connection is closed.
 	connBytesMax = 256 << 20
-	// largeBytes is the size above which a response is sent at once, not at the end of
-	// its batch. While Budget.Responses is used up, a large response is replaced by an error
-	// and a client with more than this unread is disconnected. Other clients are still served.
+	// largeBytes is the size above which a response is sent at once, not with its batch.
+	//
+	// While Budget.Responses is exhausted, a large response is replaced by an error, and a
+	// client with more than largeBytes of unread responses is disconnected.
 	largeBytes = 64 << 10
-	// keepBytesMax is the capacity of the largest output buffer that is reused.
-	// clientKeepBytesMax is the same for client connections, of which there may be
-	// thousands.
+	// These bound the capacity of an output buffer that is reused. The limit is lower for
+	// client connections, of which there may be thousands.
 	keepBytesMax       = 1 << 20
 	clientKeepBytesMax = 32 << 10
-	// directBytesMax is the most that is written directly, without waking the connection's
-	// writer goroutine. For a single call the wakeup costs more than the write; for a large
-	// write it is negligible.
+	// directBytesMax is the largest write that bypasses the connection's writer goroutine.
+	// Waking that goroutine costs more than a small write, but little compared with a large
+	// one.
 	directBytesMax = 16 << 10
 )
 
@@ -97,7 +97,6 @@ func (o *outbox) take(spare []byte) (out []byte, ends bool) {
 	return out, ends
 }
 
-// written records that the bytes returned by take have been sent.
 func (o *outbox) written() {
 	o.mu.Lock()
 	o.writing = 0
@@ -158,7 +157,7 @@ func (o *outbox) write(conn net.Conn, done <-chan struct{}) error {
 type clientConn struct {
 	node  *Node
 	conn  net.Conn
-	user  access.User // see caller
+	user  access.User // see caller.user
 	login string      // the user's login, for forwarded requests
 	out   outbox
 	dirty bool // queued in node.dirty; guarded by out.mu
@@ -213,8 +212,8 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 }
 
 // congested reports whether the client must read its responses before another of its
-// queries runs. This reserves half of the budget for call results, which can't be
-// recomputed.
+// queries runs. This reserves half of Budget.Responses for the results of calls, which
+// can't be rerun.
 func (c *clientConn) congested() bool {
 	all := &c.node.unfetched
 	if all.Load() < all.Limit()/2 {
@@ -239,7 +238,6 @@ func (c *clientConn) leave() {
 	c.out.closed, c.out.buf = true, nil
 }
 
-// write sends responses until done is closed or the connection breaks.
 func (c *clientConn) write(done <-chan struct{}) {
 	c.out.write(c.conn, done) // the reader sees any error too
 	c.conn.Close()
@@ -261,8 +259,8 @@ func (c *clientConn) Gone() bool {
 // so that each is woken once per batch.
 func (n *Node) flushReplies() { n.flushClients(false) }
 
-// flushClients is flushReplies for a caller that may have time to write directly, which saves
-// waking a goroutine. In-process pipes need no system call and are always written directly.
+// flushClients is like flushReplies, but may write to sockets directly, which saves waking
+// a goroutine. In-process pipes need no system call and are always written directly.
 func (n *Node) flushClients(directly bool) {
 	for _, c := range n.dirty.take(nil) {
 		c.out.mu.Lock()
@@ -276,7 +274,6 @@ func (n *Node) flushClients(directly bool) {
 	}
 }
 
-// serveClient serves a client until the connection closes.
 func (n *Node) serveClient(conn *caller) error {
 	leave, err := n.admitClient(conn)
 	if err != nil {

@@ -32,8 +32,7 @@ type cursor struct {
 	idle   *time.Timer
 }
 
-// query is like Querier.Query, but runs a Page query on its cursor's version, if it has
-// one.
+// query is like Querier.Query, but runs a Page query on its cursor's version, if any.
 func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm.Version, query, dst []byte) []byte {
 	d := codec.NewDecoder(query)
 	switch kind, _ := command.DecodeQueryKind(&d); kind { // the querier reports errors

@@ -30,8 +30,7 @@ const (
 	removedGrace = time.Second
 )
 
-// duplicateOf returns the address at which another process with h's member id responds, or
-// "".
+// duplicateOf returns the address of another live process with h's member id, or "".
 func (n *Node) duplicateOf(h wire.PeerHello) string {
 	known := n.book.addr(h.From)
 	if known == "" || (known == h.Addr || h.Bulk) && n.incoming.knows(h.From, h.Run) {
@@ -173,8 +172,7 @@ func (in *incoming) enter(id laneID, run uint64, conn net.Conn) (leave func()) {
 	}
 }
 
-// tellRemoved notifies removed members, which may never receive the entry that removed
-// them.
+// tellRemoved notifies removed members, which may never see their removal in the log.
 func (n *Node) tellRemoved() {
 	n.incoming.mu.Lock()
 	defer n.incoming.mu.Unlock()

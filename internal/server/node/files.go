@@ -15,8 +15,7 @@ const (
 	// filesTicks is how often the node checks that its files exist: 0.1 s. Calls can be
 	// acknowledged for that long after a deletion.
 	filesTicks = 5
-	// repairTicks is how often the node tries to replace missing files with a snapshot (1
-	// min).
+	// repairTicks (1 min) is how often a snapshot is attempted to replace missing files.
 	repairTicks = 3000
 )
 

@@ -16,8 +16,7 @@ const (
 	// lagAlarmAfter is the lag that raises an alarm. It is longer than a burst of calls or
 	// a normal snapshot transfer would explain.
 	lagAlarmAfter = 30 * time.Second
-	// barrierTimeoutMs is the timeout of the linearizable read that checks whether the node
-	// has caught up.
+	// barrierTimeoutMs is the timeout of the barrier read; see the type progress.
 	barrierTimeoutMs = 2000
 )
 

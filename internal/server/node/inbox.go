@@ -166,8 +166,7 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 	return taken, wait
 }
 
-// smallBatch is the batch size above which the fsync is a negligible part of the cost per
-// call.
+// smallBatch is the batch size above which an fsync costs little per call.
 const smallBatch = 256
 
 // hasSmallBatch reports whether some requests, but fewer than smallBatch, are waiting.

@@ -33,7 +33,6 @@ type guard struct {
 	conns map[net.Conn]access.User // each connection's user as of its login
 }
 
-// loadKeys reads the key file at startup.
 func (n *Node) loadKeys() error {
 	n.guard.changed, n.guard.conns = newSignal(), map[net.Conn]access.User{}
 	if n.cfg.KeyFile == "" {
@@ -48,7 +47,6 @@ func (n *Node) loadKeys() error {
 	return nil
 }
 
-// keys returns the cluster keys, or nil if there are none.
 func (n *Node) keys() secure.Keys {
 	if k := n.guard.keys.Load(); k != nil {
 		return *k
@@ -81,7 +79,7 @@ func (n *Node) rereadKeys() {
 	}
 	keys, err := secure.ReadKeys(n.cfg.KeyFile)
 	if err != nil {
-		if why := err.Error(); why == n.guard.unread { // failed twice, so not a replacement in progress
+		if why := err.Error(); why == n.guard.unread { // the same error twice means that the file is not just being replaced
 			n.setAlarm(wire.AlarmKeyFile, why)
 		} else { // log once, not every second
 			n.guard.unread = why
@@ -137,7 +135,7 @@ func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err 
 		delete(g.conns, c)
 		g.mu.Unlock()
 	}
-	// endForeign catches later changes, but not those made since the handshake.
+	// Check for changes since the handshake; endForeign catches only later ones.
 	if !valid(c, user, n.keys(), n.users()) {
 		err = errors.New("the key or login changed during authentication")
 	}
@@ -169,10 +167,9 @@ func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 	return nil, err
 }
 
-// prove authenticates a new connection. It returns the connection to use from now on and
-// the user, which is empty for a member or an administrator. The caller calls leave when
-// the connection has closed. errWeb means that the connection was handed to the HTTP
-// server.
+// prove authenticates a new connection. It returns the connection to use from now on, and
+// the user, which is empty for a key holder. The caller calls leave when the connection has
+// closed. The error is errWeb if the connection was handed to the HTTP server.
 func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave func(), err error) {
 	leave = func() {}
 	known := func() { n.unproven.leave(conn) }
@@ -257,7 +254,6 @@ func (n *Node) users() access.Users {
 	return nil
 }
 
-// setUsers replaces the users and triggers a check of all connections.
 func (n *Node) setUsers(u access.Users) {
 	n.guard.users.Store(&u)
 	n.guard.changed.set()
@@ -266,8 +262,8 @@ func (n *Node) setUsers(u access.Users) {
 const (
 	// usersTimeout is how long a login may wait for the leader.
 	usersTimeout = 2 * time.Second
-	// usersPause is the minimum interval between catch-up reads, since anyone can attempt
-	// to log in at any rate.
+	// usersPause is the minimum interval between calls to catchUp, which anyone can trigger
+	// by attempting to log in.
 	usersPause = 100 * time.Millisecond
 )
 

@@ -17,8 +17,7 @@ const (
 	linesWindow = 10 * time.Second
 	// timerWindow is the minimum interval between logged errors of one method.
 	timerWindow = time.Minute
-	// textsMax bounds the distinct messages that are tracked, since they may name any
-	// object.
+	// textsMax bounds the tracked messages, since there may be one for every object.
 	textsMax = 1000
 )
 

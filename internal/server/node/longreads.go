@@ -49,8 +49,7 @@ func (ls *longReads) remove(l *longRead) {
 	ls.running = slices.DeleteFunc(ls.running, func(other *longRead) bool { return other == l })
 }
 
-// cancel aborts a client's query at its next turn. It does nothing unless the query is
-// long.
+// cancel aborts a client's long query at its next turn. Short queries are unaffected.
 func (ls *longReads) cancel(from replica.Replier, id uint64) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

@@ -36,8 +36,8 @@ type loop struct {
 	refusals int                // see joinRefused
 	refusers map[raft.ID]uint64 // members that reject this node, with their reason codes
 	removed  bool               // other members report that this node was removed
-	// duplicateSince is when most other members began to report, without interruption, that
-	// another run of this node is responding. duplicateHeard is the latest such report.
+	// duplicateSince is when a majority of the other members began rejecting this process
+	// as a copy. duplicateHeard is the time of the latest such rejection.
 	duplicateSince, duplicateHeard time.Time
 
 	files      fileWatch
@@ -68,9 +68,8 @@ func (l *loop) drive() error {
 			return nil
 		}
 		if l.direct && l.inbox.hasSmallBatch() {
-			// The first request woke the loop ahead of runnable goroutines that have more
-			// requests. Yield so that those share the fsync. On an idle node there are
-			// none.
+			// The first request may have woken the loop ahead of goroutines that are about
+			// to submit more. Yield, so that their requests share the fsync.
 			runtime.Gosched()
 		}
 		in = l.inbox.take(in)
@@ -114,7 +113,7 @@ func (l *loop) feed(in *inputs, tick bool) error {
 			l.log.Warn("peer message rejected", "peer", l.nameOf(p.msg.From), "err", err)
 		}
 	}
-	for _, do := range in.calls { // after the messages, so a connection's loss follows what it delivered
+	for _, do := range in.calls { // after the peer messages, so that a lost connection is reported after them
 		do(l)
 	}
 	if l.failed != nil {
@@ -133,7 +132,6 @@ func (l *loop) feed(in *inputs, tick bool) error {
 	return nil
 }
 
-// submit dispatches a client request. Most go to the replica.
 func (l *loop) submit(q *request) {
 	switch q.req.Op {
 	case wire.OpStatus:
@@ -171,8 +169,9 @@ func (l *loop) carryOut() error {
 		}
 		l.received(out)
 		l.readers.submitted(out.Work)
-		// If there is nothing to save, the applier has priority: a caller may be waiting
-		// for it, and it only gets to run once the loop is idle.
+		// If there is work but nothing to save, don't spend time on direct writes. A caller
+		// may be waiting for the applier, which may not be scheduled until the loop is
+		// idle.
 		l.flushPeers(!out.Save.Empty() || len(out.Work) == 0)
 		l.dispatch(out.Work)
 		l.flushReplies()
@@ -265,7 +264,6 @@ func (n *Node) sendChunk(p *peer, m raft.Message) {
 	})
 }
 
-// peer returns the link to a member, creating it if necessary.
 func (l *loop) peer(id raft.ID) *peer {
 	p, ok := l.peers[id]
 	if !ok {
@@ -275,8 +273,8 @@ func (l *loop) peer(id raft.ID) *peer {
 	return p
 }
 
-// lost handles a broken connection to or from a peer. If the peer is not a member, our link
-// to it is closed too; it may have existed only to reject a join request.
+// lost handles a broken connection to or from a peer. If the peer is not a member, the link
+// to it is closed too, since it may have existed only to reject a join request.
 func (l *loop) lost(id raft.ID) {
 	l.replica.LostPeer(id)
 	l.leaveOthers(func(p *peer) bool { return p.id == id })
@@ -295,9 +293,8 @@ func (l *loop) leaveOthers(which func(*peer) bool) {
 }
 
 // flushPeers sends the queued messages, either directly or by waking the writer goroutines.
-// With durability fsync, messages that precede or waited for a log write are sent directly:
-// a writer that must first be woken would start when the disk is already busy, and delay
-// the peer's own write in turn.
+// With durability fsync, messages just before and after a log write are sent directly. A
+// writer goroutine would start late, and so delay the peer's own log write.
 func (l *loop) flushPeers(directly bool) {
 	for _, p := range l.peers {
 		p.flush(directly && l.direct)
@@ -330,7 +327,6 @@ func (l *loop) changed() {
 	}
 }
 
-// everyTick runs the loop's periodic tasks.
 func (l *loop) everyTick() error {
 	if l.ticks++; l.ticks%replica.JoinTicks == 0 {
 		l.askToJoin()

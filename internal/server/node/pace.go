@@ -59,8 +59,7 @@ func (p *pace) look() time.Duration {
 	return p.typical
 }
 
-// roundPace rounds d down to a power of two in milliseconds, so that the published value
-// rarely changes.
+// roundPace rounds d down to a power of two in ms, so that it rarely needs gossiping.
 func roundPace(d time.Duration) time.Duration {
 	ms := uint64(d / time.Millisecond)
 	if ms == 0 {

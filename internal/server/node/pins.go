@@ -120,8 +120,7 @@ func (n *Node) boundVersions(a *replica.Applier) {
 	}
 }
 
-// awaitDump waits for the most recently started snapshot. It returns false if there is
-// none.
+// awaitDump waits for the latest snapshot to finish. It returns false if there is none.
 func (n *Node) awaitDump() bool {
 	done := n.pins.dump.done
 	if n.pins.dump.done = nil; done != nil {

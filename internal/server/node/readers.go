@@ -16,7 +16,7 @@ import (
 const (
 	// readsQueuedMax bounds the queries waiting for a reader, across all clients.
 	readsQueuedMax = 1 << 16
-	// readerBytes is the share of the query budget required per reader, since each reader
+	// The pool has at most one reader per readerBytes of Budget.Queries, since each reader
 	// may build a large response that the budget does not count.
 	readerBytes = 8 << 20
 	// readCloneMax is the size up to which the loop copies a query. Otherwise a small query
@@ -65,7 +65,6 @@ func newReaders(n *Node) *readers {
 	return r
 }
 
-// start starts the workers, which run until the node stops.
 func (r *readers) start() {
 	for range r.workers {
 		r.node.group.Go(r.run)
@@ -79,9 +78,8 @@ func (r *readers) start() {
 	})
 }
 
-// admit reports whether the loop may accept a query, and rejects it otherwise. A client can
-// send queries faster than the readers, or an applier busy with a long call, can handle
-// them.
+// admit reports whether the loop may accept a query, and rejects the query otherwise. It
+// bounds the bytes queued by clients that send queries faster than they are served.
 func (r *readers) admit(q *request) bool {
 	size := len(q.req.Payload)
 	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
@@ -112,7 +110,6 @@ func (r *readers) submitted(works []replica.Work) {
 
 func (r *readers) ended(q *replica.Query) { r.bytes.Add(-int64(len(q.Payload))) }
 
-// push queues queries to run on v.
 func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 	var refused []replica.Query
 	r.mu.Lock()
@@ -165,7 +162,7 @@ func (r *readers) take(turn []read) (*clientReads, []read) {
 	return c, turn
 }
 
-// put returns the unfinished queries of a turn and requeues the client.
+// put requeues a client after its turn, along with the queries that did not get to run.
 func (r *readers) put(c *clientReads, done int, left []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -58,8 +58,7 @@ func (p *peer) echoed(ping *wire.Ping) {
 	}
 }
 
-// greet measures round trips by timing handshakes, for a protocol 4 peer, which has no
-// pings.
+// greet measures round trips by timing handshakes, since protocol 4 has no pings.
 func (p *peer) greet(ctx context.Context) {
 	repeat(ctx, greetEvery, func() {
 		ctx, cancel := context.WithTimeout(ctx, greetEvery)

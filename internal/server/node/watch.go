@@ -203,8 +203,7 @@ func (w *Watch) take() (updates []*Update, ok bool, err error) {
 	return w.taken, ok, nil
 }
 
-// Sync requests a progress report once the watch has reached index. Any goroutine may call
-// it.
+// Sync requests a progress report once w has reached index. Any goroutine may call it.
 func (w *Watch) Sync(index uint64) {
 	s, applied, now := w.s, w.s.applied.Load(), time.Now()
 	s.add(func() {

@@ -84,8 +84,7 @@ func (s *watches) add(do func()) {
 	s.wake.set()
 }
 
-// addChanges queues an entry's changes, or ends all watches if the distributor lags too
-// far.
+// addChanges queues an entry's changes, or ends all watches if too many are queued.
 func (s *watches) addChanges(changes []luafsm.Change) {
 	size, index := 0, changes[0].Index
 	for i := range changes {
@@ -203,8 +202,8 @@ func (s *watches) distribute(changes []luafsm.Change) {
 		for w := range s.by[first.Watch] {
 			switch e := u.Event; {
 			case e != nil:
-				// A watch opened on a lagging node may be offered events from before its
-				// start position.
+				// On a lagging node, events from before the watch's start position may
+				// arrive.
 				early := w.spec.Start == wire.WatchAfterIndex && e.Index <= w.spec.After || w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After
 				if !early && w.mayRead(e.Object) {
 					s.push(w, u)

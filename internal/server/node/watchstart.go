@@ -171,8 +171,7 @@ func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byt
 	return load(Page{Values: first, First: true})
 }
 
-// encodePage encodes p. If p is still empty, it first reads the entries after the given
-// key.
+// encodePage encodes p. If p is empty, it first reads the entries after the given key.
 func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode func(Page) ([]byte, error)) (text []byte, err error) {
 	s := w.s
 	select {

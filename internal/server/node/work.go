@@ -17,17 +17,17 @@ import (
 // through a long queue. A report frees room under the replica's limit on unapplied data.
 const doneBytes = 4 << 20
 
-// yieldBytes is how much data the applier applies between yields while it works through a
-// long queue. On two CPUs, the garbage collector's time slices grow with those of other
-// goroutines: an applier that runs for 10 ms at a time is then stalled for up to 8 ms.
+// yieldBytes is how much data the applier applies between calls to runtime.Gosched. With
+// two CPUs, the garbage collector takes longer time slices if other goroutines do, so an
+// applier that runs for 10 ms at a time is then stalled for up to 8 ms.
 const yieldBytes = 16 << 10
 
 // reportEvery is how often the applier reports progress on a long queue, so that the leader
 // admits more calls before the queue runs dry.
 const reportEvery = 5 * time.Millisecond
 
-// An idle applier sweeps sweepTables tables every sweepEvery, to free data that only
-// released versions needed. Calls do this as a side effect.
+// Every sweepEvery, an idle applier visits sweepTables tables to free data that only
+// released versions needed. A busy applier does this while it runs calls.
 const (
 	sweepEvery  = 100 * time.Millisecond
 	sweepTables = 1 << 14
@@ -118,7 +118,6 @@ func (n *Node) report(a *replica.Applier, done replica.Done) {
 // effects implements the applier's side effects, which need goroutines and disks.
 type effects struct{ n *Node }
 
-// Read passes the queries to the reader pool.
 func (e effects) Read(v *luafsm.Version, queries []replica.Query) {
 	e.n.readers.push(v, queries)
 	v.Release()
@@ -143,7 +142,6 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-// Changed passes watched changes to the distributor goroutine.
 func (e effects) Changed(changes []luafsm.Change) { e.n.watches.addChanges(changes) }
 
 // Replaced makes all watches and cursors start over after the state was replaced.
@@ -153,7 +151,6 @@ func (e effects) Replaced(index raft.Index) {
 	e.n.pins.horizon.Store(0)
 }
 
-// Users updates the list of users who may log in.
 func (e effects) Users(u access.Users) {
 	e.n.setUsers(u)
 	e.n.watches.usersChanged()
@@ -172,8 +169,8 @@ func (n *Node) discardState(index raft.Index) {
 	n.pins.applier.Discard()
 }
 
-// Install restores the leader's snapshot. Meanwhile the current state serves stale reads,
-// if it fits the budget for old versions.
+// Install restores the leader's snapshot. If the current state fits in Budget.Versions, it
+// keeps serving stale reads meanwhile; otherwise it is discarded first.
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	var discard func()
 	if e.n.pins.applier.Size() > e.n.budget.Versions {

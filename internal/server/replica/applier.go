@@ -14,8 +14,7 @@ import (
 
 // Effects performs I/O and other side effects for an Applier.
 type Effects interface {
-	// Read runs queries on a version of the state, responds to them and releases the
-	// version.
+	// Read runs queries on a state version, responds to them and releases the version.
 	Read(v *luafsm.Version, queries []Query)
 	// Dump writes a version as a snapshot, releases it and calls Replica.Dumped.
 	Dump(v *luafsm.Version, meta raft.SnapshotMeta)

@@ -85,8 +85,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v), whose name a new node has taken", l.Name, l.ID)
 		}
-		// Check downMs too, so that after a full outage the member has as long to return as
-		// a voter.
+		// After a full outage, wait for the member as long as for a voter (deadAfterMs).
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}

@@ -74,8 +74,7 @@ func (r *Replica) dumpBreaksTransfer() bool {
 		slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.Alive && f.State == "snapshot" })
 }
 
-// snapshotsKept returns how many bytes of older snapshots may stay in memory beside a new
-// one.
+// snapshotsKept returns how many bytes of older snapshots may stay in memory.
 func (b *Budget) snapshotsKept() uint64 { return uint64(b.Snapshots / 8) }
 
 // QueuedBytes returns the size of the requests waiting in the replica.

@@ -7,8 +7,7 @@ const (
 	// workPerDump is the target ratio of apply time to snapshot time. It keeps snapshots
 	// below a tenth of the node's CPU time.
 	workPerDump = 10
-	// replayNsMax bounds restart time: a log that takes this long to replay triggers a
-	// snapshot.
+	// replayNsMax is the log replay time that triggers a snapshot, to keep restarts fast.
 	replayNsMax = 6000 * nsPerMs
 	// workPerDumpMin is the lowest ratio that replayNsMax may force. Below it, a restart
 	// would spend more time loading the snapshot than replaying the log.

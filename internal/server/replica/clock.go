@@ -22,8 +22,7 @@ const (
 	// slewPart sets the slew rate: the log clock runs 1/20 faster or slower until it agrees
 	// with the wall clocks.
 	slewPart = 20
-	// agreeMs is how far apart two clocks may be and still agree. It allows for network
-	// delay.
+	// agreeMs is the tolerance when comparing clocks, which allows for network delay.
 	agreeMs = 1000
 	// skewAlarmMs is the difference between clocks that is reported as a fault.
 	skewAlarmMs = 10_000

@@ -19,8 +19,7 @@ import (
 const (
 	// digestTicks is how often the leader starts a comparison: 0.8 s.
 	digestTicks = 40
-	// checksMax bounds the comparisons in progress. A lagging replica keeps them until it
-	// catches up.
+	// checksMax bounds the pending comparisons, which pile up on a lagging replica.
 	checksMax = 128
 )
 

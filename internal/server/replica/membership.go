@@ -21,8 +21,7 @@ type pilot struct {
 	voters  int // the last proposed number of voters; valid until awaited is applied
 }
 
-// ErrClusterFull is returned when a node asks to join a full cluster and no member can be
-// expired.
+// ErrClusterFull is returned when a node asks to join a cluster that has no room.
 var ErrClusterFull = fmt.Errorf("%w: the cluster has 128 members, and no observer is down; remove one with 'syncsh member remove'", raft.ErrBadConfig)
 
 // makeRoom extends a change that adds a member to a full cluster, so that it expires the
@@ -117,8 +116,7 @@ func (r *Replica) steer() {
 		}
 	}
 	if change, what := nextChange(roster); what != "" {
-		// Errors are temporary: another change is pending, or raft does not consider the
-		// learner ready.
+		// Errors are temporary: another change is pending, or the learner is not ready.
 		if _, _, err := r.raft.ProposeConfig(change); err == nil {
 			r.act("%s", what)
 			for _, id := range change.Demote {

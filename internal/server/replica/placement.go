@@ -21,8 +21,7 @@ const (
 	placeDoublingsMax = 7
 	// lossesKeptMs is how long a member's losses of leadership count after its latest one.
 	lossesKeptMs = 600_000
-	// placeSoonMs is how long the leader waits for a better candidate, to avoid a second
-	// transfer.
+	// placeSoonMs is how long to wait for a better candidate, to avoid two transfers.
 	placeSoonMs = 1000
 )
 

@@ -432,8 +432,7 @@ func (r *Replica) Committed() raft.Configuration { return r.config }
 // Behind reports whether this member lacks entries that the leader has applied.
 func (r *Replica) Behind() bool { return !r.IsLeader() && r.emitted < r.leaderAt }
 
-// Applying reports whether committed entries, including any from earlier terms, may still
-// be unapplied.
+// Applying reports whether committed entries of any term may still be unapplied.
 func (r *Replica) Applying() bool {
 	return r.emittedTerm != r.Term() || r.applied.Index < r.emitted
 }

@@ -14,8 +14,7 @@ const (
 	reportEveryMs = 200
 	// reportFreshMs is how long a report stays valid.
 	reportFreshMs = 2000
-	// watchedSince is the first machine version at which every member can decode
-	// Report.Watched.
+	// watchedSince is the machine version from which all members accept Report.Watched.
 	watchedSince = 3
 	// observeTicks is how often the leader reviews the members and runs its policies.
 	observeTicks = 5

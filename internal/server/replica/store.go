@@ -43,8 +43,7 @@ type Store struct {
 	meta     raft.SnapshotMeta
 }
 
-// NewStore returns a store for a loaded directory. machine configures restored state
-// machines.
+// NewStore returns a store for a loaded directory. Restore uses the machine options.
 func NewStore(dir *persist.Dir, d Durability, machine luafsm.Options) *Store {
 	return &Store{dir: dir, durability: d, machine: machine}
 }
@@ -148,8 +147,7 @@ func (s *Store) compact(upTo raft.Index) error {
 	return s.dir.Compact(upTo)
 }
 
-// makeRoom drops the in-memory snapshots before a new one is written, unless they are
-// small.
+// makeRoom drops large in-memory snapshots before a new one is written.
 func (s *Store) makeRoom() error {
 	if s.keptBytes == 0 || s.dir.SnapshotBytes() <= s.keptBytes {
 		return nil

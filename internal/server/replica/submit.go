@@ -12,8 +12,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// An inflight is an entry that this replica proposed as leader and that is not yet
-// committed.
+// An inflight is an uncommitted entry that this replica proposed as leader.
 type inflight struct {
 	first, last raft.Index
 	term        raft.Term
@@ -36,8 +35,7 @@ func (r *Replica) Submit(to Replier, req wire.Request) {
 	r.submit(r.ticket(to, req), req, false)
 }
 
-// Ticket returns the ticket that Submit would use, for a request that the host serves
-// itself.
+// Ticket returns the ticket for a request that the host serves without Submit.
 func (r *Replica) Ticket(to Replier, req wire.Request) Ticket { return r.ticket(to, req) }
 
 func (r *Replica) ticket(to Replier, req wire.Request) Ticket {

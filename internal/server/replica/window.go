@@ -16,8 +16,7 @@ import (
 const (
 	// The window holds as much data as the link delivers in windowMs plus two round trips.
 	windowMs = 300
-	// windowBytesMin is the window of an idle link. Under load, the window doubles every
-	// round trip.
+	// windowBytesMin is the initial window, which doubles every round trip under load.
 	windowBytesMin = 1 << 20
 	// heldBytesMin is the smallest forwarded request that has to wait for the window.
 	heldBytesMin = 1 << 10
@@ -111,8 +110,7 @@ func (r *Replica) forwardQueued() {
 	}
 }
 
-// expireUnforwarded rejects the queued requests that have too little time left to be
-// forwarded.
+// expireUnforwarded rejects queued requests that have too little time left.
 func (r *Replica) expireUnforwarded() {
 	f := &r.forwarding
 	f.turns = slices.DeleteFunc(f.turns, func(client uint64) bool {
