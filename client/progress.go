@@ -39,7 +39,7 @@ func (w *watch) progress(frame []byte) error {
 	}
 	if w.slow && w.late() && w.elapsed >= w.repeatAfter {
 		w.repeatAfter = 2*w.repeatAfter + time.Second
-		return errors.New("the request took too long to arrive")
+		return errors.New("the watch request took too long to reach the node")
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func hasHole(r *codec.Reader) bool {
 // appendValue appends the canonical encoding of v; see the package doc for the types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > valueDepthMax {
-		return nil, fmt.Errorf("nested deeper than %d", valueDepthMax)
+		return nil, fmt.Errorf("value is nested deeper than %d levels", valueDepthMax)
 	}
 	switch v.Kind() {
 	case reflect.Invalid:

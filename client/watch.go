@@ -386,7 +386,7 @@ func (w *watch) picture(k *conn, res command.Result) error {
 		return badArgument("there is no index %d yet, the newest is %d", w.o.From, res.Index)
 	}
 	if res.Index < w.seen {
-		return fmt.Errorf("%s is lagging: it is at index %d, the watch at %d", w.last, res.Index, w.seen)
+		return fmt.Errorf("%s is lagging: it is at index %d, but the watch has already reached %d", w.last, res.Index, w.seen)
 	}
 	k.quietMax = aliveTimeout
 	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(k) }, 0)

@@ -12,7 +12,7 @@ func alarm(name, remedy string) string {
 // The alarms of a node. Their names appear in the status and in metrics, so they never
 // change. A new one also needs a row in docs/MONITORING.md.
 var (
-	AlarmApplyLag        = alarm("apply_lag", "check its CPU, disk and link to the leader; 'syncsh top' shows slow calls")
+	AlarmApplyLag        = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
 	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete there; it keeps retrying")
 	AlarmCertificate     = alarm("certificate", "install a valid certificate; the node reloads it")
 	AlarmClockSkew       = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")
@@ -24,7 +24,7 @@ var (
 	AlarmOldProtocol     = alarm("old_protocol", "upgrade the older nodes, one at a time")
 	AlarmRemoved         = alarm("removed", "stop the node; to rejoin, start it with an empty data directory")
 	AlarmSecondRun       = alarm("second_run", "stop one of the two processes; each node needs its own name and data directory")
-	AlarmSnapshotFailed  = alarm("snapshot_failed", "check the space and permissions of its data directory: the log grows until a snapshot succeeds")
+	AlarmSnapshotFailed  = alarm("snapshot_failed", "check the space and permissions of the node's data directory; the log grows until a snapshot succeeds")
 	AlarmStartupFailed   = alarm("startup_failed", "correct the file, then 'syncsh deploy' it or restart the node")
 	AlarmStateQuota      = alarm("state_quota", "delete data, raise the quota (the state_bytes setting), or give all voters more memory; 'syncsh status' names the largest objects")
 	AlarmUndecided       = alarm("undecided", "start the voters that are down; if there is still no majority, remove one of the voters that disagree")

@@ -118,7 +118,7 @@ func AddLatency(buckets *[LatencyBuckets]uint64, pairs []uint64) error {
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i] >= LatencyBuckets {
-			return fmt.Errorf("latency bucket %d of %d: %w", pairs[i], LatencyBuckets, codec.ErrRange)
+			return fmt.Errorf("latency histogram refers to bucket %d, but has only %d: %w", pairs[i], LatencyBuckets, codec.ErrRange)
 		}
 		buckets[pairs[i]] += pairs[i+1]
 	}

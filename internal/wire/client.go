@@ -108,7 +108,7 @@ func readRequest(r *codec.Reader) Request {
 		TimeoutMs: uint32(r.UintIn("timeout", 0, math.MaxUint32)), Payload: r.Binary(),
 	}
 	if !q.Mode.valid(q.Op) {
-		r.Refuse(fmt.Errorf("request mode %d: %w", q.Mode, codec.ErrRange))
+		r.Refuse(fmt.Errorf("invalid request mode %d: %w", q.Mode, codec.ErrRange))
 	}
 	return q
 }

@@ -46,7 +46,7 @@ func ReadPreamble(r io.Reader) (Role, error) {
 	var p [preambleBytes]byte
 	if n, err := io.ReadFull(r, p[:]); err != nil {
 		if err == io.ErrUnexpectedEOF {
-			return 0, fmt.Errorf("%w: %d bytes, %q", ErrPreamble, n, p[:n])
+			return 0, fmt.Errorf("%w: it closed after sending %d bytes, %q", ErrPreamble, n, p[:n])
 		}
 		return 0, err
 	}
@@ -55,7 +55,7 @@ func ReadPreamble(r io.Reader) (Role, error) {
 	}
 	role := Role(p[len(magic)])
 	if role != RoleClient && role != RolePeer && role != RoleGossip {
-		return 0, fmt.Errorf("%w: role %q", ErrPreamble, byte(role))
+		return 0, fmt.Errorf("%w: unknown role %q", ErrPreamble, byte(role))
 	}
 	if v := p[len(magic)+1]; v != greeting {
 		return role, fmt.Errorf("handshake version is %d locally and %d remotely: %w", greeting, v, ErrVersion)
@@ -191,7 +191,7 @@ func (r *Reader) fill(need int) error {
 	}
 	n, err := r.r.Read(r.chunk[r.end:])
 	if n < 0 || n > len(r.chunk)-r.end {
-		return fmt.Errorf("wire: reader returned %d bytes for %d", n, len(r.chunk)-r.end)
+		return fmt.Errorf("wire: Read returned %d for a buffer of %d bytes", n, len(r.chunk)-r.end)
 	}
 	r.end += n
 	if n == 0 && err == nil {

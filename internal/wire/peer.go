@@ -176,7 +176,7 @@ func DecodePeer(frame []byte) (m PeerMessage, err error) {
 		m.Raft, err = decodeRaft(frame)
 		return m, err
 	}
-	return m, fmt.Errorf("peer frame type %d: %w", frameType, codec.ErrRange)
+	return m, fmt.Errorf("unknown peer frame type %d: %w", frameType, codec.ErrRange)
 }
 
 func readSum(r *codec.Reader) (sum [16]byte) {
@@ -236,7 +236,7 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 	m.Stream, m.Round, m.Sent = r.Uint(), r.Uint(), r.Uint()
 	m.Entries = readEntries(&r, m.LogIndex)
 	if len(m.Entries) > 0 && m.Kind != raft.MsgAppend {
-		r.Refuse(fmt.Errorf("entries in a raft message of kind %d: %w", m.Kind, codec.ErrType))
+		r.Refuse(fmt.Errorf("unexpected entries in a raft message of kind %d: %w", m.Kind, codec.ErrType))
 	}
 	if r.Peek() == codec.KindNil {
 		r.Raw()
@@ -244,7 +244,7 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 		m.Snapshot = readChunk(&r)
 	}
 	if m.Kind == raft.MsgSnapshot && (m.Snapshot == nil || len(m.Snapshot.Data) != int(m.Snapshot.Length)) {
-		r.Refuse(fmt.Errorf("snapshot message without data: %w", codec.ErrType))
+		r.Refuse(fmt.Errorf("snapshot message arrived without data: %w", codec.ErrType))
 	}
 	if err := r.End(); err != nil {
 		return nil, err
@@ -288,7 +288,7 @@ func readEntries(r *codec.Reader, after raft.Index) []raft.Entry {
 			Kind: raft.EntryKind(r.UintIn("entry kind", uint64(raft.EntryNoop), uint64(raft.EntryConfig))), Data: r.Binary(),
 		}
 		if uint64(after) > math.MaxUint64-uint64(e.Span) {
-			r.Refuse(fmt.Errorf("entry after index %d: %w", after, codec.ErrRange))
+			r.Refuse(fmt.Errorf("entry after index %d overflows the log index: %w", after, codec.ErrRange))
 		}
 		if r.Err() != nil {
 			return nil
@@ -319,10 +319,10 @@ func readChunk(r *codec.Reader) *raft.SnapshotChunk {
 	c.Meta.Config = raft.ReadMembers(r)
 	c.Offset, c.Length, c.Data = r.Uint(), uint32(r.UintIn("snapshot chunk length", 0, math.MaxUint32)), r.Binary()
 	if c.Offset > c.Meta.Bytes || uint64(c.Length) > c.Meta.Bytes-c.Offset {
-		r.Refuse(fmt.Errorf("snapshot chunk of %d bytes at %d of %d: %w", c.Length, c.Offset, c.Meta.Bytes, codec.ErrRange))
+		r.Refuse(fmt.Errorf("snapshot chunk of %d bytes at offset %d exceeds the snapshot size %d: %w", c.Length, c.Offset, c.Meta.Bytes, codec.ErrRange))
 	}
 	if len(c.Data) != 0 && len(c.Data) != int(c.Length) {
-		r.Refuse(fmt.Errorf("snapshot chunk of length %d with %d bytes: %w", c.Length, len(c.Data), codec.ErrRange))
+		r.Refuse(fmt.Errorf("snapshot chunk declares %d bytes but contains %d: %w", c.Length, len(c.Data), codec.ErrRange))
 	}
 	return c
 }

@@ -107,7 +107,7 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 	case watchTopic:
 		w.Topic, w.Start, w.After = r.StringMax(NameBytesMax), r.UintIn("watch start", WatchNow, WatchAfterNumber), r.Uint()
 		if w.Topic == "" {
-			r.Refuse(fmt.Errorf("watch with an empty topic: %w", codec.ErrRange))
+			r.Refuse(fmt.Errorf("watch topic is empty: %w", codec.ErrRange))
 		}
 	}
 	if n == 7 {

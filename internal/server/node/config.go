@@ -139,7 +139,7 @@ func (c *Config) complete() error {
 	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 10*time.Minute)
 	if c.FlushInterval < 0 || c.SnapshotEntries < 0 || c.SnapshotInterval < 0 {
-		return badConfig("FlushInterval, SnapshotEntries or SnapshotInterval", "flush interval %v, snapshot entries %d, snapshot interval %v: must not be negative", c.FlushInterval, c.SnapshotEntries, c.SnapshotInterval)
+		return badConfig("FlushInterval, SnapshotEntries or SnapshotInterval", "flush interval (%v), snapshot entries (%d) and snapshot interval (%v) must not be negative", c.FlushInterval, c.SnapshotEntries, c.SnapshotInterval)
 	}
 	if t := c.ElectionTimeout; t != 0 && (t < electionTimeoutMin || t > electionTimeoutMax) {
 		return badConfig("ElectionTimeout", "election timeout %v: expected %v to %v, or 0 to adapt to the network", t, electionTimeoutMin, electionTimeoutMax)

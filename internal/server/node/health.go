@@ -75,7 +75,7 @@ func (l *loop) lagging() string {
 	if p.lag < lagAlarmAfter {
 		return ""
 	}
-	text := fmt.Sprintf("%v behind the log, at index %d", p.lag.Round(time.Second), l.replica.Applied().Index)
+	text := fmt.Sprintf("the node is %v behind the log, at index %d", p.lag.Round(time.Second), l.replica.Applied().Index)
 	if p.transferErr != nil {
 		text += fmt.Sprintf("; the leader's snapshot was not installed: %v", p.transferErr)
 	}
@@ -87,21 +87,21 @@ func (l *loop) lagging() string {
 func (l *loop) notReady(s *wire.NodeStatus) string {
 	switch {
 	case s.Role == "joining":
-		return "it is not a member yet"
+		return "the node is not a member yet"
 	case s.Role == "removed":
-		return "it was removed from the cluster"
+		return "the node was removed from the cluster"
 	case s.LogMissing != "":
 		return s.LogMissing
 	case s.Leader == "":
-		return "it has no leader"
+		return "the node has no leader"
 	case s.Diverged:
-		return "its state has diverged"
+		return "the node's state has diverged"
 	case s.CatchingUp:
-		return "it is catching up"
+		return "the node is catching up"
 	case l.replica.AwaitsVote():
-		return "it is replacing a voter and has not been promoted yet"
+		return "the node is replacing a voter and has not been promoted yet"
 	case s.Deploying:
-		return "it is deploying its startup files"
+		return "the node is deploying its startup files"
 	}
 	return ""
 }

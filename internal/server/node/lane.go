@@ -92,7 +92,7 @@ func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error)
 			}
 			if conn.version != version {
 				conn.Close()
-				return fmt.Errorf("the peer's protocol changed from %d to %d", version, conn.version)
+				return fmt.Errorf("the peer's protocol version changed from %d to %d", version, conn.version)
 			}
 		}
 		if !slices.Equal(conn.keys, l.peer.node.keys()) { // the keys have changed since the handshake
@@ -108,7 +108,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 	p, n := l.peer, l.peer.node
 	addr := n.book.addr(p.id)
 	if addr == "" {
-		return nil, fmt.Errorf("no address known")
+		return nil, fmt.Errorf("the peer's address is unknown")
 	}
 	if n.cut(p.id) {
 		return nil, fmt.Errorf("simulated network partition")

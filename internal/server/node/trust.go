@@ -32,10 +32,10 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 		return false
 	}
 	if rec.Configuration().OnlyVoter(n.id) {
-		n.log.Warn("the host went down: calls acknowledged shortly before may be lost")
+		n.log.Warn("the host crashed; calls acknowledged shortly before the crash may be lost")
 		return false
 	}
-	n.log.Warn("the log may be missing acknowledged entries because the host went down; not voting until a leader has restored them; if a majority of the voters reports this, no leader can be elected: see syncsh recover --help")
+	n.log.Warn("the log may be missing acknowledged entries because the host crashed; this node will not vote until a leader has restored them; if a majority of the voters reports this, no leader can be elected: see syncsh recover --help")
 	return true
 }
 

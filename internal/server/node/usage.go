@@ -70,6 +70,6 @@ func (l *loop) nearQuota() string {
 	if u.Quota == 0 || u.Bytes*100 < u.Quota*quotaAlarmPercent {
 		return ""
 	}
-	return fmt.Sprintf("the state uses %d %% of its quota, %d of %d bytes (state_bytes); at the limit, calls that grow the state fail",
+	return fmt.Sprintf("the state uses %d%% of its quota, %d of %d bytes (state_bytes); at the limit, calls that grow the state fail",
 		u.Bytes*100/u.Quota, u.Bytes, u.Quota)
 }

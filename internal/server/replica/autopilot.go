@@ -75,7 +75,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		// yet has one more node that can fail. So it is allowed only as the target or as a
 		// passing step.
 		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
-			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter %d of %d", best.Name, n, r.voters)
+			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter, which makes %d of the %d voters wanted", best.Name, n, r.voters)
 		}
 	}
 

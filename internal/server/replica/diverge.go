@@ -284,7 +284,7 @@ func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 			c.agreeing = append(c.agreeing, v.from)
 		}
 	}
-	r.note("diverged: the digest at index %d is %x here and %x on a majority of the voters; the cause is after index %d; "+
+	r.note("diverged: the digest at index %d is %x here and %x on a majority of the voters; the difference arose after index %d; "+
 		"out of service until a snapshot replaces the state", x.index, x.own, majority, c.last.After)
 	r.rejectUnproposed(command.CodeNoLeader, r.outOfService())
 	r.tickPending = false

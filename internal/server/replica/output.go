@@ -213,7 +213,7 @@ func (r *Replica) output() Output {
 // emit passes a committed entry to the applier.
 func (r *Replica) emit(e raft.Entry) {
 	if e.First() != r.emitted+1 {
-		panic(fmt.Sprintf("replica: committed entry covers %d to %d after %d", e.First(), e.Index, r.emitted))
+		panic(fmt.Sprintf("replica: committed entry covers indexes %d to %d, but the previous entry ended at %d", e.First(), e.Index, r.emitted))
 	}
 	r.emitted, r.emittedTerm = e.Index, e.Term
 	r.unapplied += uint64(len(e.Data))

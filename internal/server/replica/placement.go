@@ -78,7 +78,7 @@ func (r *Replica) placeLeader() {
 	}
 	o := r.reports.members[best.ID]
 	o.offers, o.healthyAt = o.offers+1, r.ran
-	r.act("transferring leadership to %s, whose priority %d is above %d", best.Name, priority, r.cfg.Priority)
+	r.act("transferring leadership to %s, whose priority %d is higher than this node's %d", best.Name, priority, r.cfg.Priority)
 }
 
 // act records an action of the autopilot or of leader placement, for the host to log.

@@ -373,7 +373,7 @@ func (r *Replica) JoinRequest() *raft.Member {
 // replaces it.
 func (r *Replica) join(from raft.ID, m raft.Member) error {
 	if m.ID != from || (m.Role != raft.Learner && m.Role != raft.Observer) {
-		return fmt.Errorf("join request for %v with role %d from %v: %w", m.ID, m.Role, from, raft.ErrBadMessage)
+		return fmt.Errorf("node %v sent an invalid join request (id %v, role %d): %w", from, m.ID, m.Role, raft.ErrBadMessage)
 	}
 	if !r.IsLeader() {
 		return nil
