@@ -13,32 +13,32 @@ import (
 // every call that this node has acknowledged.
 const staleWait = 20 * time.Millisecond
 
-// batchedCalls is the entry size that indicates pipelining clients. After publishing a
-// version the applier must copy the tables it writes, which would cost those clients
-// throughput. So while such entries arrive, the version may age for half of staleWait.
+// An entry with at least batchedCalls calls indicates that clients are pipelining.
+// Publishing a version forces the applier to copy the tables that it writes next, which
+// costs throughput. So while such entries arrive, a version is published only every
+// staleWait/2.
 const batchedCalls = 16
 
-// staleInterest is how long after a stale read the applier keeps publishing versions before
-// such entries. Later it stops, and the next stale read waits for the entry being applied.
+// If there has been no stale read for staleInterest, the applier stops publishing versions
+// before large entries. The next stale read then waits for the entry being applied.
 const staleInterest = 10 * time.Second
 
-// staleReads keeps stale reads out of the applier's queue. The applier serves them when it
-// has finished the work it took. If that takes long, the loop serves them from the last
-// applied version.
+// staleReads keeps stale reads out of the applier's queue. The applier serves them after
+// its current batch of work. If that takes long, the loop serves them from the last
+// published version.
 type staleReads struct {
 	mu      sync.Mutex
 	waiting []replica.Query
 	since   time.Time // when the oldest waiting read arrived; kept after it is served
 
-	pending   int             // works dispatched to the applier and not finished
+	pending   int             // number of work items that the applier has not finished
 	busy      bool            // the applier is working
-	version   *luafsm.Version // the state before its current work
+	version   *luafsm.Version // the state before the applier's current work
 	idle      *luafsm.Version // the current state, if it was read since the last work
 	published time.Time
 	batchedAt time.Time // time of the last entry with at least batchedCalls calls
 }
 
-// A publisher is the applier, as far as this file needs it.
 type publisher interface{ Publish() *luafsm.Version }
 
 // readStale queues a stale read. It runs on the loop goroutine.
@@ -81,7 +81,6 @@ func (s *staleReads) before(w *replica.Work, a publisher) {
 	}
 }
 
-// release drops version. The caller holds mu.
 func (s *staleReads) release() {
 	if s.version != nil {
 		s.version.Release()
@@ -89,8 +88,8 @@ func (s *staleReads) release() {
 	}
 }
 
-// serveStale serves the waiting reads from the current state. The applier calls it when it has
-// finished the works that it took.
+// serveStale serves the waiting reads from the current state. The applier calls it after
+// finishing a batch of works.
 func (n *Node) serveStale(a publisher, works []replica.Work) {
 	s := &n.stale
 	s.mu.Lock()
@@ -109,11 +108,11 @@ func (n *Node) serveStale(a publisher, works []replica.Work) {
 	effects{n}.Read(v, queries)
 }
 
-// dispatch passes works to the applier. Queries alone go straight to the readers if the applier
-// has finished all earlier work and left a version of the result.
+// dispatch passes works to the applier. If they consist only of queries, and the applier is
+// idle and has published the current state, they go straight to the readers.
 func (n *Node) dispatch(works []replica.Work) {
 	watches := func(q replica.Query) bool {
-		_, is := q.Ticket.To.(replica.Watcher) // the applier must register it
+		_, is := q.Ticket.To.(replica.Watcher) // only the applier can register a watch
 		return is
 	}
 	s := &n.stale
@@ -156,7 +155,7 @@ func (l *loop) serveOverdueStale() {
 		s.setIdle(nil)
 	}
 	if !s.busy {
-		s.release() // it would keep deleted state in memory
+		s.release() // the version would keep deleted state in memory
 	}
 	v, queries := s.version, s.waiting
 	if v == nil || len(queries) == 0 || time.Since(s.since) < staleWait {

@@ -168,7 +168,7 @@ func (s *watches) grow(u *Update, n int) {
 	}
 }
 
-// charge adds n bytes to the queues' memory use. It and the following methods require mu.
+// charge adds n bytes to the queues' memory. Hold mu for this and the methods below.
 
 func (s *watches) charge(n int) {
 	s.queueBytes += n
