@@ -471,6 +471,15 @@ func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d 
 	return &all.Description, res.Index, nil
 }
 
+// execOne is like Exec, but decodes the single value of the result.
+func execOne[T any](ctx context.Context, c *Client, op Op, mode Mode, payload []byte, decode func(*codec.Decoder) (T, error)) (out T, err error) {
+	res, err := c.Exec(ctx, op, mode, payload)
+	if err != nil {
+		return out, err
+	}
+	return decodeOne(res, decode)
+}
+
 func decodeOne[T any](res command.Result, decode func(*codec.Decoder) (T, error)) (out T, err error) {
 	d := codec.NewDecoder(res.Values)
 	if err = d.FixedArray(1); err == nil {
@@ -520,11 +529,7 @@ func (c *Client) Drop(ctx context.Context, object string) error {
 
 // Settings lists the replicated settings, sorted by name.
 func (c *Client) Settings(ctx context.Context) ([]SettingInfo, error) {
-	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendSettings(nil))
-	if err != nil {
-		return nil, err
-	}
-	return decodeOne(res, command.DecodeSettingInfos)
+	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendSettings(nil), command.DecodeSettingInfos)
 }
 
 // SetSetting changes a replicated setting.
@@ -535,11 +540,7 @@ func (c *Client) SetSetting(ctx context.Context, setting string, value float64) 
 
 // Snapshot makes the connected node write a snapshot now, and returns its log index.
 func (c *Client) Snapshot(ctx context.Context) (index uint64, err error) {
-	res, err := c.Exec(ctx, wire.OpSnapshot, c.cfg.Mode, nil)
-	if err != nil {
-		return 0, err
-	}
-	return decodeOne(res, (*codec.Decoder).Uint)
+	return execOne(ctx, c, wire.OpSnapshot, c.cfg.Mode, nil, (*codec.Decoder).Uint)
 }
 
 // PromoteMember makes a learner a voter, and returns once the change is committed. id is a

@@ -105,11 +105,7 @@ func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error)
 
 // Users lists the users, sorted by name. It requires the admin permission.
 func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
-	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendUsers(nil))
-	if err != nil {
-		return nil, err
-	}
-	return decodeOne(res, command.DecodeUserInfos)
+	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendUsers(nil), command.DecodeUserInfos)
 }
 
 // AddUser creates a user with permissions such as "read", "call:counter,kv*", "deploy" and

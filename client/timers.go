@@ -13,11 +13,7 @@ const AllTimers = 0
 
 // Timers lists the timers that have failed.
 func (c *Client) Timers(ctx context.Context) (TimerList, error) {
-	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendListTimers(nil))
-	if err != nil {
-		return TimerList{}, err
-	}
-	return decodeOne(res, command.DecodeTimerList)
+	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendListTimers(nil), command.DecodeTimerList)
 }
 
 // RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers.
@@ -33,9 +29,5 @@ func (c *Client) DiscardTimers(ctx context.Context, id uint64) (uint64, error) {
 }
 
 func (c *Client) resolveTimers(ctx context.Context, action command.TimerAction, id uint64) (uint64, error) {
-	res, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendTimers(nil, action, id))
-	if err != nil {
-		return 0, err
-	}
-	return decodeOne(res, (*codec.Decoder).Uint)
+	return execOne(ctx, c, wire.OpPropose, c.cfg.Mode, command.AppendTimers(nil, action, id), (*codec.Decoder).Uint)
 }

@@ -90,11 +90,7 @@ func AppendExplanation(b []byte, e *Explanation) []byte {
 		b = codec.AppendString(codec.AppendString(b, t.Object), t.Method)
 		b = codec.AppendInt(append(b, t.Args...), t.Due)
 	}
-	b = codec.AppendArrayLen(codec.AppendUint(b, e.Cancelled), len(e.Prints))
-	for _, text := range e.Prints {
-		b = codec.AppendString(b, text)
-	}
-	return b
+	return appendStrings(codec.AppendUint(b, e.Cancelled), e.Prints)
 }
 
 // appendSeen appends [value], [] if there is no value, or false if it is too large.

@@ -5,7 +5,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -17,7 +16,7 @@ import (
 
 // OpenBackup takes a snapshot that includes every acknowledged call, and opens its file.
 func (n *Node) OpenBackup(ctx context.Context) (*persist.RawSnapshot, error) {
-	done := make(localBackup, 1)
+	done := make(errorReplier, 1)
 	b := &beginBackup{node: n, to: done, taken: func() { done <- nil }}
 	b.req = wire.Request{Op: wire.OpQuery, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendSettings(nil)}
 	n.inbox.do(func(l *loop) { l.replica.Submit(b, b.req) })
@@ -34,15 +33,11 @@ func (n *Node) OpenBackup(ctx context.Context) (*persist.RawSnapshot, error) {
 	}
 }
 
-// localBackup is the Replier of OpenBackup. Reply is called only for failures.
-type localBackup chan error
+// An errorReplier is a Replier that delivers the error of a result, or nil on success.
+type errorReplier chan error
 
-func (done localBackup) Reply(_ uint64, result []byte) {
-	d := codec.NewDecoder(result)
-	res, err := command.DecodeResult(&d)
-	if err == nil {
-		err = res.Err()
-	}
+func (done errorReplier) Reply(_ uint64, result []byte) {
+	_, err := decodeResult(result)
 	done <- err
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -63,9 +62,7 @@ func (l *loop) confirmCaughtUp() {
 type barrier struct{ n *Node }
 
 func (b barrier) Reply(_ uint64, result []byte) {
-	d := codec.NewDecoder(result)
-	res, err := command.DecodeResult(&d)
-	served := err == nil && res.Code == command.CodeOK
+	served := resultCode(result) == command.CodeOK
 	b.n.inbox.do(func(l *loop) { l.progress.reading, l.progress.caughtUp = false, served })
 }
 

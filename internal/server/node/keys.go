@@ -302,7 +302,7 @@ func (n *Node) findUser(name string, check func(secure.Verifier) bool) (access.U
 
 // catchUp waits until this node has applied everything acknowledged before the call.
 func (n *Node) catchUp() error {
-	done := make(caughtUp, 1)
+	done := make(errorReplier, 1)
 	n.inbox.do(func(l *loop) {
 		if l.replica == nil {
 			done <- errors.New("no cluster yet")
@@ -316,15 +316,4 @@ func (n *Node) catchUp() error {
 	case <-n.ctx.Done():
 		return n.ctx.Err()
 	}
-}
-
-// caughtUp is the Replier of catchUp's read.
-type caughtUp chan error
-
-func (c caughtUp) Reply(_ uint64, result []byte) {
-	if code := resultCode(result); code != command.CodeOK {
-		c <- errors.New(code.String())
-		return
-	}
-	c <- nil
 }

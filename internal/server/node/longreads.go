@@ -78,7 +78,7 @@ func (ls *longReads) nextTurn(n *Node, l *longRead) error {
 	g, _ := l.ticket.To.(gone)
 	switch {
 	case n.ctx.Err() != nil:
-		return &command.Error{Code: command.CodeClosed, Message: "the node is stopping"}
+		return errStopping
 	case l.cancelled.Load() || g != nil && g.Gone():
 		return &command.Error{Code: command.CodeTimeout, Message: "the query was cancelled"}
 	case l.ticket.Deadline <= n.clock.Load():
