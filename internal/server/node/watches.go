@@ -169,7 +169,6 @@ func (s *watches) grow(u *Update, n int) {
 }
 
 // charge adds n bytes to the queues' memory. Hold mu for this and the methods below.
-
 func (s *watches) charge(n int) {
 	s.queueBytes += n
 	s.node.watching.Add(int64(n))
