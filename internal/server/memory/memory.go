@@ -36,16 +36,21 @@ const (
 	// may use. The rest covers fragmentation and allocations that overshoot the soft limit.
 	runtimePercent = 80
 	// mappedPercent replaces runtimePercent under an rlimit. It is lower because rlimits
-	// count address space, which the runtime never unmaps, even where it is too fragmented
-	// to reuse.
+	// count address space, which the runtime normally never unmaps, even where it is too
+	// fragmented to reuse.
 	mappedPercent = 60
 )
 
 // SetLimit makes the garbage collector work harder as the process nears the available
-// memory. GOMEMLIMIT takes precedence. Only a main package should call it.
+// memory. GOMEMLIMIT takes precedence. Only a main package should call it, first of all:
+// it may restart the process.
 func SetLimit() {
+	mappable := smallest(fromRlimits)
+	if decommit() {
+		mappable = 0 // the limit counts only memory that is in use
+	}
 	if n := Available(); n > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(runtimeLimit(n, smallest(fromRlimits)))
+		debug.SetMemoryLimit(runtimeLimit(n, mappable))
 	}
 }
 

@@ -3,6 +3,7 @@ package memory
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,4 +28,24 @@ func fromRlimits() (uint64, error) {
 	}
 	reserved := pages * uint64(os.Getpagesize()) / reservedStep * reservedStep
 	return min(data.Cur, space.Cur-min(reserved, space.Cur)), nil
+}
+
+// decommitMax is the largest ulimit -d under which the runtime decommits. Each gap in the heap
+// then is a mapping of its own, and a larger heap could exceed the kernel's limit on mappings.
+const decommitMax = 1 << 30
+
+// decommit makes the runtime unmap the memory that it frees, which would otherwise count against a
+// small ulimit -d for ever, and reports whether it does. The runtime reads that setting only at
+// startup, so decommit executes the program again.
+func decommit() bool {
+	var data unix.Rlimit
+	if limit, err := fromRlimits(); err != nil || unix.Getrlimit(unix.RLIMIT_DATA, &data) != nil || limit != data.Cur || limit > decommitMax {
+		return false
+	}
+	settings := os.Getenv("GODEBUG")
+	if path, err := os.Executable(); err == nil && !strings.Contains(settings, "harddecommit=") {
+		os.Setenv("GODEBUG", strings.TrimPrefix(settings+",harddecommit=1", ","))
+		_ = unix.Exec(path, os.Args, os.Environ()) // returns only on failure
+	}
+	return strings.Contains(settings, "harddecommit=1")
 }
