@@ -220,7 +220,8 @@ end
 --- Acquires the lock, waiting in line for up to `wait` seconds, and renews it in the
 --- background four times per `ttl` (default 10). Returns a handle with `token`, `lost`
 --- and `handle:release()`; or nil and the holder. If renewal fails, sets `lost` and calls
---- on_lost(handle).
+--- on_lost(handle). The script keeps running until it releases the lock; if it fails or
+--- is killed, the lock expires after `ttl`.
 ---@param name string
 ---@param owner string
 ---@param ttl? number

@@ -291,7 +291,8 @@ end
 --- Registers an instance and renews it in the background, four times per `ttl` (default
 --- 10). If it was lost, registers it again and calls on_lost(handle). Returns a handle
 --- with `token`, `handle:update(data)` and `handle:stop()`, which removes the instance.
---- While a later `announce` has the id, `replaced` is true and the handle changes nothing.
+--- While a later `announce` has the id, `replaced` is true and the handle changes nothing;
+--- if that one ends first, this one registers again with its latest data.
 ---@param service string
 ---@param id string
 ---@param data any
