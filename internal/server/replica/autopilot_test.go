@@ -256,7 +256,10 @@ func TestFullCluster(t *testing.T) {
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.member(2).r.SetWatched(true)
-	c.ticks(secondTicks)
+	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} { // also after it has led
+		c.do(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
+		c.ticks(secondTicks)
+	}
 	res, _ := c.ask(1, wire.Request{Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)})
 	if watched, other := c.member(2).r.Applied().Index, c.member(3).r.Applied().Index; uint64(watched) != res.Index || other >= watched {
 		t.Errorf("after the call at %d, the watched follower is at %d and the other at %d", res.Index, watched, other)

@@ -330,7 +330,7 @@ func (r *Replica) leadChanged() {
 	}
 	if r.wasState == raft.Leader {
 		r.rejectUnproposed(command.CodeNoLeader, "leadership was lost before the call entered the log; nothing happened")
-		r.admission, r.reports, r.pilot = admission{}, reports{slow: r.reports.slow}, pilot{}
+		r.admission, r.reports, r.pilot = admission{}, reports{slow: r.reports.slow, watched: r.reports.watched}, pilot{}
 	}
 	r.wasTerm, r.wasState = term, state
 }
