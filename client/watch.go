@@ -54,7 +54,8 @@ type WatchOptions struct {
 	OnProgress func(Progress)
 	Heartbeat  time.Duration
 	Sync       *WatchSync
-	// UntilDropped ends the watch with CodeNotFound when the object is dropped.
+	// UntilDropped ends the watch with CodeNotFound when the object is dropped, or if it
+	// was dropped after a nonzero From.
 	UntilDropped bool
 }
 
@@ -217,6 +218,9 @@ func (w *watch) prepare() error {
 			w.spec.Start, w.spec.After = wire.WatchAfterNumber, o.AfterEvent
 		}
 		return nil
+	}
+	if o.UntilDropped {
+		w.spec.Seen = o.From
 	}
 	keys, err := EncodeArgs(o.Path...)
 	w.spec.Keys = keys
@@ -393,7 +397,9 @@ func (w *watch) picture(k *conn, res command.Result) error {
 	if err != nil {
 		return err
 	}
-	w.seen, w.spec.MustExist = res.Index, w.o.UntilDropped
+	if w.seen, w.spec.MustExist = res.Index, w.o.UntilDropped; w.o.UntilDropped {
+		w.spec.Seen = res.Index
+	}
 	w.begin(res.Index)
 	return w.yield(WatchEvent{Kind: WatchValue, Index: res.Index, Value: v})
 }

@@ -49,6 +49,12 @@ func (m *Machine) SetQueryClock(ms int64) { m.queryClock = ms }
 // Index returns the last log index that v includes.
 func (v *Version) Index() raft.Index { return v.index }
 
+// HasSince reports whether an object exists and was created no later than index.
+func (v *Version) HasSince(object string, index raft.Index) bool {
+	o := v.roots.named(object)
+	return o != nil && o.born <= uint64(index)
+}
+
 // Clock returns the log clock at v.
 func (v *Version) Clock() int64 { return v.clock }
 

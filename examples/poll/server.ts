@@ -12,7 +12,11 @@ const page = `<!doctype html><title>Tea or coffee?</title>
 <script type="module">
   import { Cluster } from "/syncsh.js";
   onclick = (e) => e.target.matches("button") && fetch("/" + e.target.textContent, { method: "POST" });
-  const votes = await new Cluster("/syncsh").mirror("poll", "votes");
+  const open = () => new Cluster("/syncsh").mirror("poll", "votes").catch(() => {
+    document.querySelector("pre").textContent = "(offline)";
+    return new Promise((resolve) => setTimeout(resolve, 1000)).then(open);
+  });
+  const votes = await open();
   function render() {
     const { value, error } = votes.getSnapshot();
     document.querySelector("pre").textContent = JSON.stringify(value) + (error ? " (offline)" : "");

@@ -60,12 +60,15 @@ type WatchOptions struct {
 	// If Sync is not 0, the request does not start a watch. Instead, each existing watch on
 	// the connection sends a Progress frame as soon as it has passed this log index.
 	Sync uint64
+	// Seen, if not 0, is an index at which the client saw the object. The watch fails if that
+	// object has been dropped since, even if another has its name.
+	Seen uint64
 }
 
 // AppendWatch appends the payload of an OpWatch: [1, object, [key...], must exist] or
-// [2, topic, start, after], followed by flags, heartbeat and sync if it has options.
+// [2, topic, start, after], followed by its options, if it has any.
 func AppendWatch(b []byte, w Watch) []byte {
-	n := 7
+	n := 8
 	if w.WatchOptions == (WatchOptions{}) {
 		n = 4
 	}
@@ -89,7 +92,7 @@ func AppendWatch(b []byte, w Watch) []byte {
 	if w.UntilDropped {
 		flags |= watchUntilDropped
 	}
-	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync)
+	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync, w.Seen)
 }
 
 // DecodeWatch decodes the payload of an OpWatch. Keys aliases the payload, and is only
@@ -98,7 +101,7 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 	r := codec.NewReader(payload)
 	n := 4
 	if ahead := r; ahead.Len() > n {
-		n = 7
+		n = 8
 	}
 	r.Array(n)
 	switch kind := r.UintIn("watch kind", watchPlace, watchTopic); kind {
@@ -110,9 +113,9 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 			r.Refuse(fmt.Errorf("watch topic is empty: %w", codec.ErrRange))
 		}
 	}
-	if n == 7 {
+	if n == 8 {
 		flags := r.UintIn("watch flags", 0, watchPaged|watchUntilDropped)
-		w.WatchOptions = WatchOptions{flags&watchPaged != 0, flags&watchUntilDropped != 0, r.UintIn("heartbeat", 0, math.MaxUint32), r.Uint()}
+		w.WatchOptions = WatchOptions{flags&watchPaged != 0, flags&watchUntilDropped != 0, r.UintIn("heartbeat", 0, math.MaxUint32), r.Uint(), r.Uint()}
 	}
 	return w, r.End()
 }

@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -132,6 +134,43 @@ func TestMirrorCluster(t *testing.T) {
 	}
 	if _, err := cl.Mirror(t.Context(), client.MirrorOptions{Object: "bank"}); client.CodeOf(err) != client.CodeNotFound {
 		t.Errorf("of no object: %v", err)
+	}
+}
+
+// A mirror that was disconnected during a drop must not continue with the object's successor.
+func TestMirrorMissesADrop(t *testing.T) {
+	n := startNode(t, Config{Name: "solo", Single: true})
+	defer n.Kill()
+	await(t, n)
+	admin := dial(t, n)
+	defer admin.Close()
+	deploy(t, admin)
+	var outage sync.Mutex
+	var last net.Conn
+	cl, err := client.Dial(t.Context(), client.Config{Addrs: []string{"solo:1"}, Timeout: patience, Dial: func(ctx context.Context, _ string) (conn net.Conn, err error) {
+		outage.Lock()
+		defer outage.Unlock()
+		last, err = n.Dial(ctx)
+		return last, err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := admin.Create(t.Context(), "twice", "counter"); err != nil {
+		t.Fatal(err)
+	}
+	m := mirrorOf(t, cl, client.MirrorOptions{Object: "twice", MaxStaleness: -1})
+	changed := m.Changed()
+	outage.Lock()
+	last.Close()
+	err = errors.Join(admin.Drop(t.Context(), "twice"), admin.Create(t.Context(), "twice", "counter"))
+	if outage.Unlock(); err != nil {
+		t.Fatal(err)
+	}
+	<-changed
+	if v, err := m.Get(t.Context()); client.CodeOf(err) != client.CodeNotFound {
+		t.Errorf("read %v, %v", v, err)
 	}
 }
 

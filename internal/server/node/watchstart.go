@@ -69,6 +69,9 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	switch {
 	case w.spec.Topic != "":
 		result = w.replay(v)
+	case w.spec.Seen > 0 && !v.HasSince(w.spec.Object, raft.Index(w.spec.Seen)):
+		text := fmt.Sprintf("the object %q was dropped after index %d, or the cluster was restored", w.spec.Object, w.spec.Seen)
+		result = errorResult(&command.Error{Code: command.CodeNotFound, Message: text})
 	case w.spec.Paged:
 		result, _ = replica.InitialValue(querier, v, w.pageQuery(nil, nil), w.spec.MustExist, nil)
 	default:

@@ -19,7 +19,6 @@ const heartbeatMin = 100 * time.Millisecond
 // current.
 type mirror struct {
 	cluster string // cluster that the client's value came from; empty if unknown
-	index   uint64 // log index that the client has reached
 	stream  string // identifies the current watch in postSync
 	elapsed int64  // milliseconds reported in the last progress record
 }
@@ -43,7 +42,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		cluster, index, _ := strings.Cut(last, ".")
 		st.mirror.cluster = cluster
-		if st.mirror.index, err = strconv.ParseUint(index, 10, 64); err != nil {
+		if st.spec.Seen, err = strconv.ParseUint(index, 10, 64); err != nil {
 			return badArgument("invalid Last-Event-ID %q: expected an id received from this stream", last)
 		}
 	}
@@ -88,8 +87,8 @@ func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]
 	if n := st.a.server.node; n != nil {
 		cluster = n.Cluster()
 	}
-	if index < m.index || cluster != m.cluster && cluster != "" && m.cluster != "" {
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the cluster was restored or replaced: the mirror's index %d belongs to a different history", m.index)}
+	if index < st.spec.Seen || cluster != m.cluster && cluster != "" && m.cluster != "" {
+		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the cluster was restored or replaced: the mirror's index %d belongs to a different history", st.spec.Seen)}
 	}
 	m.cluster = cluster
 	err := pages(st.pages(index, m.stream))
@@ -109,6 +108,6 @@ func (st *stream) id(n uint64) string {
 	if st.mirror == nil {
 		return strconv.FormatUint(n, 10)
 	}
-	st.mirror.index = n
+	st.spec.Seen = n
 	return st.mirror.cluster + "." + strconv.FormatUint(n, 10)
 }

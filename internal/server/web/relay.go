@@ -48,6 +48,9 @@ func (st *stream) relay(ctx context.Context) error {
 	if o.From = spec.After; spec.Start == wire.WatchAfterNumber {
 		o.From, o.AfterEvent = 0, spec.After
 	}
+	if spec.UntilDropped {
+		o.From = spec.Seen
+	}
 	if spec.HeartbeatMs > 0 {
 		o.OnProgress = func(p client.Progress) { send(&node.Update{Index: p.Index, Seq: p.Seq, Current: p.Current}) }
 	}

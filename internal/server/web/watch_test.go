@@ -206,6 +206,24 @@ func TestMirrorOfAnotherCluster(t *testing.T) {
 	newSite(t, node.Config{}).expect(404, `/restored`, "GET /v1/mirror/kv", "", "Last-Event-ID: 00ff.1")
 }
 
+// A mirror that was disconnected during a drop must not continue with the object's successor.
+func TestMirrorMissesADrop(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		if err := s.member.Create(ctx, "twice", "kv"); err != nil {
+			t.Fatal(err)
+		}
+		r, _ := s.records(ctx, "/v1/mirror/twice")()
+		last := fmt.Sprintf("Last-Event-ID: .%d", r.Index)
+		if r, _ := s.records(ctx, "/v1/mirror/twice", last)(); r.Kind != "load" {
+			t.Errorf("reconnected to the same object: %+v", r)
+		}
+		if err := errors.Join(s.member.Drop(ctx, "twice"), s.member.Create(ctx, "twice", "kv")); err != nil {
+			t.Fatal(err)
+		}
+		s.expect(404, `/was dropped`, "GET /v1/mirror/twice", "", last)
+	})
+}
+
 // The cursor of a quiet topic moves with the other topics, and an expired one names its successor.
 func TestQuietTopic(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
