@@ -12,7 +12,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE := ./internal/server/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/server/replica/...
 
 .DEFAULT_GOAL := help
-.PHONY: help memory unattended million upgrade build run test loaded check race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -34,14 +34,14 @@ run: build ## build, then open the REPL (or run what is piped in)
 
 # Without cgo, as the binary that tests build, so that all is compiled once. The compiler and
 # most tests have a small heap and much garbage, which is collected less often.
-test check: export CGO_ENABLED := 0
-test check: export GOGC := 400
-test check: export GOMEMLIMIT := 2GiB
+test check warm: export CGO_ENABLED := 0
+test check warm: export GOGC := 400
+test check warm: export GOMEMLIMIT := 2GiB
 
 # Twice as many packages at a time as there are cores, the longest first: tests of clusters
 # mostly wait.
 test: ## run all tests
-	$(GO) test -timeout 20m -p $$((2 * $(CORES))) ./internal/test/e2e ./internal/server/node ./luafsm ./...
+	$(GO) test -vet=off -timeout 20m -p $$((2 * $(CORES))) ./internal/test/e2e ./internal/server/node ./luafsm ./...
 
 loaded: ## make test beside four busy loops, RUNS=10 times in a row
 	@for i in 1 2 3 4; do (while kill -0 $$$$; do :; done) 2>/dev/null & done; \
@@ -64,6 +64,15 @@ check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time 
 	$(GO) test -short ./internal/test/simulator ./internal/sim/spec
 	$(GO) run ./internal/test/simulator -mutants $(MUTANTS_SHORT) -seeds 50
 
+# .ci/run does this at low priority, in the time that cluster tests spend waiting.
+warm: ## fill the build caches for check, upgrade and distcheck
+	-$(GO) vet ./...
+	-$(STATICCHECK) ./...
+	-GOOS=js GOARCH=wasm $(GO) build -o /dev/null ./internal/webui/play
+	-CGO_ENABLED=1 $(GO) build -race $(RACE) testing
+	-$(APIDIFF) -help
+	-$(GO) build -trimpath -pgo=$(PGO) -o /dev/null ./cmd/syncsh
+
 # The releases, whose programs and data must keep working.
 RELEASES := 93d06b2 3d08e19
 APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
@@ -85,7 +94,7 @@ race: ## race tests of the packages with goroutines
 ifeq ($(CC_FOUND),)
 	@echo "race tests skipped: no C compiler"
 else
-	CGO_ENABLED=1 GOGC=100 $(GO) test -race -short -timeout 10m $(RACE)
+	CGO_ENABLED=1 GOGC=100 $(GO) test -vet=off -race -short -timeout 10m $(RACE)
 endif
 
 model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000
