@@ -437,7 +437,7 @@ func TestFirstAddressHangs(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
 		}
 		mine, theirs := net.Pipe()
-		go io.Copy(io.Discard, theirs) //nolint:errcheck // until it is closed
+		go io.Copy(io.Discard, theirs) // until it is closed
 		return hanging{mine, sync.OnceFunc(func() { note("given up") })}, nil
 	}})
 	if _, addr := c.connected(); addr != good {

@@ -390,7 +390,7 @@ func TestLongRead(t *testing.T) {
 				frame = wire.EndFrame(answerOK(frame, r, "here"), mark)
 				asked <- func(n int) { // sends the next n bytes
 					n = min(n, len(frame))
-					c.Write(frame[:n]) //nolint:errcheck // the test sees it
+					c.Write(frame[:n]) // the test sees it
 					frame = frame[n:]
 				}
 				return b

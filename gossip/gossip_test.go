@@ -334,7 +334,7 @@ func TestKeysMustMatch(t *testing.T) {
 	defer packet.Close()
 	// Before n2 comes: from an address that sends sealed packets others are not logged.
 	until(t, n1, "a packet without a key is logged", func() bool {
-		packet.Write([]byte("let me in")) //nolint:errcheck // n1 says that it has come
+		packet.Write([]byte("let me in")) // n1 says that it has come
 		return n1.log.has("not encrypted with a known cluster key")
 	})
 	n2 := startPeer(t, "n2", key(right, n1.addr))

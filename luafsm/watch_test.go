@@ -44,7 +44,7 @@ func (r *watchRig) place(name string) *Watch {
 	var keys []lua.LValue
 	for _, p := range parts[1:] {
 		if n := 0; len(p) == 1 && p[0] <= '9' {
-			fmt.Sscan(p, &n) //nolint:errcheck // a digit
+			fmt.Sscan(p, &n) // a digit
 			keys = append(keys, lua.LNumber(n))
 			continue
 		}

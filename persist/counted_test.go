@@ -19,8 +19,8 @@ func TestCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.ReadAt(make([]byte, 4), 0) //nolint:errcheck // counted
-	f.ReadAt(make([]byte, 4), 8) //nolint:errcheck // counted: only two are there
+	f.ReadAt(make([]byte, 4), 0) // counted
+	f.ReadAt(make([]byte, 4), 8) // counted: only two are there
 	if read != 6 {
 		t.Errorf("%d bytes count, want 6", read)
 	}

@@ -76,7 +76,7 @@ func (k *keeper) snapshot(size int) {
 		for j := range b {
 			b[j] = byte(x >> (8 * j))
 		}
-		w.Write(b[:]) //nolint:errcheck // Finish says it
+		w.Write(b[:]) // Finish says it
 	}
 	if _, err := w.Finish(); err != nil {
 		k.t.Fatal(err)

@@ -128,10 +128,10 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 	cmd.Stdin = strings.NewReader(ts.Getenv("INPUT"))
 	cmd.Stdout, cmd.Stderr = out, out
 	ts.Check(cmd.Start())
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() //nolint:errcheck // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
 	if !busy(out) {
-		cmd.Process.Kill() //nolint:errcheck // Wait tells
-		cmd.Wait()         //nolint:errcheck // killed
+		cmd.Process.Kill() // Wait tells
+		cmd.Wait()         // killed
 		ts.Fatalf("%v is not busy within %v: %s", command, patience, out)
 	}
 	ts.Check(cmd.Process.Signal(s))

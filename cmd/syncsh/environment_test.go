@@ -29,19 +29,19 @@ func TestNodeOutlivesItsLogReader(t *testing.T) {
 			if reader == "closed" {
 				r.Close()
 			} else {
-				go w.Write(make([]byte, 4<<20)) //nolint:errcheck // fills the pipe, until the test closes it
+				go w.Write(make([]byte, 4<<20)) // fills the pipe, until the test closes it
 			}
 			if err := node.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer node.Process.Kill() //nolint:errcheck // it should have ended
+			defer node.Process.Kill() // it should have ended
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--wait", wiretest.Patience.String()).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--ready").CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " is ready\n") {
 				t.Errorf("%v: %s", err, out)
 			}
-			node.Process.Signal(syscall.SIGTERM) //nolint:errcheck // Wait reports it
+			node.Process.Signal(syscall.SIGTERM) // Wait reports it
 			if err := node.Wait(); err != nil {
 				t.Error(err)
 			}

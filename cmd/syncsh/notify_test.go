@@ -30,7 +30,7 @@ func TestNotify(t *testing.T) {
 		told := func(want string) {
 			t.Helper()
 			b := make([]byte, 100)
-			l.SetReadDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+			l.SetReadDeadline(time.Now().Add(patience)) // reading reports it
 			if n, err := l.Read(b); err != nil || string(b[:n]) != want {
 				t.Fatalf("%s: %q, %v; want %s", name, b[:n], err, want)
 			}

@@ -46,7 +46,7 @@ func TestStartWaitsForTheLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer held.Close() //nolint:errcheck // only a lock
+	defer held.Close() // only a lock
 	p := startProcess(t, "--data", data, "--log-level", "debug")
 	p.AwaitLine(t, "waiting for the data directory")
 	if err := held.Close(); err != nil {
@@ -189,7 +189,7 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	if _, err := io.WriteString(in, "counter:inc()\n"); err != nil {
 		t.Fatal(err)
 	}
-	in.Close() //nolint:errcheck // the process ends by itself
+	in.Close() // the process ends by itself
 	err = cmd.Wait()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != exitTimeout || !strings.Contains(stderr.String(), "timeout: ") {

@@ -21,8 +21,8 @@ import (
 // and how it leaves the terminal.
 func (p *person) endsWith(cmd *exec.Cmd, code int) {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() //nolint:errcheck // Wait tells
-	cmd.Wait()                                                           //nolint:errcheck // the code tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
+	cmd.Wait()                                                           // the code tells
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		p.t.Fatalf("exit code %d, want %d", got, code)
 	}

@@ -58,7 +58,7 @@ func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
-		cmd.Process.Kill() //nolint:errcheck // it has ended when the test passed
+		cmd.Process.Kill() // it has ended when the test passed
 	})
 	go p.look()
 	return p, cmd
@@ -216,7 +216,7 @@ func TestTerminal(t *testing.T) {
 
 	p.sees(prompt)
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() //nolint:errcheck // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("Ctrl-D: %v", err)
 	}
@@ -230,7 +230,7 @@ func TestTerminal(t *testing.T) {
 func (p *person) leave(cmd *exec.Cmd) string {
 	p.t.Helper()
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() //nolint:errcheck // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("Ctrl-D: %v", err)
 	}

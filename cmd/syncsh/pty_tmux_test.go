@@ -34,7 +34,7 @@ func openWindow(t *testing.T, columns, home string) *window {
 	}
 	w := &window{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(home, "state"), filepath.Join(home, "syncsh"))
-	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() }) //nolint:errcheck // it may have ended
+	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() }) // it may have ended
 	w.shows(prompt)
 	return w
 }

@@ -61,7 +61,7 @@ func line(words ...string) func(lines []string) bool {
 // leaves waits for the end of the command and returns what it wrote last.
 func (p *person) leaves(cmd *exec.Cmd) string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() //nolint:errcheck // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("%s: %v", cmd.Args[1], err)
 	}
@@ -112,7 +112,7 @@ func dialNode(t *testing.T, n *node.Node) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cl.Close() }) //nolint:errcheck // always nil
+	t.Cleanup(func() { cl.Close() }) // always nil
 	return cl
 }
 
@@ -126,7 +126,7 @@ func TestTop(t *testing.T) {
 	cl := dialNode(t, nodes[0])
 	call := func(method string) func([]string) bool { // again and again, until it is seen
 		return func(lines []string) bool {
-			cl.Call(context.Background(), "counter", method) //nolint:errcheck // some shall fail
+			cl.Call(context.Background(), "counter", method) // some shall fail
 			return line("counter  "+method, " 1")(lines)
 		}
 	}
@@ -187,7 +187,7 @@ func TestTopLeaves(t *testing.T) {
 		leave      func(p *person, cmd *exec.Cmd)
 	}{
 		{"Ctrl-C", "", func(p *person, _ *exec.Cmd) { p.types("\x03") }},
-		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }}, //nolint:errcheck // it runs
+		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }}, // it runs
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Setenv("NO_COLOR", way.none)

@@ -43,7 +43,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Process.Kill() //nolint:errcheck // it has ended unless the test failed
+	defer cmd.Process.Kill() // it has ended unless the test failed
 	told, lines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
 	if !lines.Scan() || !told.Scan() {
 		t.Log("nothing is watched:", cmd.Wait())
@@ -82,7 +82,7 @@ func TestWatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cl.Close() //nolint:errcheck // always nil
+	defer cl.Close() // always nil
 	for _, k := range []struct {
 		args    []string
 		watches int
@@ -115,7 +115,7 @@ func TestWatch(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer cmd.Process.Kill() //nolint:errcheck // it has ended unless the test failed
+			defer cmd.Process.Kill() // it has ended unless the test failed
 			began := bufio.NewScanner(stderr)
 			for range k.watches {
 				if !began.Scan() || !strings.HasPrefix(began.Text(), "watching ") {

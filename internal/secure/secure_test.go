@@ -19,7 +19,7 @@ func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Veri
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
 	for _, c := range []net.Conn{ours, theirs} {
-		c.SetDeadline(time.Now().Add(time.Minute)) //nolint:errcheck // reading reports it
+		c.SetDeadline(time.Now().Add(time.Minute)) // reading reports it
 	}
 	done := make(chan struct{})
 	go func() {
@@ -53,7 +53,7 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%s: dial %v, accept %v, want %v", c.what, derr, aerr, c.err)
 		}
 		if c.err == nil {
-			go d.Write([]byte("hello")) //nolint:errcheck // reading reports it
+			go d.Write([]byte("hello")) // reading reports it
 			b := make([]byte, 5)
 			if _, err := io.ReadFull(a, b); err != nil || string(b) != "hello" || a.User != "" {
 				t.Errorf("%s: %q, %v from %q", c.what, b, err, a.User)
@@ -112,8 +112,8 @@ func TestRelay(t *testing.T) {
 		go func() {
 			in := tls.Server(left, serverConfig())
 			out := tls.Client(right, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
-			go io.Copy(out, in) //nolint:errcheck // until one of them ends
-			io.Copy(in, out)    //nolint:errcheck
+			go io.Copy(out, in) // until one of them ends
+			io.Copy(in, out)
 			in.Close()
 		}()
 		refused := make(chan error, 1)

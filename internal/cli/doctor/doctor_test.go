@@ -147,7 +147,7 @@ func TestPort(t *testing.T) {
 			if err != nil {
 				return
 			}
-			c.Close() //nolint:errcheck // it is no node
+			c.Close() // it is no node
 		}
 	}()
 	p, err := net.ListenPacket("udp", addr)

@@ -12,9 +12,9 @@ func TestScreen(t *testing.T) {
 	var reading atomic.Bool
 	var above, plain strings.Builder
 	s := &screen{&reading, &above, &plain}
-	s.Write([]byte("result")) //nolint:errcheck // of a Builder
+	s.Write([]byte("result")) // of a Builder
 	reading.Store(true)
-	s.Write([]byte("timer")) //nolint:errcheck // as above
+	s.Write([]byte("timer")) // as above
 	if above.String() != "timer" || plain.String() != "result" {
 		t.Errorf("%q above the line, %q without one", above.String(), plain.String())
 	}

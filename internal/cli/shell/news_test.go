@@ -183,7 +183,7 @@ func withLibrary(t *testing.T) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() }) //nolint:errcheck // always nil
+	t.Cleanup(func() { c.Close() }) // always nil
 	given, err := deploy.ReadScripts([]string{"queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election"})
 	if err != nil {
 		t.Fatal(err)

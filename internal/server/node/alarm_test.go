@@ -21,7 +21,7 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // what follows reports it
+	conn.SetDeadline(time.Now().Add(patience)) // what follows reports it
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
 		Versions: wire.Spoken(), Cluster: n.Cluster(), From: as.ID(), To: n.ID(), Name: as.Name(), Addr: as.Addr(), Run: as.run,

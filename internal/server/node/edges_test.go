@@ -31,7 +31,7 @@ func rawDial(t *testing.T, n *Node) *rawClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // what follows reports it
+	conn.SetDeadline(time.Now().Add(patience)) // what follows reports it
 	c := &rawClient{t, conn, wire.NewReader(conn, wire.FrameBytesMax)}
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := conn.Write(wire.EndFrame(wire.AppendHello(b, "raw"), mark)); err != nil {

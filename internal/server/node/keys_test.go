@@ -209,7 +209,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+		conn.SetDeadline(time.Now().Add(patience)) // reading reports it
 		conn, _, err = peek(conn)                  // it has looked at the keys
 		if err != nil {
 			t.Fatal(err)
@@ -227,7 +227,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		welcome, mark := wire.BeginFrame(nil)
-		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) //nolint:errcheck // reading reports it
+		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // reading reports it
 		if k == next {
 			return
 		}
@@ -399,7 +399,7 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 		n.setUsers(users(old))
 		ours, theirs := net.Pipe()
 		go func() {
-			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) //nolint:errcheck // the node says what came of it
+			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the node says what came of it
 			ours.Close()
 		}()
 		_, _, leave, err := n.prove(renewing{theirs, func() {
@@ -488,7 +488,7 @@ func TestSilentConnections(t *testing.T) {
 		}
 		defer conn.Close()
 		if i%2 == 0 {
-			conn.Write([]byte{secure.FirstByte, 3, 1}) //nolint:errcheck // closed by now, perhaps
+			conn.Write([]byte{secure.FirstByte, 3, 1}) // closed by now, perhaps
 		}
 	}
 	cl, err := dialWith(client.Config{Addrs: addrs[:1], KeyFile: key})
@@ -527,7 +527,7 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			first = proven
 		}
 		hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) //nolint:errcheck // reading reports it
+		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // reading reports it
 		if _, err := wire.NewReader(first, wire.FrameBytesMax).Next(); err != nil {
 			t.Errorf("with %d keys: %v", len(keys), err)
 		}
@@ -542,7 +542,7 @@ func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+	raw.SetDeadline(time.Now().Add(patience)) // reading reports it
 	conn, err := secure.Dial(raw, c)
 	if err != nil {
 		t.Fatal(err)
@@ -559,7 +559,7 @@ func TestConnectionEndsWithItsKey(t *testing.T) {
 	await(t, n)
 	conn := provenConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) //nolint:errcheck // reading reports it
+	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // reading reports it
 	r := wire.NewReader(conn, wire.FrameBytesMax)
 	if _, err := r.Next(); err != nil {
 		t.Fatal(err)

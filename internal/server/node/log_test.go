@@ -14,7 +14,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	h := limitLines(slog.New(slog.NewTextHandler(&b, nil))).With("node", "n1").Handler()
 	now := time.Now()
 	say := func(text string, after time.Duration) {
-		h.Handle(t.Context(), slog.NewRecord(now.Add(after), slog.LevelWarn, text, 0)) //nolint:errcheck // of a buffer
+		h.Handle(t.Context(), slog.NewRecord(now.Add(after), slog.LevelWarn, text, 0)) // of a buffer
 	}
 	for range 3 * linesMax {
 		say("go away", 0)
@@ -25,7 +25,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	}
 	r := slog.NewRecord(now, slog.LevelWarn, "go away", 0)
 	r.AddAttrs(slog.String("what", "of another kind"))
-	h.Handle(t.Context(), r) //nolint:errcheck // of a buffer
+	h.Handle(t.Context(), r) // of a buffer
 	if !strings.Contains(b.String(), "of another kind") {
 		t.Errorf("a line of another kind is left out:\n%s", b.String())
 	}

@@ -42,8 +42,8 @@ func TestWriteNow(t *testing.T) {
 	defer conn.Close()
 	other := <-accepted
 	defer other.Close()
-	conn.SetDeadline(time.Now().Add(patience))  //nolint:errcheck // reading reports it
-	other.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // as above
+	conn.SetDeadline(time.Now().Add(patience))  // reading reports it
+	other.SetDeadline(time.Now().Add(patience)) // as above
 	write := directWrite(conn)
 	part := make([]byte, directBytesMax)
 	var sent []byte
@@ -57,7 +57,7 @@ func TestWriteNow(t *testing.T) {
 		sent = append(sent, part...)
 	}
 	got := make([]byte, len(sent)+len(part))
-	go conn.Write(part) //nolint:errcheck // reading reports it
+	go conn.Write(part) // reading reports it
 	if _, err := io.ReadFull(other, got); err != nil || !bytes.Equal(got, append(sent, part...)) {
 		t.Errorf("%d bytes were sent, what came is another text; %v", len(sent), err)
 	}

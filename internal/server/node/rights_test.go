@@ -315,7 +315,7 @@ func TestUserIsNoMember(t *testing.T) {
 	}), mark)
 	for _, c := range []secure.Credentials{{Keys: secure.Keys{key}}, {User: "anna", Secret: secret}} {
 		conn := provenConn(t, addr, &c)
-		conn.Write(hello) //nolint:errcheck // reading reports it
+		conn.Write(hello) // reading reports it
 		if _, err := wire.NewReader(conn, wire.FrameBytesMax).Next(); (err == nil) != (c.User == "") {
 			t.Errorf("user %q speaks as a node: %v", c.User, err)
 		}

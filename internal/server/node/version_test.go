@@ -29,7 +29,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+		conn.SetDeadline(time.Now().Add(patience)) // reading reports it
 		head := wire.AppendPreamble(nil, c.role)
 		head[len(head)-1] += c.preamble
 		b, mark := wire.BeginFrame(head)
@@ -38,7 +38,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		} else {
 			b = wire.AppendPeerHello(b, wire.PeerHello{Versions: wire.Versions{Lowest: wire.Version + c.hello, Highest: wire.Version + c.hello}, Cluster: n.Cluster(), From: 99, To: n.id, Name: "n2"})
 		}
-		go conn.Write(wire.EndFrame(b, mark)) //nolint:errcheck // the node may not read it all
+		go conn.Write(wire.EndFrame(b, mark)) // the node may not read it all
 		frame, err := wire.NewReader(conn, wire.FrameBytesMax).Next()
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)

@@ -33,7 +33,7 @@ func benchmark(b *testing.B, path string, body []byte, calls int) {
 				b.Error(err)
 				return
 			}
-			io.Copy(io.Discard, answer.Body) //nolint:errcheck // it fails the next request
+			io.Copy(io.Discard, answer.Body) // it fails the next request
 			answer.Body.Close()
 		}
 	})

@@ -33,7 +33,7 @@ func (s *site) raw(text string) *bufio.Reader {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+	conn.SetDeadline(time.Now().Add(patience)) // reading reports it
 	if _, err := io.WriteString(conn, text); err != nil {
 		s.t.Fatal(err)
 	}
@@ -259,7 +259,7 @@ func TestHTTP2(t *testing.T) {
 			}
 			begun <- err
 			if err == nil {
-				io.Copy(io.Discard, answer.Body) //nolint:errcheck // it ends with ctx
+				io.Copy(io.Discard, answer.Body) // it ends with ctx
 				answer.Body.Close()
 			}
 		}()
@@ -327,12 +327,12 @@ func TestStreamsOfStrangers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") //nolint:errcheck // reading reports it
+		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // reading reports it
 		if first == nil {
 			first = conn
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+	first.SetReadDeadline(time.Now().Add(patience)) // reading reports it
 	if _, err := io.Copy(io.Discard, first); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the first of many strangers keeps its place")
 	}
@@ -383,7 +383,7 @@ func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
 	s := securedWith(t, &conf)
 	shown := func() string {
-		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}}) //nolint:gosec // which one is the question; curl -0 asks so
+		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}}) // which one is the question; curl -0 asks so
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -415,8 +415,8 @@ func TestWatchAndSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cl.Close() })               //nolint:errcheck // always nil
-	go OfNode(nodes[2], nil).Serve(nodes[2].Web()) //nolint:errcheck // it ends with the node
+	t.Cleanup(func() { cl.Close() })               // always nil
+	go OfNode(nodes[2], nil).Serve(nodes[2].Web()) // it ends with the node
 	s := &site{t: t, node: nodes[2], member: cl, url: "http://" + nodes[2].Addr(), http: &http.Client{}}
 	s.deploy("kv", "lock")
 

@@ -81,7 +81,7 @@ func odd() *metrics {
 	}}
 	m := &metrics{}
 	m.node(s)
-	m.calls(c) //nolint:errcheck // the buckets are there
+	m.calls(c) // the buckets are there
 	m.process()
 	return m
 }
@@ -188,7 +188,7 @@ func BenchmarkMetrics(b *testing.B) {
 	for b.Loop() {
 		m := &metrics{}
 		m.node(&client.NodeStatus{Name: "n1"})
-		m.calls(c) //nolint:errcheck // the buckets are there
+		m.calls(c) // the buckets are there
 		m.process()
 		b.SetBytes(int64(len(m.text)))
 	}

@@ -52,7 +52,7 @@ func newSite(t testing.TB, conf node.Config) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.Kill)
-	go OfNode(n, nil).Serve(n.Web()) //nolint:errcheck // it ends with the node
+	go OfNode(n, nil).Serve(n.Web()) // it ends with the node
 	select {
 	case <-n.Ready():
 	case <-time.After(patience):
@@ -62,7 +62,7 @@ func newSite(t testing.TB, conf node.Config) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() }) //nolint:errcheck // always nil
+	t.Cleanup(func() { c.Close() }) // always nil
 	s := &site{t: t, node: n, member: c, url: "http://" + n.Addr(), http: &http.Client{Transport: &http.Transport{}}}
 	t.Cleanup(s.http.CloseIdleConnections)
 	s.deploy("counter", "kv", "lock")
@@ -648,7 +648,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /v1/calls HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", int64(bodyBytesMax)+1)
-	conn.SetReadDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+	conn.SetReadDeadline(time.Now().Add(patience)) // reading reports it
 	answer, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil || !strings.Contains(answer, "413") {
 		t.Errorf("%q, %v", answer, err)
@@ -663,7 +663,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer flood.Close()
 	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", heads.String())
-	flood.SetReadDeadline(time.Now().Add(patience)) //nolint:errcheck // reading reports it
+	flood.SetReadDeadline(time.Now().Add(patience)) // reading reports it
 	if answer, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(answer, "431") {
 		t.Errorf("flood of heads: %q", answer)
 	}

@@ -245,7 +245,7 @@ func (l *links) packets(f *front) {
 			continue
 		}
 		packet := append([]byte(nil), buf[:n]...)
-		send := func() { f.udp.WriteToUDPAddrPort(packet, f.real) } //nolint:errcheck // packets may get lost
+		send := func() { f.udp.WriteToUDPAddrPort(packet, f.real) } // packets may get lost
 		if delay := l.geography.roundTrip(k) / 2; s.lag > 0 || delay > 0 {
 			time.AfterFunc(delay+rand.N(s.lag+1), send)
 		} else {

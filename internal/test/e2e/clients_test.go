@@ -56,7 +56,7 @@ func (p *program) tell(line any) {
 // hear returns the next line that the program prints.
 func (p *program) hear() string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { p.kill() }).Stop() //nolint:errcheck // Scan tells
+	defer time.AfterFunc(patience, func() { p.kill() }).Stop() // Scan tells
 	if !p.out.Scan() {
 		p.t.Fatalf("%s has ended, or said nothing for %v", p.name, patience)
 	}

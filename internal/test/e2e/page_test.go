@@ -122,11 +122,11 @@ func openTerminal(t *testing.T, dir string, env []string, args ...string) *termi
 		t.Fatal(err)
 	}
 	go func() {
-		x.cmd.Wait() //nolint:errcheck // its output is what counts
+		x.cmd.Wait() // its output is what counts
 		close(x.ended)
 	}()
 	t.Cleanup(func() {
-		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
+		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL) // it may have ended
 		<-x.ended
 	})
 	return x
@@ -268,7 +268,7 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 		}
 	}
 	for name, x := range p.terminals {
-		x.in.Close() //nolint:errcheck // a pipe
+		x.in.Close() // a pipe
 		select {
 		case <-x.ended:
 		case <-time.After(patience):

@@ -64,7 +64,7 @@ func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 			return
 		}
 		if !r.frozen.Load() {
-			to.Write(b[:n]) //nolint:errcheck // the other direction notices
+			to.Write(b[:n]) // the other direction notices
 		}
 	}
 }

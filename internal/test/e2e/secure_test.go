@@ -162,7 +162,7 @@ func TestSecuredCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.syncsh("user", "remove", "anna", "-c", c.connect())
-		if watch.Wait(); watch.ProcessState.ExitCode() != 5 { //nolint:errcheck // the code says it
+		if watch.Wait(); watch.ProcessState.ExitCode() != 5 { // the code says it
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
 	})
@@ -212,8 +212,8 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 						return w.Write(b)
 					})
 				}
-				go io.Copy(keep(out), in) //nolint:errcheck // until one of them ends
-				io.Copy(keep(in), out)    //nolint:errcheck
+				go io.Copy(keep(out), in) // until one of them ends
+				io.Copy(keep(in), out)
 			}()
 		}
 	}()

@@ -30,7 +30,7 @@ func TestStore(t *testing.T) {
 	}
 	upload := func(s *Store, name string, size int) error {
 		content := make([]byte, size)
-		rand.NewChaCha8([32]byte{}).Read(content) //nolint:errcheck // never fails
+		rand.NewChaCha8([32]byte{}).Read(content) // never fails
 		return backup.Upload(ctx, s, name, bytes.NewReader(content), raft.SnapshotMeta{Bytes: uint64(size), Sum: xxh3.Hash128(content).Bytes()})
 	}
 	const prefix = s3test.Bucket + "/eu west/shöp+1"
