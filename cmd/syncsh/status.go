@@ -126,7 +126,7 @@ func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 	}
 	text := "ready"
 	if !s.Ready() {
-		text = "not ready: " + cmp.Or(s.NotReady, "it has no leader or has diverged")
+		text = "not ready: " + cmp.Or(s.NotReady, "the node has no leader or has diverged")
 	}
 	return failUnless(s.Ready(), f.print(map[string]any{"node": s.Name, "ready": s.Ready(), "why": s.NotReady}, "%s is %s", s.Name, text))
 }

@@ -51,7 +51,7 @@ var allowed = map[string][]string{
 	"internal/lua/signature":  {"internal/command"},
 	"internal/wire":           {"raft", "internal/codec", "internal/command"},
 	"internal/server/replica": {"raft", "persist", "luafsm", "internal/access", "internal/codec", "internal/command", "internal/lua/lint", "internal/wire"},
-	"internal/server/past":    {"raft", "persist", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
+	"internal/server/past":    {"internal/api", "raft", "persist", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
 	"internal/sim/virtual":    {"raft", "persist", "luafsm", "internal/access", "internal/wire", "internal/server/replica"},
 	"internal/test/simulator": {"raft", "persist", "luafsm", "scripts", "internal/access", "internal/codec", "internal/command", "internal/wire", "internal/server/replica", "internal/sim/virtual", "internal/test/mutant"},
 	"internal/server/node":    {"raft", "persist", "luafsm", "gossip", "scripts", "internal/access", "internal/codec", "internal/command", "internal/lua", "internal/secure", "internal/wire", "internal/server/replica"},
