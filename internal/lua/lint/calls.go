@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A helperCall is a call to a method, or to emit, after or cancel, from a helper function.
-// Whether it is valid depends on which methods use the helper.
+// A helperCall is a call that a helper function makes to a method, or to Lua's emit, after
+// or cancel function. Whether it is valid depends on which methods use the helper.
 type helperCall struct {
 	fn     *checkedFunc
 	object *checked
@@ -115,13 +115,15 @@ func (c *checker) reaches(o *checked, method string, line int) bool {
 	return false
 }
 
-// spot returns a finding without text, at the most recently noted occurrence of name on the line.
+// spot returns a finding with only its position set. The position is that of the last
+// occurrence of name that note recorded on the line.
 func (c *checker) spot(name string, line int) luafsm.Finding {
 	nth := max(c.seen[fmt.Sprintf("%d %s", line, name)]-1, 0)
 	return luafsm.Finding{File: c.src.Name, Line: line, Col: c.src.Column(name, line, nth)}
 }
 
-// wrongCall returns why a method of kind from cannot call the method, or "" if it can.
+// wrongCall explains why a caller of the given kind cannot call the method. It returns ""
+// if the call is allowed.
 func wrongCall(from command.MethodKind, o *checked, method string) string {
 	switch kind := o.methods[method]; {
 	case from == command.Local:
@@ -133,8 +135,8 @@ func wrongCall(from command.MethodKind, o *checked, method string) string {
 	return ""
 }
 
-// checkHelpers reports calls in helpers that are invalid for a method that uses the helper,
-// directly or indirectly.
+// checkHelpers reports each call in a helper that is forbidden to a method that uses the
+// helper, directly or indirectly.
 func (c *checker) checkHelpers(used methodUse) {
 	for _, call := range c.calls {
 		if call.at.Text = wrongUse(call, used); call.at.Text != "" {
@@ -158,8 +160,8 @@ func wrongUse(call helperCall, used methodUse) (text string) {
 	return text
 }
 
-// methodUse maps a function to the alphabetically first method of each kind that uses it,
-// directly or indirectly.
+// methodUse records which methods use each function, directly or indirectly. For each
+// method kind, it keeps only the name that sorts first.
 type methodUse map[*checkedFunc]map[command.MethodKind]string
 
 // methodUse walks the call graph from each method. It visits a function once per method

@@ -57,7 +57,7 @@ func quotedStrings(text string) (out [][2]int) {
 	}
 }
 
-// escapeAdvice returns what to write instead of an escape, or "" if it is valid.
+// escapeAdvice suggests a replacement for an invalid escape. It returns "" for a valid one.
 func escapeAdvice(found string) string {
 	n, err := strconv.ParseUint(strings.Trim(found[2:], "{}"), 16, 31)
 	var meant []byte

@@ -1,9 +1,11 @@
-// Package lint finds likely mistakes in scripts before they run, for syncsh check, the
-// leader's dry run of a deploy, and editors. It tracks names, self, objects, and variables
-// derived from them that are never reassigned; it accepts whatever it cannot track.
+// Package lint finds likely mistakes in scripts before they run. It is used by "syncsh
+// check", by the leader's dry run of a deploy, and by editors. It tracks names, self,
+// objects, and the variables that are derived from them and never reassigned. It accepts
+// any code that it cannot track.
 //
-// Correctness does not depend on it. Replicas never run it, so improving it cannot change
-// the state, and everything forbidden in replicated code also fails at load or run time.
+// Correctness does not depend on this package. Replicas never run it, so improving it
+// cannot change the state. Everything forbidden in replicated code also fails at load or
+// run time.
 package lint
 
 import (
@@ -21,8 +23,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Check reports likely mistakes in scripts that are deployed together. known, which may be
-// nil, reports whether the cluster already has an object that they do not define.
+// Check reports likely mistakes in scripts that are deployed together. If the scripts use
+// an object that they do not define, Check calls known to ask whether the cluster already
+// has it. The known function may be nil.
 func Check(scripts []command.Script, known func(object string) bool) (out []luafsm.Finding) {
 	if known == nil {
 		known = func(string) bool { return false }
@@ -71,9 +74,11 @@ type checked struct {
 	prototype string
 	methods   map[string]command.MethodKind
 	fields    map[string]bool // fields of self that are assigned
-	// These counters show whether all methods are known. made counts the object() calls
-	// that define the object, and held counts those whose result is stored in a variable.
-	// other counts unrecognised uses of those variables, which may add methods.
+	// These counters show whether all of the object's methods are known:
+	//
+	//   - made counts the object() calls that define the object.
+	//   - held counts those calls whose result is stored in a variable.
+	//   - other counts unrecognised uses of those variables, which may add methods.
 	made, held, other int
 }
 
@@ -84,9 +89,9 @@ type local struct {
 	name   string
 	n      int          // unique within the script
 	fn     *checkedFunc // the declaring function
-	object *checked     // set if it holds an object definition
-	body   *checkedFunc // set if it holds a local function
-	holds  statePlace   // set if it is self or derived from the state
+	object *checked     // set if the variable holds an object definition
+	body   *checkedFunc // set if the variable holds a local function
+	holds  statePlace   // set if the variable is self or is derived from the state
 	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
 }
@@ -110,7 +115,8 @@ func (f *checkedFunc) context() (command.MethodKind, *checked) {
 	return m.method, m.object
 }
 
-// within returns f or its enclosing method, or an empty checkedFunc if there is none.
+// within returns the innermost method that is f or encloses f. If there is none, it returns
+// an empty checkedFunc.
 func (f *checkedFunc) within() *checkedFunc {
 	for ; f != nil; f = f.outer {
 		if f.method != 0 {
@@ -126,9 +132,9 @@ type pending struct {
 	f  luafsm.Finding
 	// These flags select where the finding applies:
 	//
-	//   - loading: not in functions that run only at load time.
-	//   - client: also in client code.
-	//   - runs: only in the top-level chunk and in functions that a method uses.
+	//   - loading: the finding does not apply in functions that run only at load time.
+	//   - client: it also applies in client code.
+	//   - runs: it applies only in the top-level chunk and in functions that a method uses.
 	loading, client, runs bool
 }
 
@@ -149,10 +155,10 @@ type checker struct {
 	helpers  []*checkedFunc // local functions, ordered by where they end
 	findings []luafsm.Finding
 	requires []Require
-	seen     map[string]int  // identifiers per line, to find their columns
+	seen     map[string]int  // occurrences of each identifier per line, for finding columns
 	dry      bool            // first pass: only collect definitions
 	applied  ast.Expr        // the callee of the innermost call
-	looked   map[string]bool // hints for the unavailable names whose existence the script has tested
+	looked   map[string]bool // unavailable names that the script has tested for, keyed by their hint
 }
 
 const findingsMax = 100
@@ -188,8 +194,8 @@ func (c *checker) run() {
 }
 
 // chunkOnly returns the helper functions that are referenced only by the top-level chunk
-// and by other such helpers. If a method still obtains one indirectly, the state machine
-// detects that when it loads the script.
+// and by other such helpers. If a method obtains one of them indirectly, the state machine
+// detects the reference when it loads the script.
 func (c *checker) chunkOnly() map[*checkedFunc]bool {
 	return c.namedBy(func(f, h *checkedFunc, out map[*checkedFunc]bool) bool { return f.chunk || f == h || out[f] })
 }
@@ -206,8 +212,8 @@ func (c *checker) clientOnly() map[*checkedFunc]bool {
 	return out
 }
 
-// namedBy returns the set of helpers h for which allowed accepts every function f that
-// refers to h. Since allowed may consult the set, it iterates to a fixed point.
+// namedBy returns the helpers h such that allowed is true for every function f that refers
+// to h. Since allowed may consult the result, namedBy iterates to a fixed point.
 func (c *checker) namedBy(allowed func(f, h *checkedFunc, out map[*checkedFunc]bool) bool) map[*checkedFunc]bool {
 	out := map[*checkedFunc]bool{}
 	used := c.users()
@@ -234,8 +240,9 @@ func (c *checker) users() map[*checkedFunc][]*checkedFunc {
 	return used
 }
 
-// atClient reports whether f, or an enclosing function, runs only on clients. A recursive
-// reference from the helper self is ignored.
+// atClient reports whether f, or an enclosing function, runs only on clients. The self
+// argument is the helper being classified. It counts as client-only, so that recursion does
+// not disqualify it.
 func (c *checker) atClient(f, self *checkedFunc, out map[*checkedFunc]bool) bool {
 	for ; f != nil; f = f.outer {
 		if f.method == command.Local || out[f] || f == self {
@@ -245,7 +252,7 @@ func (c *checker) atClient(f, self *checkedFunc, out map[*checkedFunc]bool) bool
 	return false
 }
 
-// report adds a finding at the most recently noted occurrence of name on the line.
+// report adds a finding at the last occurrence of name that note recorded on the line.
 func (c *checker) report(name string, line int, format string, args ...any) {
 	if !c.dry {
 		f := c.spot(name, line)
@@ -555,8 +562,8 @@ func (c *checker) receiver(e ast.Expr) (*checked, command.MethodKind) {
 	return nil, 0
 }
 
-// function checks the body of f, which inner describes. self is true if f is defined with a
-// colon.
+// function checks the body of f and records its details in inner. The self argument is true
+// if f is defined with a colon.
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	inner.outer = c.fn
 	c.fn.inner = append(c.fn.inner, inner)
@@ -578,7 +585,8 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	c.fn = inner.outer
 }
 
-// assign checks an assignment's target. value is nil if it has no expression of its own.
+// assign checks the assignment target e. The value is nil if the right-hand side has no
+// expression for this target.
 func (c *checker) assign(e, value ast.Expr) {
 	id, ok := e.(*ast.IdentExpr)
 	if !ok {
@@ -729,8 +737,8 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 }
 
 // absent checks a use of a standard Lua name that is nil in replicated code. Portable
-// libraries test whether such names exist, so a call is reported only if there was no such
-// test and the calling code is known to be used.
+// libraries test whether such a name exists before they call it. A call is therefore
+// reported only if no test precedes it and the calling code is known to be used.
 func (c *checker) absent(e ast.Expr, name string, line int, hint string) {
 	if c.applied != e {
 		c.looked[hint] = true

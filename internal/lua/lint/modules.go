@@ -17,8 +17,8 @@ type Require struct {
 	Line, Col int
 }
 
-// Requires returns the modules that must be deployed with a script. It excludes those that
-// local methods require at run time, which the client resolves.
+// Requires returns the modules that must be deployed with a script. It excludes modules
+// that local methods load at run time, because the client resolves those.
 func Requires(s command.Script) []Require {
 	src, f := luafsm.Parse(s)
 	if f != nil {
@@ -64,8 +64,8 @@ func returnsValue(chunk []ast.Stmt) bool {
 	return !isCall || call.Receiver == nil // a client script may end in `return counter:get()`
 }
 
-// forLocalMethods reports whether name is a client-only global that is used in a module's
-// function. That is allowed, because the function may be meant for local methods.
+// forLocalMethods reports whether name is a client-only global used inside a module's
+// function. This is allowed, because the function may be meant for local methods.
 func (c *checker) forLocalMethods(name string) bool {
 	return (name == "watch" || name == "await") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// The checker tracks state through self, object names, and variables derived from them that
-// are never reassigned. It accepts whatever it cannot track; the state machine catches
-// those mistakes at run time.
+// The checker tracks state through self, object names, and the variables that are derived
+// from them and never reassigned. It accepts any code that it cannot track; the state
+// machine catches mistakes in such code at run time.
 
 // A statePlace describes an expression that refers to an object's state or part of it.
 type statePlace struct {
@@ -68,8 +68,7 @@ func (c *checker) class(o *checked) *checked {
 	return o
 }
 
-// understood records that the latest use of o's definition was recognised, so that it no
-// longer counts in o.other.
+// understood marks the latest use of o's definition as recognised. It decrements o.other.
 func (c *checker) understood(o *checked) {
 	if c.dry {
 		o.other--
@@ -130,8 +129,9 @@ func (c *checker) change(e, value ast.Expr) {
 	}
 }
 
-// direct reports whether a path starts at an object. Local methods receive copies of the
-// state, so they may modify a value that they have stored in a variable.
+// direct reports whether the path e starts at the root of an object's state, such as self.
+// The distinction matters in local methods: they receive copies of the state, so they may
+// modify a value that they have stored in a variable.
 func (c *checker) direct(e ast.Expr) bool {
 	for {
 		a, ok := e.(*ast.AttrGetExpr)
@@ -196,7 +196,7 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	case kind == command.QueryOnly:
 		c.report(f.Value, f.Line(), "%s: not available in query methods", f.Value)
 	case kind == command.Local:
-		method := false // client code has its own after, which takes a function
+		method := false // client code has its own "after", which takes a function, not a method name
 		if len(e.Args) > 1 {
 			_, method = e.Args[1].(*ast.StringExpr)
 		}
@@ -223,8 +223,9 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	}
 }
 
-// checkEffects reports emit, after and cancel in helpers that only queries use. A helper
-// shared with other methods may skip the call depending on its arguments.
+// checkEffects reports calls to "emit", "after" and "cancel" in helpers that only queries
+// use. A helper that other methods also use is accepted, because it may skip the call
+// depending on its arguments.
 func (c *checker) checkEffects(used methodUse) {
 	for _, e := range c.effects {
 		methods := used[e.fn]

@@ -7,8 +7,8 @@ import (
 )
 
 // Boxes converts short-lived numbers to Lua values, allocating them in batches as
-// gopher-lua's interpreter does. A number allocated on its own would share a 16-byte block
-// with short strings, and stay in memory for as long as they do.
+// gopher-lua's interpreter does. A number allocated on its own could share a 16-byte block
+// with short strings, and would then stay in memory as long as those strings.
 type Boxes struct{ free []float64 }
 
 // Number returns f as a lua.LNumber.

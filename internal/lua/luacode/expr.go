@@ -16,9 +16,9 @@ type literal struct {
 	value lua.LValue
 }
 
-// value compiles e to a single value in the register to, which must be a variable's
-// register or the first free one. It does not reserve the register, and writes to it only
-// after all of e's operands have been read.
+// value compiles e to a single value in the given register, which must be a variable's
+// register or the first free one. It does not reserve the register. The emitted code writes
+// the register only after it has read all of e's operands.
 func (f *function) value(e ast.Expr, to int) {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -207,7 +207,7 @@ func (f *function) fold(e *ast.ArithmeticOpExpr) lua.LValue {
 	return n
 }
 
-// operator compiles a call to the dialect's function fn, with the result in to.
+// operator compiles a call to the dialect's function fn into the given register.
 func (f *function) operator(fn lua.LValue, to, line int, operands ...ast.Expr) {
 	base := f.take(1, line)
 	f.load(fn, base, line)
@@ -220,9 +220,9 @@ func (f *function) operator(fn lua.LValue, to, line int, operands ...ast.Expr) {
 	f.move(to, base, line)
 }
 
-// pair compiles two operands into the next two registers. If left is a local variable, it
-// is copied after right has been evaluated, which is when a binary instruction would read
-// it.
+// pair compiles two operands into the next two registers. If the left operand is a local
+// variable, it is copied only after the right operand has been evaluated. A binary
+// instruction would read it at the same point.
 func (f *function) pair(left, right ast.Expr, line int) {
 	first := f.free
 	a := f.register(left)
@@ -240,7 +240,7 @@ func (f *function) binary(fn lua.LValue, operator string, to, line int, left, ri
 	f.load(fn, base, line)
 	f.pair(left, right, line)
 	f.emit(lua.OP_CALL, base, 3, 2, line)
-	if comparison[operator].swapped { // a > b is b < a, in error messages too
+	if comparison[operator].swapped { // a > b compiles to b < a, and error messages show that order
 		left, right = right, left
 	}
 	f.works(1, left, right)
@@ -262,8 +262,8 @@ func (f *function) concat(e *ast.StringConcatOpExpr, to int) {
 	f.operator(f.d.Concat, to, e.Line(), append(operands, right)...)
 }
 
-// comparison maps each comparison operator to its opcode, whether the operands are swapped,
-// and the opcode's result that makes the comparison true.
+// comparison describes how to compile each comparison operator: the opcode, whether to swap
+// the operands, and which result of the opcode means true.
 var comparison = map[string]struct {
 	op      int
 	swapped bool
@@ -285,7 +285,7 @@ func (f *function) compared(e *ast.RelationalOpExpr) lua.LValue {
 	return f.d.Operators[e.Operator]
 }
 
-// short reports whether e is certain not to be a long string.
+// short reports whether e can never evaluate to a long string.
 func short(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.NumberExpr, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr, *ast.UnaryLenOpExpr, *ast.UnaryNotOpExpr, *ast.RelationalOpExpr:
@@ -318,8 +318,8 @@ func flag(b bool) int {
 	return 0
 }
 
-// when compiles e as a condition. It returns the jumps that are taken if e is true (when
-// the argument is true) or false (when it is false).
+// when compiles e as a condition. It returns the jumps that are taken if the truth value of
+// e equals the boolean argument.
 func (f *function) when(e ast.Expr, is bool) []int {
 	free := f.free
 	defer func() { f.free = free }()
@@ -360,7 +360,8 @@ func (f *function) when(e ast.Expr, is bool) []int {
 	return []int{f.jump(line)}
 }
 
-// keep is like when, but the code also stores e's value in the register to before it jumps.
+// keep is like the when method, but the emitted code also stores e's value in the given
+// register before it jumps.
 func (f *function) keep(e ast.Expr, to int, is bool) []int {
 	line := e.Line()
 	if v := f.constantOf(e); v != nil {
@@ -415,7 +416,7 @@ func many(e ast.Expr) bool {
 // all is the value count that selects every result of a call or of "...".
 const all = -1
 
-// some compiles n values of a call or "..." into the first free registers.
+// some compiles a call or "..." so that it leaves n values in the first free registers.
 func (f *function) some(e ast.Expr, n int) {
 	if c, ok := e.(*ast.FuncCallExpr); ok {
 		f.call(c, n)
@@ -433,11 +434,11 @@ func (f *function) varargs(e ast.Expr, n int) {
 	f.emit(lua.OP_VARARG, f.free, n+1, 0, e.Line())
 }
 
-// list compiles expressions into the next registers. open reports whether the last
-// expression yields a variable number of values.
+// list compiles expressions into the next registers. It reports whether the last expression
+// yields a variable number of values.
 //
-// The values of "..." are passed through Dialect.Rest so that copying them can be charged.
-// If copied is set, the same applies to the results of a final call.
+// The values of "..." are passed through Dialect.Rest, which can charge for copying them.
+// If copied is true and the last expression is a call, its results are passed through too.
 func (f *function) list(l []ast.Expr, copied bool) (open bool) {
 	for i, e := range l {
 		if i < len(l)-1 || !many(e) {
@@ -517,7 +518,7 @@ func (f *function) written(e *ast.FuncCallExpr) []ast.Expr {
 		return e.Args
 	}
 	first := f.guarded(e.Args[0], e.Args[0])
-	if id, ok := first.(*ast.IdentExpr); ok { // it may be an object
+	if id, ok := first.(*ast.IdentExpr); ok { // the variable may name an object
 		first = passed(f.d.Target, id, id.Value)
 	}
 	return append([]ast.Expr{first}, e.Args[1:]...)
@@ -612,8 +613,8 @@ func (f *function) table(e *ast.TableExpr) {
 	}
 }
 
-// layoutOf returns the layout string for Dialect.Table, with one letter per field. last is
-// true if the fields end the constructor.
+// layoutOf returns the layout string for Dialect.Table, with one letter per field. The last
+// argument is true if these are the constructor's final fields.
 func layoutOf(fields []*ast.Field, last bool) string {
 	layout := make([]byte, len(fields))
 	for i, field := range fields {

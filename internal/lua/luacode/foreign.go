@@ -17,7 +17,7 @@ var foreignSigns = []struct{ sign, use string }{
 }
 
 // foreignForms lists constructs from other languages and their Lua equivalents. An entry
-// applies if the syntax error is inside or next to its match.
+// applies if its pattern matches at or next to the syntax error.
 var foreignForms = []struct {
 	form *regexp.Regexp
 	use  string
@@ -45,8 +45,8 @@ var (
 // hintBytesMax limits how much source is examined for a hint.
 const hintBytesMax = 4 << 10
 
-// lastLines joins the last lines, up to hintBytesMax, with strings and comments masked. It
-// returns "" if the last line is too long.
+// lastLines joins as many trailing lines as fit in hintBytesMax, and masks their strings
+// and comments. It returns "" if the last line is too long.
 func lastLines(lines []string) string {
 	first, size := len(lines), 0
 	for first > 0 && size+len(lines[first-1]) < hintBytesMax {
@@ -140,8 +140,8 @@ var blocks = map[string]string{
 
 const ifBlock = "if x then ... end"
 
-// BlockHint returns the Lua syntax for the last block opened in code, if it was opened with
-// a colon as in Python. line is the number of code's last line.
+// BlockHint suggests Lua's syntax if the last block in the given code was opened with a
+// colon, as in Python. The line argument is the number of the code's last line.
 func BlockHint(code string, line int) string {
 	code = lastLines(strings.Split(code, "\n"))
 	if heads := luaBlock.FindAllStringIndex(code, -1); heads != nil {
@@ -176,7 +176,7 @@ var foreignWords = map[string]string{
 	"switch": "write if a == 1 then ... elseif a == 2 then ... end", "class": "an object begins with local Stock = object \"stock\"", "new": "a table is written {name = 1}",
 }
 
-// wordHint returns the hint for a foreign keyword among the last two words of lines.
+// wordHint returns a hint if one of the last two words is another language's keyword.
 func wordHint(lines []string) string {
 	words := strings.Fields(lines[len(lines)-1])
 	if len(words) == 0 {
@@ -186,9 +186,9 @@ func wordHint(lines []string) string {
 	if len(words) > 1 {
 		before = words[len(words)-2]
 	} else if len(lines) > 1 {
-		before = strings.TrimSpace(lines[len(lines)-2]) // such as continue on a line of its own
+		before = strings.TrimSpace(lines[len(lines)-2]) // for example, "continue" on a line of its own
 	}
-	if use := foreignWords[at]; use != "" && (len(words) > 1 || at != "if") { // a statement may begin with if
+	if use := foreignWords[at]; use != "" && (len(words) > 1 || at != "if") { // a Lua statement may begin with "if"
 		return "; " + use
 	}
 	if use := foreignWords[before]; use != "" && before != "in" && before != "if" {

@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A Frame is an active call frame. gopher-lua's GetStack is no substitute: after a tail
-// call it returns the outermost frame.
+// A Frame is an active call frame. It replaces gopher-lua's GetStack, which returns the
+// outermost frame after a tail call.
 type Frame struct {
 	l  *lua.LState
 	at unsafe.Pointer // nil above the outermost frame

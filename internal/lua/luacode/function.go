@@ -41,7 +41,7 @@ type variable struct {
 
 // An upvalue is a variable of an enclosing function.
 type upvalue struct {
-	local bool // index is a register of the parent function, rather than one of its upvalues
+	local bool // if true, index is a register of the parent function; if false, one of its upvalues
 	index int
 }
 
@@ -57,7 +57,7 @@ func (f *function) fail(line int, format string, args ...any) {
 	panic(&Error{max(line, 1), fmt.Sprintf(format, args...)})
 }
 
-// body compiles f's statements and finishes it. Its parameters must already be declared.
+// body compiles f's statements and finalises f. The parameters must already be declared.
 func (f *function) body(chunk []ast.Stmt, last int) {
 	f.blocks = []block{{}}
 	f.statements(chunk, false)
@@ -73,7 +73,7 @@ func (f *function) body(chunk []ast.Stmt, last int) {
 	p := f.proto
 	p.NumUpvalues = uint8(len(f.upvalues))
 	p.NumUsedRegisters++     // one spare, because gopher-lua's tail calls lose the last register
-	if len(f.operands) > 0 { // stored as an unused constant, since FunctionProto has no field for them
+	if len(f.operands) > 0 { // store them as an unused constant, since FunctionProto has no field for them
 		p.Constants = append(p.Constants, &lua.LUserData{Value: f.operands})
 	}
 	setNames(p)
@@ -235,11 +235,11 @@ func (f *function) find(name string, line int) (place, int) {
 
 type block struct {
 	vars   int // number of variables in the enclosing scopes
-	gotos  int // number of unresolved gotos when it began
+	gotos  int // number of unresolved gotos at the start of the block
 	labels []label
 }
 
-// A label is the target of a goto. Only the first vars variables are in scope there.
+// A label is the target of a goto. Its vars field counts the variables in scope there.
 type label struct {
 	name           string
 	pc, line, vars int
@@ -249,8 +249,8 @@ type label struct {
 const breakName = "break"
 
 // A jumpOut is a goto whose label has not been resolved yet. It reserves two instructions:
-// one to close the captured variables that go out of scope, and the jump itself. Whether
-// any were captured is not known until the label's block ends.
+// one to close the captured variables that go out of scope, and one to jump. The compiler
+// cannot tell whether the first is needed until the label's block ends.
 type jumpOut struct {
 	name     string
 	pc, line int
@@ -263,7 +263,7 @@ func (f *function) jumpTo(name string, line int) {
 	f.emit(lua.OP_NOP, 0, 0, 0, line)
 }
 
-// land resolves the pending gotos to l, starting at f.gotos[first].
+// land resolves the pending gotos that target l. It considers only f.gotos[first:].
 func (f *function) land(first int, l label) {
 	rest := f.gotos[:first]
 	for _, g := range f.gotos[first:] {
@@ -325,10 +325,10 @@ func (f *function) forget() {
 	f.blocks = f.blocks[:len(f.blocks)-1]
 }
 
-// jump emits a jump whose target link sets later.
+// jump emits a jump without a target. The link method sets the target later.
 func (f *function) jump(line int) int { return f.emitBx(lua.OP_JMP, 0, jumpZero, line) }
 
-// link points jumps at the next instruction.
+// link makes the given jumps target the next instruction.
 func (f *function) link(jumps ...int) {
 	for _, pc := range jumps {
 		f.jumpAt(pc, f.here())

@@ -36,8 +36,8 @@ type Dialect struct {
 	// Table builds a table from a constructor. Its first Lua argument is a layout string
 	// with one letter per field (see Item), and the fields' keys and values follow.
 	Table lua.LValue
-	// More adds further fields of a long constructor. Its Lua arguments are the table, the
-	// number of list items so far, and then the same as for Table. It returns nothing.
+	// More adds further fields of a long constructor. Its Lua arguments are the table and
+	// the number of list items so far, followed by Table's arguments. It returns nothing.
 	More lua.LValue
 	// Concat implements the .. operator for two or more operands.
 	Concat lua.LValue
@@ -45,8 +45,8 @@ type Dialect struct {
 	// value and a description for error messages.
 	Bound lua.LValue
 
-	// Operators optionally overrides + - * / % ^ # == < <= > >=. A comparison with an
-	// operand that cannot be a long string always uses the instruction.
+	// Operators optionally overrides + - * / % ^ # == < <= > >=. A comparison ignores the
+	// override and uses the VM's instruction if either operand cannot be a long string.
 	Operators map[string]lua.LValue
 
 	// Closure is called with each newly created function. Rest is called wherever the code
@@ -60,16 +60,18 @@ type Dialect struct {
 	// Receiver is called before a method call, with the receiver and the method's name. It
 	// returns the receiver, or raises a clearer error than the call would.
 	//
-	// Target is the equivalent for writes, and is called with the variable a and the path:
-	// before an assignment to a.b.c, and before a or a.b is passed to one of Writers. Both
-	// may be nil.
+	// Target does the same for writes. It is called before an assignment to x.y.z, and
+	// before x or x.y is passed to a function in Writers. Its arguments are the variable x
+	// and the path.
+	//
+	// Receiver and Target may be nil.
 	Receiver, Target lua.LValue
 
-	// Known returns the constant value of table.name, or of the global name if table is "".
-	// It must return nil for any value that scripts can change.
+	// Known returns the constant value of table.name. If table is "", it looks up name as a
+	// global. It must return nil for any value that scripts can change.
 	Known func(table, name string) lua.LValue
 
-	// Arg enables Lua 5.0's implicit table arg in vararg functions that do not use "...".
+	// Arg enables Lua 5.0's implicit "arg" table in vararg functions that do not use "...".
 	Arg bool
 
 	// Uses makes the code record the information that UseOf reports.

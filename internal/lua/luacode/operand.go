@@ -23,10 +23,10 @@ type operand struct {
 const Called = 0
 
 // Operand describes operand n of the innermost Lua function's current instruction, for
-// error messages. place has the form "script:line:column: ", and what has the form " (field
-// 'x')". Each is empty if unknown.
+// error messages. The first result has the form "script:line:column: ", and the second has
+// the form " (field 'x')". Each is empty if unknown.
 func Operand(L *lua.LState, n int) (place, what string) {
-	const levelsMax = 8 // Go frames between the instruction and the caller
+	const levelsMax = 8 // maximum number of Go frames to skip
 	for level := 0; level < levelsMax; level++ {
 		dbg, ok := L.GetStack(level)
 		if !ok {
@@ -168,7 +168,7 @@ func (p places) of(e ast.Expr) ast.Position {
 	return ast.Position{}
 }
 
-// placesOf matches the names in a chunk with its tokens; both are in source order.
+// placesOf pairs each name in a chunk with its token. Both lists are in source order.
 func placesOf(chunk []ast.Stmt, tokens []ast.Token) places {
 	p := places{}
 	if len(tokens) > 0 {
@@ -182,7 +182,7 @@ func placesOf(chunk []ast.Stmt, tokens []ast.Token) places {
 var isOperator = map[string]bool{"": true, "and": true, "or": true, "+": true, "-": true, "*": true, "/": true, "%": true, "^": true,
 	"==": true, "~=": true, "<": true, "<=": true, ">": true, ">=": true}
 
-// visit walks part of the tree; owner is the enclosing expression or statement.
+// visit walks the subtree v. The owner is the enclosing expression or statement.
 func (p places) visit(v reflect.Value, owner any, tokens *[]ast.Token) {
 	switch v.Kind() {
 	case reflect.Interface, reflect.Pointer:

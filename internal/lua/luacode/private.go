@@ -122,7 +122,7 @@ func open(L *lua.LState) **lua.Upvalue { return field[*lua.Upvalue](L, openAt) }
 // Forget discards the open upvalues left by aborted functions. L's stack must be empty.
 func Forget(L *lua.LState) { *open(L) = nil }
 
-// Shared returns the number of open upvalues. It stops counting at most.
+// Shared returns the number of open upvalues, counting no further than the given limit.
 func Shared(L *lua.LState, most int) (n int) {
 	for uv := *open(L); uv != nil && n < most; uv = *field[*lua.Upvalue](uv, nextAt) {
 		n++

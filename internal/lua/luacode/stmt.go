@@ -5,8 +5,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// statements compiles a block's statements. In the body of a repeat, variables stay in
-// scope after the last statement.
+// statements compiles a block's statements. In the body of a repeat-until loop, variables
+// stay in scope after the last statement.
 func (f *function) statements(list []ast.Stmt, repeat bool) {
 	end := len(list) // start of the trailing labels
 	for label := !repeat; label && end > 0; {
@@ -140,7 +140,8 @@ func (f *function) numberFor(s *ast.NumberForStmt, last int) {
 	f.breaks(gotos)
 }
 
-// bound compiles a bound of a numeric for. Lua accepts numeric strings; the VM does not.
+// bound compiles a bound of a numeric "for" loop. Lua accepts a numeric string there, but
+// the VM does not, so the bound may need converting.
 func (f *function) bound(e ast.Expr, what string) {
 	_, number := f.constantOf(e).(lua.LNumber)
 	if _, length := e.(*ast.UnaryLenOpExpr); number || length {
@@ -235,8 +236,8 @@ type target struct {
 	index ast.Expr // the key, if field is set
 }
 
-// target prepares an assignment to e. A field's table and key are evaluated now, except for
-// local variables, which are read at the assignment as in Lua 5.1.
+// target prepares an assignment to e. If e is a field, its table and key are evaluated now.
+// If either is a local variable, it is instead read during the assignment, as in Lua 5.1.
 func (f *function) target(e ast.Expr) target {
 	line := e.Line()
 	switch e := e.(type) {
@@ -258,8 +259,9 @@ func (f *function) target(e ast.Expr) target {
 	return target{}
 }
 
-// guarded rewrites the table of an assigned field so that its root variable passes through
-// Dialect.Target. In a.b the table is the variable itself, which needs no guard.
+// guarded rewrites the table expression in an assignment such as x.y.z = v, so that the
+// root variable x is passed through Dialect.Target. An assignment to x.y needs no guard,
+// because the table is the variable itself.
 func (f *function) guarded(object ast.Expr, whole ast.Expr) ast.Expr {
 	a, ok := object.(*ast.AttrGetExpr)
 	if !ok {
@@ -288,7 +290,8 @@ func Path(e ast.Expr) string {
 	return "?"
 }
 
-// set assigns a register to t. For a field, from may also be a constant operand.
+// set emits code that stores the given register in t. If t is a field, the source may also
+// be a constant operand.
 func (f *function) set(t target, from int) {
 	switch {
 	case t.field:
@@ -340,8 +343,9 @@ func (f *function) assign(s *ast.AssignStmt) {
 	}
 }
 
-// spare handles a multiple assignment in which earlier targets use the variable v as their
-// table or key. It makes them use a copy of v, because v is assigned first.
+// spare handles a multiple assignment such as "t[i], i = x, y", in which an earlier target
+// uses the variable v as its table or key. Because v is assigned first, spare makes such
+// targets use a copy of v.
 func (f *function) spare(targets []target, v target) {
 	if v.field || v.place != local {
 		return

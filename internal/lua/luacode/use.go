@@ -17,7 +17,7 @@ const (
 	Returned            // return t[k], in the main function of a chunk
 )
 
-// useOperand is the number of the operand that records a Use.
+// useOperand is a reserved operand number under which a Use is recorded.
 const useOperand = -1
 
 func (f *function) willUse(e ast.Expr, use Use) {
@@ -29,15 +29,15 @@ func (f *function) willUse(e ast.Expr, use Use) {
 	}
 }
 
-// recordUse attaches e's use to the last instruction, which read e.
+// recordUse records how e is used. Call it right after the instruction that reads e.
 func (f *function) recordUse(e *ast.AttrGetExpr) {
 	if use := f.uses[e]; use != Kept {
 		f.operands = append(f.operands, operand{pc: f.here() - 1, n: useOperand, use: use})
 	}
 }
 
-// UseOf reports how the result of the running __index metamethod will be used. by is the
-// function that it is Passed to or Returned from.
+// UseOf reports how the result of the running __index metamethod will be used. For Passed
+// and Returned, it also returns the function that receives or returns that result.
 func UseOf(L *lua.LState) (use Use, by lua.LValue) {
 	dbg, ok := L.GetStack(1)
 	if !ok {

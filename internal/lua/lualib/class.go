@@ -1,6 +1,6 @@
 package lualib
 
-// itemEnd returns the end of the single-character item at p, compiling it if it is a set.
+// itemEnd returns the end of the single-character item at p. A set is also compiled.
 func (w *matcher) itemEnd(p int) (int, error) {
 	switch w.p[p] {
 	case '%':
@@ -22,8 +22,8 @@ func (w *matcher) itemEnd(p int) (int, error) {
 
 func (w *matcher) slot(p int) *set { return &w.sets[p%setSlots] }
 
-// one reports whether the byte at s matches the single-character item [p, end). After
-// backtracking, a set may have been evicted from its slot and is then recompiled.
+// one reports whether the byte at s matches the single-character item [p, end). It
+// recompiles a set that is no longer cached, which can happen after backtracking.
 func (w *matcher) one(s, p, end int) bool {
 	if s >= len(w.s) {
 		return false
@@ -46,7 +46,7 @@ func (w *matcher) one(s, p, end int) bool {
 	return w.p[p] == c
 }
 
-// setSteps is the charge for filling a set, plus one step per character.
+// setSteps is the base charge for compiling a set. Each character costs one more step.
 const setSteps = 16
 
 // compile finds the end of the set that starts at p, and fills b. As in Lua 5.1, the first
@@ -160,8 +160,9 @@ func isClass(c, class byte) bool {
 	return false
 }
 
-// inClass reports whether c is in the class %class; an upper case letter means
-// the complement. A character that names no class stands for itself.
+// inClass reports whether c matches the pattern class with the given letter, such as 'd'
+// for %d. An upper-case letter selects the complement. A character that names no class
+// matches only itself.
 func inClass(c, class byte) bool {
 	if !hasClass(class) {
 		return class == c

@@ -22,7 +22,7 @@ const (
 	ErrFormatInteger Error = "number has no integer representation"
 )
 
-// formatFlagsMax is Lua 5.1's limit: enough for each of "-+ #0" once.
+// formatFlagsMax is Lua 5.1's limit on flags per conversion: one each of "-+ #0".
 const formatFlagsMax = 5
 
 type spec struct {
@@ -224,7 +224,7 @@ func (sp *spec) sign(negative bool) string {
 	return ""
 }
 
-// integer adds digits with sign or prefix, precision and padding.
+// integer appends digits to b, applying the sign or prefix, the precision and the padding.
 func (sp *spec) integer(b *builder, digits []byte, prefix string, isZero bool) error {
 	if sp.precision >= 0 {
 		sp.zero = false
@@ -302,7 +302,7 @@ func addPoint(buf []byte) []byte {
 	return append(append(append([]byte(nil), buf[:i]...), '.'), buf[i:]...)
 }
 
-// padNumber adds a number padded to the width. Zero padding follows the prefix.
+// padNumber appends a number to b, padded to the width. Padding zeros go after the prefix.
 func (sp *spec) padNumber(b *builder, prefix, digits string) error {
 	n := sp.width - len(prefix) - len(digits)
 	if sp.zero && !sp.minus && n > 0 {

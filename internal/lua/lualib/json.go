@@ -14,8 +14,8 @@ const (
 	errJSONNumber Error = "JSON has no such number: "
 )
 
-// AppendJSONString appends s as a JSON string. It escapes only the quote, the backslash and
-// control characters, the latter as \b \t \n \f \r or lower-case \u00xx.
+// AppendJSONString appends s as a JSON string. It escapes only quotes, backslashes and
+// control characters. Control characters become \b, \t, \n, \f, \r or lower-case \u00xx.
 func AppendJSONString(b []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return b, ErrJSONText
@@ -85,9 +85,9 @@ func AppendExactJSONNumber(b []byte, f float64) ([]byte, error) {
 	return AppendJSONNumber(b, f)
 }
 
-// A Handler receives ParseJSON's events. An error stops the parser and is returned
-// unchanged. Key precedes each value in an object. Key and String receive newly allocated
-// strings, which have already been charged.
+// A Handler receives ParseJSON's events. If a method returns an error, the parser stops and
+// returns that error unchanged. Key is called before each value in an object. Key and
+// String receive newly allocated strings, for which the parser has already charged.
 type Handler interface {
 	Null() error
 	Bool(v bool) error
@@ -374,7 +374,7 @@ func (p *jsonParser) text() (string, error) {
 	return p.unescape(raw, from)
 }
 
-// unescape resolves the escapes of raw, which starts at byte from.
+// unescape decodes the escapes in raw. The from argument is the offset of raw in the input.
 func (p *jsonParser) unescape(raw string, from int) (string, error) {
 	b := make([]byte, 0, len(raw))
 	for i := 0; i < len(raw); i++ {
@@ -411,8 +411,8 @@ func (p *jsonParser) unescape(raw string, from int) (string, error) {
 	return string(b), nil
 }
 
-// escapedRune decodes a \uxxxx escape or surrogate pair at the start of s. n is its length,
-// or 0 if it is malformed.
+// escapedRune decodes a \uxxxx escape or surrogate pair at the start of s. It returns the
+// rune and the number of bytes read, which is 0 if the escape is malformed.
 func escapedRune(s string) (r rune, n int) {
 	hi, ok := hexUnit(s)
 	if !ok {

@@ -16,7 +16,7 @@ type matcher struct {
 type frameKind uint8
 
 const (
-	// frameGreedy records n repetitions from s; backtracking gives one up.
+	// frameGreedy records n repetitions starting at s. Backtracking removes one repetition.
 	frameGreedy frameKind = iota
 	// frameLazy makes backtracking match one more repetition at s.
 	frameLazy
@@ -38,7 +38,7 @@ type frame struct {
 // setSlots is the number of compiled sets that are cached.
 const setSlots = 4
 
-// set is the compiled form of a set at p: a bit for each byte.
+// A set is a compiled character set, with one bit per byte value. It starts at offset p.
 type set struct {
 	p, end int
 	bits   [4]uint64
@@ -47,7 +47,8 @@ type set struct {
 func (b *set) add(c byte)      { b.bits[c>>6] |= 1 << (c & 63) }
 func (b *set) has(c byte) bool { return b.bits[c>>6]&(1<<(c&63)) != 0 }
 
-// matcherSteps is the charge for creating a matcher, which may finish at its first step.
+// matcherSteps is the charge for creating a matcher. It covers the setup cost even if
+// matching ends at the first step.
 const matcherSteps = 12
 
 // usualDepth is the initial capacity for frames and captures, enough for most patterns.
@@ -74,8 +75,8 @@ func (w *matcher) search(at int, anchored bool) (Match, bool, error) {
 	}
 }
 
-// fail charges the pending steps, so that invalid patterns are not free. It returns the
-// Meter's error if that exhausts the budget, and otherwise err.
+// fail charges the pending steps, so that invalid patterns are not free. If the charge
+// exhausts the budget, fail returns the Meter's error. Otherwise it returns err.
 func (w *matcher) fail(err error) error {
 	if e := w.steps.flush(); e != nil {
 		return e

@@ -64,8 +64,8 @@ func logSpecial(x float64) (float64, bool) {
 	return 0, false
 }
 
-// logFrom is the argument of logTable's first row, in 128ths. The table covers mantissas
-// from 0.707 to 1.415.
+// logFrom/128 is the number whose logarithm is in the first row of logTable. The table
+// covers mantissas from 0.707 to 1.415.
 const logFrom = 90
 
 // logDD returns the logarithm of a finite x > 0. With x = 2^k * m and c the table entry
@@ -97,7 +97,7 @@ func logDD(x float64) dd {
 	return ddLn2Low.mulFloat(n).add(y).addFloat(float64(n * ln2Hi))
 }
 
-// powExactMax bounds the products that Pow multiplies out exactly.
+// powExactMax is the upper bound for the powers that Pow computes by exact multiplication.
 const powExactMax = 1 << 53
 
 // Pow returns x^y by the rules of C99's pow. Squares, reciprocals and square roots are

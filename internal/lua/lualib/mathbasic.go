@@ -55,7 +55,8 @@ func Frexp(x float64) (m float64, e int) {
 	return Canonical(m), e
 }
 
-// ldexpMax is an exponent large enough to make any number overflow or, negated, underflow.
+// ldexpMax is an exponent large enough to make any number overflow. Likewise, -ldexpMax
+// makes any number underflow.
 const ldexpMax = 2200
 
 // Ldexp returns x * 2^n, rounded once. n is truncated; if it is NaN, so is the result. (Lua
@@ -83,8 +84,8 @@ func Fmod(x, y float64) float64 {
 		return x
 	}
 	// Write a = m * 2^e and b = n * 2^k for integers m and n. The loop multiplies m by
-	// 2^(e-k) modulo n, shifting by as many bits at a time as cannot overflow (at least
-	// 11).
+	// 2^(e-k) modulo n. Each step shifts m as far as it can without overflow, which is at
+	// least 11 bits.
 	m, e := mantissa(a)
 	n, k := mantissa(b)
 	for m %= n; e > k && m != 0; {
@@ -98,7 +99,7 @@ func Fmod(x, y float64) float64 {
 	return math.Copysign(math.Ldexp(float64(m), k), x)
 }
 
-// mantissa returns m and e with x = m * 2^e, m below 2^53. x is finite and above 0.
+// mantissa returns m and e such that x = m * 2^e and m < 2^53. It requires a finite x > 0.
 func mantissa(x float64) (m uint64, e int) {
 	b := math.Float64bits(x)
 	m, e = b&(1<<52-1), int(b>>52)

@@ -1,15 +1,17 @@
 package lualib
 
-// A Meter tracks one call's budget. Its errors are returned immediately and unchanged.
+// A Meter tracks one call's budget. If it returns an error, the functions of this package
+// stop and return that error unchanged.
 type Meter interface {
-	// Steps charges n units of work, each about one pattern comparison or small loop body.
+	// Steps charges n units of work. A unit is about one pattern comparison or one
+	// iteration of a small loop.
 	Steps(n int) error
 	// Bytes charges n bytes that are about to be allocated. It must reject math.MaxInt.
 	Bytes(n int) error
 }
 
-// meterBatch is the number of steps that may accumulate before they are charged, which
-// saves tight loops an interface call per step.
+// meterBatch is the number of steps that may accumulate before they are charged. Batching
+// avoids an interface call per step in tight loops.
 const meterBatch = 256
 
 // An Error is caused by the script. Its message matches Lua 5.1's where one exists. Any

@@ -96,7 +96,7 @@ func CheckInteger(numeral string) error {
 	return fmt.Errorf("numbers are 64-bit floats, which can't hold '%s'; write it as text, in quotes", numeral)
 }
 
-// numberSteps is the base charge for parsing a number, in addition to that for its length.
+// numberSteps is the base charge for parsing a number. Its length is charged separately.
 const numberSteps = 4
 
 // ReadNumber is like ParseNumber, but charges m first.
@@ -285,7 +285,7 @@ func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
 func trimSpace(s string) string { return strings.Trim(s, " \t\n\v\f\r") }
 
-// two63 and two64 bound the integer types; both are exact.
+// two63 and two64 are the upper bounds of int64 and uint64. A float64 holds both exactly.
 const (
 	two63 = 1 << 63
 	two64 = 1 << 64

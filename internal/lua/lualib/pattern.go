@@ -22,7 +22,7 @@ const (
 	// captureMax is Lua 5.1's LUA_MAXCAPTURES.
 	captureMax = 32
 	// frameMax limits the backtracking stack. Each pattern item has at most one frame, so
-	// only a pattern longer than this can reach it.
+	// only a pattern with more than frameMax items can exceed the limit.
 	frameMax = 1 << 16
 	// frameBytes is the charge for growing the stack by one frame.
 	frameBytes = 40
@@ -71,11 +71,12 @@ func (m Match) Values() []Capture {
 	return m.Captures
 }
 
-// Find implements string.find. It returns the first match of pattern in s at or after init,
-// which counts from 1, or from the end if negative. An init beyond the end means the end.
+// Find implements string.find. It returns the first match of pattern in s at or after
+// position init. Positions count from 1, or from the end of s if negative. A position
+// beyond the end of s is clamped to the end.
 //
-// The pattern is searched for literally if plain is set or if it has no special characters.
-// As in Lua 5.1, ")" does not count as special.
+// Find searches for the literal text if plain is true or the pattern has no special
+// characters. As in Lua 5.1, ")" does not count as special.
 func Find(m Meter, s, pattern string, init int64, plain bool) (Match, bool, error) {
 	if !plain {
 		// Charge for scanning the whole pattern, even if matching then reads only one
@@ -155,9 +156,10 @@ func (g *Gmatch) Next(m Meter) (Match, bool, error) {
 	return match, true, nil
 }
 
-// Gsub replaces the first maxN matches of pattern in s, or all if maxN is negative, and
-// returns the result and the number of matches. repl returns each replacement, or sets keep
-// to leave the match unchanged. The work is linear in the text matched and built.
+// Gsub replaces the first maxN matches of pattern in s, or all matches if maxN is negative.
+// It returns the result and the number of matches. It calls repl for each replacement; if
+// repl returns keep == true, the match is left unchanged. The work is linear in the text
+// matched and built.
 func Gsub(m Meter, s, pattern string, repl func(Match) (text string, keep bool, err error), maxN int64) (string, int, error) {
 	anchored := pattern != "" && pattern[0] == '^'
 	if anchored {
@@ -165,7 +167,7 @@ func Gsub(m Meter, s, pattern string, repl func(Match) (text string, keep bool, 
 	}
 	w := newMatcher(m, s, pattern)
 	b := builder{meter: m}
-	done, n := 0, 0 // s[:done] is in b, or nothing was replaced yet
+	done, n := 0, 0 // s[:done] has been processed; b stays empty until the first replacement
 	for at := 0; at <= len(s) && (maxN < 0 || int64(n) < maxN); {
 		match, ok, err := w.matchAt(at)
 		if err != nil {
@@ -203,7 +205,7 @@ const replaceSteps = 3
 // replace adds the text before a match, followed by the match's replacement.
 func (w *matcher) replace(b *builder, before string, match Match, repl func(Match) (string, bool, error)) (bool, error) {
 	w.steps.pending += replaceSteps
-	// The budget must be exact before repl runs script code.
+	// Charge the pending steps first, because repl may run script code.
 	if err := w.steps.flush(); err != nil {
 		return false, err
 	}

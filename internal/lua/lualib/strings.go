@@ -2,7 +2,7 @@ package lualib
 
 import "strings"
 
-// Sub implements string.sub. It returns a copy; see part.
+// Sub implements string.sub. It returns a copy, for the reason given at the part function.
 func Sub(m Meter, s string, i, j int64) (string, error) {
 	return part(m, s, slice(s, i, j))
 }
@@ -51,8 +51,8 @@ const byteResultsMax = 4096
 
 const errSliceTooLong Error = "string slice too long"
 
-// Byte returns the bytes whose codes string.byte(s, i, j) returns. When j is
-// absent the caller passes i.
+// Byte implements string.byte(s, i, j), returning the selected bytes as a string. If the
+// script omits j, the caller must pass i in its place.
 func Byte(s string, i, j int64) (string, error) {
 	sub := slice(s, i, j)
 	if len(sub) > byteResultsMax {

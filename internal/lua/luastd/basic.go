@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// levelsMax limits error's level argument, since finding a level takes time.
+// levelsMax limits the level passed to Lua's error(), since walking the stack takes time.
 const levelsMax = 1000
 
 // raise implements error(v [, level]). Only a string is prefixed with its position.

@@ -22,13 +22,13 @@ type Host interface {
 	Place(level int) string
 	// Memory charges for memory other than strings.
 	Memory(bytes int) error
-	// Must raises err, an error from lualib or from the Meter, unless it is nil.
+	// Must raises a Lua error if err, which comes from lualib or the Meter, is not nil.
 	Must(err error)
 	// Raise raises a value; Throw raises a message prefixed with the script position.
 	Raise(v lua.LValue)
 	Throw(format string, args ...any)
-	// Blame is like Throw, but also names an operand of the running operator; see
-	// luacode.Operand.
+	// Blame is like Throw, but the message also names an operand of the current operator;
+	// see luacode.Operand.
 	Blame(operand int, format string, args ...any)
 	// BadArgument raises Lua's error for argument n.
 	BadArgument(n int, text string)
@@ -136,7 +136,7 @@ func Any(h Host, l *lua.LState, n int) lua.LValue {
 	return l.Get(n)
 }
 
-// Operand converts a number or a numeric string to a number. Parsing is always charged.
+// Operand converts a number or a numeric string to a number. It always charges for parsing.
 func Operand(h Host, v lua.LValue) (float64, bool) {
 	switch v := v.(type) {
 	case lua.LNumber:

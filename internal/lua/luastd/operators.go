@@ -24,7 +24,7 @@ func concat(h Host, l *lua.LState) int {
 		}
 	}
 	h.Must(ChargeConcat(h, total, numbers))
-	buf := slices.Grow(make([]byte, 0, 128), total) // on the stack if it is short
+	buf := slices.Grow(make([]byte, 0, 128), total) // short results stay on the stack
 	for i := 1; i <= n; i++ {
 		switch v := l.Get(i).(type) {
 		case lua.LString:
@@ -120,7 +120,7 @@ func negate(h Host, l *lua.LState) int {
 	return 1
 }
 
-// bound converts a bound of a numeric for, which may be a numeric string, to a number.
+// bound converts a "for" loop's bound, which may be a numeric string, to a number.
 func bound(h Host, l *lua.LState) int {
 	n, ok := Operand(h, l.Get(1))
 	if !ok {

@@ -13,11 +13,12 @@ type Table interface {
 	Get(k lua.LValue) lua.LValue
 	// Size returns the number of entries.
 	Size() int
-	// Each calls yield for every entry until it returns false.
+	// Each calls yield for every entry, and stops early if yield returns false.
 	Each(yield func(k, v lua.LValue) bool)
-	// Walk returns an iterator over the entries in CompareKeys order, starting at from or
-	// the next key in its direction. If from is LNil, it covers the whole table. Unordered
-	// keys are skipped. The table may change between calls.
+	// Walk returns an iterator over the entries in CompareKeys order. It starts at the
+	// given key or, if that key is absent, at the next key in the direction of iteration.
+	// If the given key is LNil, it covers the whole table. It skips keys for which Ordered
+	// is false. The table may change between calls to the iterator.
 	Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool)
 }
 
@@ -26,7 +27,7 @@ type TableOf func(l *lua.LState, v lua.LValue) (Table, bool)
 
 const (
 	rangeSteps   = 16  // charge for starting a range
-	rangeBytes   = 256 // memory charged for its iterator
+	rangeBytes   = 256 // memory charged for a range's iterator
 	entrySteps   = 2   // charge for visiting or comparing an entry
 	compareBytes = 32  // string bytes compared per step
 	equalDepth   = 100 // maximum depth for table.equal, the same as the state's
@@ -49,7 +50,8 @@ func (of TableOf) tableSize(h Host, l *lua.LState) int {
 	return Push(l, lua.LNumber(of.argument(h, l, 1).Size()))
 }
 
-// CompareKeys orders false, true, numbers ascending and strings bytewise.
+// CompareKeys compares table keys. The order is false, true, numbers in ascending order,
+// then strings in byte order.
 func CompareKeys(a, b lua.LValue) int {
 	if byType := cmp.Compare(a.Type(), b.Type()); byType != 0 { // LTBool < LTNumber < LTString
 		return byType
@@ -79,7 +81,7 @@ func compared(h Host, v lua.LValue) {
 
 type bounds struct {
 	from, to lua.LValue // inclusive; LNil if unbounded
-	above    lua.LValue // first key after those with the prefix; LNil if none
+	above    lua.LValue // smallest key greater than all keys with the prefix; LNil if none
 	reverse  bool
 }
 

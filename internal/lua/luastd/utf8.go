@@ -14,7 +14,7 @@ var utf8Functions = map[string]moduleFunction{
 
 const (
 	invalidUTF8   = "invalid UTF-8 code"
-	codepointsMax = 4096 // results of one call, as for string.byte
+	codepointsMax = 4096 // maximum results per call, as for string.byte
 )
 
 // position returns an optional byte position argument; negative ones count from the end.

@@ -13,7 +13,8 @@ type Fault struct {
 }
 
 // Check reports annotations that are malformed, use an undeclared type or name a parameter
-// that their method lacks. methods maps each method's line to its parameters.
+// that their method lacks. The methods map holds each method's parameter names, keyed by
+// the line of its definition.
 func Check(source string, types Types, methods map[int][]string) (faults []Fault) {
 	lines := strings.Split(source, "\n")
 	var generic []string // generic type names in the current comment

@@ -2,8 +2,8 @@ package signature
 
 import "slices"
 
-// Param returns the parameter for zero-based argument i, or one of type any if there is
-// none.
+// Param returns the parameter that receives argument i, counting from 0. If there is none,
+// it returns a parameter of type "any".
 func (s Signature) Param(i int) Field {
 	last := len(s.Params) - 1
 	switch {

@@ -15,10 +15,10 @@ type annotation struct {
 	fields  []Field // one for @param, @vararg and @field; one or more for @return
 	at      int     // offset of a param's name
 	name    string  // name declared by @class, @alias or @enum
-	typ     Type    // type of an alias, enum or continuation; for a class or field, a Map of the unnamed keys
+	typ     Type    // type of an alias, enum or continuation; for a class or field, a Map for entries without a name
 	parents []string
-	generic []string // type parameters that generic and class declare for later lines
-	used    []use    // type names that it refers to
+	generic []string // type parameters that @generic and @class declare for later lines
+	used    []use    // type names that the annotation refers to
 	fault   *Fault   // the first error; anything parsed before it is kept
 }
 
@@ -80,7 +80,7 @@ func (p *parser) annotation(a *annotation) {
 				p.take(scope)
 			}
 		}
-		if p.take("[") { // [string] number: all other fields
+		if p.take("[") { // for example, "[string] number" describes all other fields
 			key := p.union()
 			p.want("]")
 			a.typ = Type{Kind: Map, Of: []Type{key, p.union()}}

@@ -85,7 +85,7 @@ func (s Signature) String() string {
 	switch len(s.Returns) {
 	case 0:
 		return text
-	case 1: // a single result needs no name
+	case 1: // omit the name of a single result
 		return text + " -> " + s.Returns[0].value()
 	}
 	return text + " -> " + joined(s.Returns, func(f Field) string {

@@ -50,8 +50,8 @@ func ReadStrict(scripts []command.Script) (*Strict, error) {
 	return s, nil
 }
 
-// Contract parses the comment above the method defined at line. params are the method's
-// parameters, without self.
+// Contract parses the comment above the method defined on the given line. The params slice
+// lists the method's parameters, excluding self.
 func (s *Strict) Contract(script string, line int, params []string) (c Contract, err error) {
 	lines := s.lines[script]
 	end := min(line-1, len(lines))
@@ -94,8 +94,9 @@ func (s *Strict) Contract(script string, line int, params []string) (c Contract,
 	return c, err
 }
 
-// each validates the wanted annotations in a range of lines and passes them to visit, which
-// may return an error message. A continuation line (|) has the previous line's tag.
+// each validates the annotations in a range of lines and passes them to visit, which may
+// return an error message. It skips the tags for which wanted returns false. A continuation
+// line (|) has the previous line's tag.
 func (s *Strict) each(script string, from, to int, wanted func(tag string) bool, visit func(tag string, a annotation) string) error {
 	tag, generic := "", map[string]bool{}
 	for i := from; i < to; i++ {
@@ -139,9 +140,9 @@ func (s *Strict) each(script string, from, to int, wanted func(tag string) bool,
 	return nil
 }
 
-// Detached returns an error for a @param or @private annotation that is not attached to a
-// method, because another line separates them or the function is defined elsewhere. methods
-// is the set of lines on which methods are defined.
+// Detached returns an error if a @param or @private annotation is not attached to a method.
+// That happens if another line separates the two, or if the function is defined elsewhere.
+// The methods argument is the set of lines on which methods are defined.
 func (s *Strict) Detached(script string, methods map[int]bool) error {
 	tag, tagLine := "", 0
 	for i, line := range s.lines[script] {

@@ -13,22 +13,22 @@ type Kind uint8
 
 const (
 	Any Kind = iota // also used for unknown or malformed types
-	Nil             // alone, or in the union of a list's element type
+	Nil             // occurs only on its own or in a union that is a list's element type
 	Boolean
 	Number
 	Integer
 	String
-	Literal  // a single value, in Text as JSON: "red" (with the quotes), 3, true
+	Literal  // a single value, stored in Text as JSON: "red" (with the quotes), 3, true
 	List     // a table with keys 1..n; Of holds the element type
 	Map      // any other table; Of holds the key and value types
 	Record   // a table with the keys in Fields
 	Union    // any of the types in Of
 	Function // exists only on clients
-	Named    // the @class or @alias named Text; see Types.Resolve
+	Named    // a @class or @alias, whose name is in Text; see Types.Resolve
 	Tuple    // only in Type.Exact; Of holds each element's type
 )
 
-// A Type is the annotated type of a value. The zero Type is any.
+// A Type is the annotated type of a value. The zero Type is the type "any".
 type Type struct {
 	Kind   Kind
 	Text   string  // for Literal and Named
@@ -38,7 +38,7 @@ type Type struct {
 	// For strict objects:
 	Value any   // a Literal's string, float64 or bool
 	Exact *Type // if not nil, a narrower type that generated clients can't express
-	Enum  bool  // declared by @enum, whose values are in code; Kind is Any
+	Enum  bool  // declared by @enum, whose values are defined in Lua code; Kind is Any
 }
 
 // builtin holds the types that Lua and LuaLS predefine.
@@ -89,7 +89,7 @@ func (t Type) String() string {
 	return "any"
 }
 
-// orNil returns t without nil, and whether t allowed nil.
+// orNil removes nil from the values that t allows, and reports whether t allowed nil.
 func (t Type) orNil() (Type, bool) {
 	if t.Kind != Union {
 		return t, false
@@ -195,8 +195,8 @@ func (t *Type) add(f Field) {
 	}
 }
 
-// allow lets a record have undeclared fields. others holds their key and value types. Only
-// the first such declaration takes effect.
+// allow lets a record have undeclared fields, whose key and value types are given in
+// others. Only the first such declaration takes effect.
 func (t *Type) allow(others []Type) {
 	if t.Of == nil {
 		t.Of = others
@@ -206,7 +206,7 @@ func (t *Type) allow(others []Type) {
 // inherit adds the fields of a class's parents, once.
 func (types Types) inherit(name string, parents map[string][]string) {
 	of := parents[name][:min(len(parents[name]), parentsMax)]
-	delete(parents, name) // first, in case the inheritance is cyclic
+	delete(parents, name) // delete before recursing, in case the inheritance is cyclic
 	if len(of) == 0 {
 		return
 	}
@@ -228,7 +228,7 @@ func (types Types) inherit(name string, parents map[string][]string) {
 	types[name] = t
 }
 
-// Resolve follows type names to their declaration. An undeclared name resolves to any.
+// Resolve follows type names to their declaration. An undeclared name resolves to "any".
 func (types Types) Resolve(t Type) Type {
 	for range aliasesMax {
 		if t.Kind != Named {

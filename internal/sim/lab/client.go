@@ -249,7 +249,8 @@ func (t *try) broken() {
 	})
 }
 
-// end ends an attempt that got no response. maybe means that it may have been executed.
+// end finishes an attempt that got no response. The argument is true if the request may
+// have been executed.
 func (t *try) end(maybe bool) {
 	t.over = true
 	a := t.call
@@ -282,8 +283,8 @@ func (t *try) answered(answer []byte) {
 	}
 }
 
-// sessionLost handles a response that the session has expired. If the call was definitely
-// not executed, it is retried in a new session.
+// sessionLost handles a "session expired" response. If the call was definitely not
+// executed, it is retried in a new session.
 func (a *call) sessionLost() {
 	c := a.c
 	if c.session == a.session {
@@ -297,7 +298,7 @@ func (a *call) sessionLost() {
 	c.enter(a)
 }
 
-// again retries a call after a delay, at a random node if elsewhere is set.
+// again retries a call after a delay. If elsewhere is true, it picks a random node.
 func (a *call) again(elsewhere bool) {
 	c, w := a.c, a.c.w
 	if a.over || c.dead {

@@ -2,8 +2,8 @@ package lab
 
 import "time"
 
-// Fault probabilities per peer message and, for unheardChance, per client request or
-// response.
+// These are fault probabilities. unheardChance applies to each client request or response,
+// and the others apply to each peer message.
 const (
 	dropChance    = 0.01
 	lateChance    = 0.005
@@ -12,14 +12,14 @@ const (
 )
 
 const (
-	// callChance is the probability that a call triggers a fault at about the time it
+	// callChance is the probability that a fault is injected at about the time a call
 	// executes. Periodic faults alone would rarely hit a call that takes a millisecond.
 	callChance = 0.15
 	// The interval between periodic faults.
 	faultEveryMin = time.Second
 	faultEveryMax = 15 * time.Second
-	// The range of a fault's duration, and the pause after a fault that lets the cluster
-	// elect a leader.
+	// A fault lasts for a random time in this range. The pause that follows lets the
+	// cluster elect a leader.
 	faultMin = 20 * time.Millisecond
 	faultMax = 2 * time.Second
 	calm     = 2 * time.Second
@@ -28,8 +28,8 @@ const (
 	snapshotsMax = 200
 	// slowSnapshots is the snapshot interval, in entries, when Config.View is set.
 	slowSnapshots = 20
-	// compactKeep is the number of entries kept before a snapshot. It is small so that a
-	// node returning from an outage needs a snapshot.
+	// compactKeep is the number of log entries that compaction keeps below the snapshot
+	// index. It is small so that a node returning from an outage needs a snapshot.
 	compactKeep = 4
 )
 

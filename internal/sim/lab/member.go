@@ -24,13 +24,13 @@ const (
 const (
 	segmentBytes = 64 << 10
 	clusterID    = "6c61626c61626c61626c61626c61626c"
-	// skewMax is the maximum error of a node's clock. Expiry follows the leader's clock, so
-	// objects notice the error when the leader changes.
+	// skewMax is the maximum error of a node's clock. Expiry times are compared with the
+	// leader's clock, so the error becomes visible to objects when the leader changes.
 	skewMax = 200 * time.Millisecond
 )
 
-// member is a node with its disk and clock. It implements virtual.Host. The fields in
-// running are reset when its process ends.
+// member is a node with its disk and clock. It implements virtual.Host. The fields of the
+// embedded running struct are reset when its process ends.
 type member struct {
 	w        *World
 	id       raft.ID
@@ -90,7 +90,7 @@ func (m *member) start() {
 	w.Tell("%v starts", m)
 }
 
-// print forwards the output of replicated code, only from the leader to avoid duplicates.
+// print forwards the leader's script output. Other nodes' output would be a duplicate.
 func (m *member) print(object, text string) {
 	if m.Process != nil && m.IsLeader() {
 		m.w.print(object, text)
@@ -129,7 +129,7 @@ func (m *member) Output(out *replica.Output) {
 	}
 }
 
-// Fails implements virtual.Host. A fatal error in a node is a bug, so it fails the world.
+// Fails implements virtual.Host. A node's fatal error is a bug, so the simulation stops.
 func (m *member) Fails(err error) {
 	m.w.fail(fmt.Errorf("%v: %w", m, err))
 	m.End()

@@ -91,7 +91,6 @@ func (w *World) reaches(from, to raft.ID) bool {
 	return !w.cut[link{from, to}] && !w.apart[link{from, to}]
 }
 
-// isolate adds all of m's links to cut.
 func (w *World) isolate(m *member, cut map[link]bool) {
 	for _, x := range w.members {
 		if x != m {

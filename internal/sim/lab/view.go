@@ -81,7 +81,7 @@ type Node struct {
 	raft.Status
 	Name string
 	Up   bool // if false, only Name is set
-	// Election is the node's election timeout, and Waited how much of it has elapsed.
+	// Election is the node's election timeout. Waited is the part of it that has elapsed.
 	Election, Waited time.Duration
 	Applied          raft.Index // last index applied to the state machine
 	Digest           luafsm.Digest

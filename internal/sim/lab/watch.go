@@ -17,7 +17,7 @@ import (
 
 const (
 	// leaderlessMax is how long a node may be without a leader before it drops its watches.
-	// It may be partitioned while the others make progress.
+	// Such a node may be partitioned and missing changes that the others commit.
 	leaderlessMax = 3 * time.Second
 	// eventsMost is the maximum number of events replayed to a topic watch. It exceeds the
 	// number that the state machine retains by default.
@@ -61,9 +61,9 @@ type Watch struct {
 	number  uint64 // incremented whenever the watch leaves a node
 }
 
-// Watch starts a watch and calls tell for each update, during a Step. If its node fails,
-// the watch resumes at another: a topic watch misses no events, and a path watch receives
-// the current value again.
+// Watch starts a watch. The callback is called for each update, during a Step. If the
+// watch's node fails, the watch resumes at another node: a topic watch misses no events,
+// and a path watch receives the current value again.
 func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 	w := &Watch{c: c, o: o, tell: tell}
 	if err := c.denied(access.Need{Right: access.Read, Object: o.Object, Any: o.Topic != "", Whole: o.Topic != ""}); err != nil {
@@ -79,7 +79,6 @@ func (w *Watch) Stop() {
 	w.leave()
 }
 
-// leave unregisters the watch from its node.
 func (w *Watch) leave() {
 	if w.handle != nil {
 		w.handle.Release()
@@ -179,7 +178,7 @@ func (w *Watch) picture(querier *luafsm.Querier, v *luafsm.Version) ([]byte, err
 	return res.Values, err
 }
 
-// replay sends the missed events, and reports whether all were still retained.
+// replay sends the events that the watch missed. It returns false if some were discarded.
 func (w *Watch) replay(v *luafsm.Version, index uint64) bool {
 	if !w.began && !w.o.Resume {
 		w.seen = v.LastEvent()
@@ -229,8 +228,7 @@ func (w *Watch) changed(changes []luafsm.Change) {
 	}
 }
 
-// pass sends an update, skipping events that were already sent or that the user may not
-// read.
+// pass sends an update. It skips duplicate events and those that the user may not read.
 func (w *Watch) pass(t Update) {
 	if t.Event != nil {
 		if t.Event.Seq <= w.seen {
@@ -254,7 +252,6 @@ func (w *Watch) arrive(t Update) {
 	})
 }
 
-// loseWatches restarts all watches registered at m.
 func (m *member) loseWatches() {
 	for _, w := range slices.Clone(m.watches) {
 		w.again()

@@ -123,8 +123,8 @@ func (w *World) guarded(step func() bool) (ok bool) {
 	return ok && w.err == nil
 }
 
-// StepBy is like Step, but if no event is due by end, it advances the clock to end and
-// returns false.
+// StepBy is like Step, but has a deadline. If no event is due by then, StepBy advances the
+// clock to the deadline and returns false.
 func (w *World) StepBy(end time.Duration) (ok bool) {
 	return w.guarded(func() bool { return w.clock.StepBy(end) })
 }
@@ -170,7 +170,6 @@ func (w *World) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(w.rng.Int64N(int64(max(high-low, 1))))
 }
 
-// anyMember returns a random member, up or down.
 func (w *World) anyMember() *member { return w.members[w.rng.IntN(len(w.members))] }
 
 // Stats counts the injected faults, to show whether a run exercised any.

@@ -28,7 +28,7 @@ const (
 	shownMax = 500
 )
 
-// open defines the global function test.
+// open defines the global Lua function "test".
 func (p *testRun) open(_ *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(func(l *lua.LState) int {
 		name, fn := l.CheckString(1), l.CheckFunction(2)
@@ -93,7 +93,7 @@ func guard(l *lua.LState, t *lua.LTable, name string, methods map[string]lua.LGF
 	t.Metatable = mt
 }
 
-// raise fails the test. If argument n is not nil, it is prepended to the message.
+// raise fails the test. If Lua argument n is not nil, it is prepended to the message.
 func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if why := l.Get(n); why != lua.LNil {
@@ -292,7 +292,7 @@ func (p *testRun) followers(l *lua.LState) int {
 	return 1
 }
 
-// onNode calls f with the node name in argument 2.
+// onNode calls f with the node name given as the second Lua argument.
 func onNode(l *lua.LState, f func(name string) error) int {
 	if err := f(l.CheckString(2)); err != nil {
 		l.ArgError(2, err.Error())
@@ -323,8 +323,8 @@ func (p *testRun) cutOff(l *lua.LState) int {
 }
 
 // client implements t:client([name]), which returns a separate client that can be killed.
-// Within a test, a name always returns the same client, even a dead one. Without a name,
-// each call returns a new client.
+// Within a test, calls with the same name return the same client, even if it was killed.
+// Without a name, each call returns a new client.
 func (p *testRun) client(l *lua.LState) int {
 	name := l.OptString(2, "")
 	if t := p.clients[name]; t != nil {

@@ -23,12 +23,12 @@ const (
 	LimitDefault = 3 * time.Hour
 )
 
-// faultySeeds is the number of runs with faults enabled after which at least one fault must
-// have been injected. Otherwise the report fails.
+// If at least faultySeeds runs had faults enabled but no fault was injected in any of them,
+// the report counts as a failure.
 const faultySeeds = 20
 
 type Config struct {
-	Seeds   uint64 // run seeds 0 to Seeds
+	Seeds   uint64 // highest seed to run, starting from 0
 	Seed    uint64 // the only seed to run, if One is set
 	One     bool
 	Faults  bool // inject random faults, except with seed 0
@@ -99,8 +99,8 @@ type job struct {
 	failed   atomic.Int64 // index of the lowest failing seed, or the number of seeds if none has failed
 }
 
-// Run runs all tests, file by file. If each is not nil, it receives each file's results.
-// Test failures are in the Report; an error means that a file could not be run.
+// Run runs all tests, file by file. The callback, if not nil, receives each file's results.
+// Test failures are recorded in the Report; an error means that a file could not be run.
 func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*Report, error) {
 	r := &Report{Passed: true, Tests: []Result{}}
 	all, err := c.jobs(ctx, files)
@@ -191,8 +191,8 @@ func (c *Config) jobs(ctx context.Context, files []*File) (jobs []*job, err erro
 	return jobs, nil
 }
 
-// runAll runs every job with every seed, in parallel. Once a job fails, its higher seeds
-// are skipped.
+// runAll runs every job with every seed, in parallel. Once a job fails with one seed,
+// runAll skips the higher seeds for that job.
 func (c *Config) runAll(ctx context.Context, jobs []*job, seeds []uint64) error {
 	for _, j := range jobs {
 		j.outcomes = make([]outcome, len(seeds))

@@ -86,8 +86,8 @@ type failure struct {
 	code    string // the source line
 }
 
-// worldSeed derives a simulation's seed from the test's name. Each test thus sees different
-// faults, which do not change when other tests are added or removed.
+// worldSeed derives a simulation's seed from the test's name. Each test thus gets its own
+// faults, and adding or removing other tests does not change them.
 func worldSeed(name string, seed uint64) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s\x00%d", name, seed)
@@ -166,8 +166,9 @@ func (p *testRun) test(l *lua.LState) error {
 	return nil
 }
 
-// locate records the innermost spec line in an error's traceback. Only the first error
-// counts, because an error in a background task aborts the other tasks.
+// locate finds the innermost line of the spec in an error's traceback and stores it in
+// p.place. Only the first error is recorded, because an error in a background task makes
+// the other tasks fail too.
 func (p *testRun) locate(err error) error {
 	var api *lua.ApiError
 	if errors.As(err, &api) && p.place == "" {
@@ -205,7 +206,6 @@ func (p *testRun) failed(err error) *failure {
 	return f
 }
 
-// Write captures the test's output.
 func (p *testRun) Write(b []byte) (int, error) {
 	if room := outputMax - p.output.Len(); len(b) > room {
 		if !p.cut {

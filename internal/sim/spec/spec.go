@@ -33,20 +33,21 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// endings are the file name suffixes of specs. Any other file is a spec if it calls test.
+// endings are the file name suffixes that mark a spec. A file with another name is also a
+// spec if it calls test().
 var endings = []string{"_spec.lua", "_test.lua"}
 
 type File struct {
 	Path    string
-	Given   []string // the command-line arguments that select it: the scripts, then the spec
+	Given   []string // the command-line arguments that select this spec: its scripts, then its path
 	Source  string
 	Scripts []command.Script
 }
 
 // Load reads specs, scripts and directories of specs. Each spec runs with the given
-// scripts, the script it is named after (for lock_spec.lua, lock.lua in the same or the
-// parent directory), and the bundled objects that it mentions. If paths contains only
-// scripts, Load uses the specs named after them.
+// scripts, the bundled objects that it mentions, and the script that it is named after. For
+// example, lock_spec.lua runs with the lock.lua in its own or its parent directory. If
+// paths contains only scripts, Load uses the specs named after them.
 func Load(paths []string) ([]*File, error) {
 	paths, err := expand(paths)
 	if err != nil {

@@ -23,8 +23,8 @@ const (
 	Part                  // reading a snapshot chunk for a peer
 )
 
-// Host is the simulated environment of a Process. A type that embeds *Process needs to
-// implement only the first group of methods, and may override the others.
+// Host is the simulated environment of a Process. A type that embeds *Process must
+// implement the methods from Clocks to Fails. Process provides defaults for the others.
 type Host interface {
 	// Clocks returns the current clock readings; see replica.SetClocks.
 	Clocks() (wall int64, monotonic uint64)
@@ -33,21 +33,20 @@ type Host interface {
 	// Send sends a peer message, like replica.Send. Snapshot chunks already contain their
 	// data.
 	Send(to raft.ID, m wire.PeerMessage) (leaves bool)
-	// Output is called with each output of the replica, before its work and Save are
-	// queued.
+	// Output sees each replica output before its work items and Save are queued.
 	Output(*replica.Output)
 	// Fails handles a fatal error by stopping the process or the simulation.
 	Fails(error)
 
-	// Effects receives the applier's effects, and Dumped the result of writing a snapshot.
+	// Effects receives the applier's effects. Dumped receives a snapshot write's result.
 	replica.Effects
 	Dumped(raft.SnapshotMeta, error)
-	// Work executes a prefix of the pending work items and returns its length.
+	// Work executes a prefix of the pending work items and returns how many it executed.
 	Work([]replica.Work, *replica.Done) int
 	// Wrote receives the result of a write before the replica does, so that checks can
 	// track durability independently.
 	Wrote(*raft.Save, error)
-	// Ticked is called after each tick of the replica, and Settled after every event.
+	// Ticked is called after each tick of the replica. Settled is called after every event.
 	Ticked()
 	Settled()
 }
@@ -58,7 +57,7 @@ type Config struct {
 	Founding   raft.Configuration // the initial members, or empty if this node joins later
 	Durability replica.Durability
 	Machine    luafsm.Options
-	Print      func(object, text string) // output of queries; Machine.Print receives that of log entries
+	Print      func(object, text string) // receives what queries print; Machine.Print does so for log entries
 	Replica    replica.Config
 	// Overlap lets the loop continue while the disk is writing, since Raft allows several
 	// Saves to be in flight (§10.2.1).

@@ -20,10 +20,10 @@ const DataDir = "/data"
 // infinite loop.
 const turnsMax = 10_000
 
-// ErrRefused is passed, wrapped, to Host.Fails when the replica rejects a peer's message.
+// ErrRefused is wrapped and passed to Host.Fails when the replica rejects a peer's message.
 var ErrRefused = errors.New("rejected a message")
 
-// ErrAlarm is passed, wrapped, to Host.Fails when the replica raises an alarm. All
+// ErrAlarm is wrapped and passed to Host.Fails when the replica raises an alarm. All
 // simulated members are correct, so an alarm indicates a bug.
 var ErrAlarm = errors.New("alarm")
 
@@ -89,7 +89,7 @@ func Start(t *Time, host Host, c Config) (*Process, *persist.Recovered, error) {
 func (p *Process) End() { p.ended = true }
 
 // Interrupt leaves the writes in flight in a random state: not started, flushed to the
-// operating system, or complete. draw returns a random number in [0, n).
+// operating system, or complete. The draw function must return a random number in [0, n).
 func (p *Process) Interrupt(draw func(n int) int) {
 	for _, s := range p.Saves {
 		var err error
@@ -109,8 +109,8 @@ func (p *Process) Interrupt(draw func(n int) int) {
 	}
 }
 
-// After schedules run after a delay. It is postponed while the process is paused, and
-// dropped if the process has ended.
+// After schedules a function to run after a delay. The call is postponed while the process
+// is paused, and dropped if the process has ended.
 func (p *Process) After(delay time.Duration, run func()) {
 	p.time.After(delay, func() {
 		wait := p.PausedTo - p.time.Now
@@ -125,13 +125,12 @@ func (p *Process) After(delay time.Duration, run func()) {
 	})
 }
 
-// Input queues do for the loop's next turn.
+// Input queues a function to run in the next turn of the event loop.
 func (p *Process) Input(do func()) {
 	p.inputs = append(p.inputs, do)
 	p.wake()
 }
 
-// Receive queues a message from a peer.
 func (p *Process) Receive(m wire.PeerMessage) {
 	p.Input(func() {
 		err := p.Step(m, replier{p, m.From})

@@ -22,7 +22,7 @@ type Event struct {
 
 func (e *Event) Stop() { e.run = nil }
 
-// After schedules run after a delay.
+// After schedules a function to run after a delay.
 func (t *Time) After(delay time.Duration, run func()) *Event {
 	t.seq++
 	e := &Event{t.Now + max(delay, 0), t.seq, run}
@@ -44,8 +44,8 @@ func (t *Time) Step() bool {
 	return false
 }
 
-// StepBy is like Step, but if no event is due by end, it advances the clock to end and
-// returns false.
+// StepBy is like Step, but has a deadline. If no event is due by then, StepBy advances the
+// clock to the deadline and returns false.
 func (t *Time) StepBy(end time.Duration) bool {
 	for len(t.events) > 0 && t.events[0].run == nil {
 		heap.Pop(&t.events)

@@ -137,8 +137,9 @@ func (b etcdBank) balance(ctx context.Context, account string) (int64, error) {
 
 type etcdAccount struct{ balance, revision int64 }
 
-// get reads accounts in one request. The read is serializable, which saves a quorum round: the
-// client talks to the leader, and a transfer's compare catches a stale result.
+// get reads accounts in one request. It uses etcd's serializable mode, which saves a quorum
+// round. That is safe because the client talks to the leader, and a transfer's transaction
+// fails if the read was stale.
 func (b etcdBank) get(ctx context.Context, names ...string) ([]etcdAccount, error) {
 	gets := make([]etcd.Op, len(names))
 	for i, name := range names {

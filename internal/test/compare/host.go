@@ -58,8 +58,8 @@ func syncTime(dir string) (float64, error) {
 	return median(times), nil
 }
 
-// awaitIdle waits up to limit for less than half a core to be busy, so that one system's
-// snapshot or compaction does not slow down the next system.
+// awaitIdle waits until less than half a core is busy, or until the time limit expires.
+// This keeps one system's snapshot or compaction from slowing down the next system.
 func awaitIdle(limit time.Duration) {
 	const interval, tick = 100 * time.Millisecond, 10 * time.Millisecond
 	for end := time.Now().Add(limit); time.Now().Before(end); {

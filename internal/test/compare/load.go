@@ -67,7 +67,7 @@ type sample struct {
 
 func (s sample) rate() float64 { return float64(s.Ops) / s.Seconds }
 
-// driver puts load on a cluster through one client. It is one column of the results.
+// A driver puts load on a cluster through one client and yields one column of results.
 type driver struct {
 	system system
 	run    func(context.Context, load) (sample, error)
@@ -75,7 +75,7 @@ type driver struct {
 
 // ledger sets up and checks the state of a system.
 type ledger interface {
-	// open creates the accounts from first up to, but not including, end.
+	// open creates the accounts in [first, end).
 	open(ctx context.Context, first, end int) error
 	// audit returns the checksum of the accounts in [first, end).
 	audit(ctx context.Context, first, end int) (int64, error)

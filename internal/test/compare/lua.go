@@ -51,8 +51,9 @@ func (b *luaBench) measureRound(ctx context.Context, r *report) error {
 	return nil
 }
 
-// measure times calls of a method on both sides and checks that the results are equal. The
-// node's time is that of the whole process, including its garbage collector and the request.
+// measure times calls of a method in the node and in the reference interpreter, and checks
+// that the results are equal. The node's time covers the whole process, including garbage
+// collection and request handling.
 func (b *luaBench) measure(ctx context.Context, method string, calls int) (luaSample, error) {
 	before, err := cpuTime(b.pid)
 	if err != nil {

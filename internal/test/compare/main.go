@@ -25,13 +25,13 @@ import (
 var workloadFiles embed.FS
 
 const (
-	// roundsEnd is the deadline for the last round, measured from the start. It leaves time
-	// to verify the state within ten minutes.
+	// roundsEnd is the deadline for the last round, measured from the start. It leaves
+	// enough time to verify the state and still finish the run within ten minutes.
 	roundsEnd = 8*time.Minute + 30*time.Second
-	// giveUp ends an unattended run in which a server has stopped responding.
+	// giveUp is the timeout for the whole run, in case a server stops responding.
 	giveUp = 20 * time.Minute
-	// timeout bounds a request or a server's start. A failed request ends the run, because its
-	// outcome is unknown, so this is generous.
+	// timeout bounds a request or a server's start. It is generous because a failed request
+	// has an unknown outcome and therefore ends the run.
 	timeout = time.Minute
 )
 
@@ -161,7 +161,7 @@ func measureRound(ctx context.Context, r *report, clusters []*cluster) error {
 	return nil
 }
 
-// errMissing is wrapped by the error for a peer that is not installed.
+// errMissing is wrapped in the error returned when a compared system is not installed.
 var errMissing = errors.New("skipped")
 
 func missing(peer, remedy string) error {

@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// python returns the interpreter for both Python columns, preferring one that has PySyncObj.
-// Debian's package is visible only to Debian's interpreter.
+// python returns the interpreter for both Python benchmarks. It prefers one that has
+// PySyncObj, since only Debian's own interpreter can import the Debian package.
 func (t *testbed) python() (interpreter, pySyncObjVersion string) {
 	for _, p := range []string{"python3", "/usr/bin/python3"} {
 		if v := t.version(p, "-c", "from pysyncobj.version import VERSION; print(VERSION)"); v != "" {
@@ -34,7 +34,8 @@ func (t *testbed) pythonClient(c *cluster) (driver, error) {
 	return driver{syncshPython, w.run}, err
 }
 
-// pySyncObjCluster starts three processes. PySyncObj is a library, so its leader generates the load.
+// pySyncObjCluster starts three processes. PySyncObj is a library without a separate
+// client, so the leader's process generates the load.
 func (t *testbed) pySyncObjCluster() (*cluster, error) {
 	python, version := t.python()
 	if version == "" {

@@ -71,7 +71,8 @@ func (r *report) measured(s system) bool { return r.samples[cell{s, counter, 1}]
 
 func (r *report) rate(c cell) float64 { return median(each(r.samples[c], sample.rate)) }
 
-// ratio is the median of the rounds' ratios, which cancels drift between rounds.
+// ratio computes the pair's ratio in each round and returns the median. Comparing within a
+// round cancels drift in the host's speed.
 func (r *report) ratio(pair [2]system, w workload, n int) float64 {
 	ratios := each(r.samples[cell{pair[0], w, n}], sample.rate)
 	for i, peer := range r.samples[cell{pair[1], w, n}] {
@@ -184,7 +185,7 @@ func (r *report) write(page string) error {
 	return os.WriteFile(page, []byte(before+beginMark+"\n"+r.markdown()+"\n"+endMark+after), 0o644)
 }
 
-// number formats a positive value with two significant digits, or three from 100 up.
+// number formats v > 0 with two significant digits, or with three if v >= 100.
 func number(v float64) string {
 	exponent := int(math.Floor(math.Log10(v)))
 	if exponent < 2 {

@@ -34,8 +34,8 @@ func (t *testbed) syncshBank(s system, size int) (*cluster, error) {
 	return c, c.openAccounts(t.ctx, t.accounts)
 }
 
-// startSyncsh starts a cluster that serves object, from the file of that name, and connects to
-// its leader.
+// startSyncsh starts a cluster, deploys the script named after the given object, and
+// connects to the leader.
 func (t *testbed) startSyncsh(object string, size int, durability string) (leader *client.Client, addr string, err error) {
 	addrs, err := t.freeAddrs(size)
 	if err != nil {
@@ -60,7 +60,7 @@ func (t *testbed) startSyncsh(object string, size int, durability string) (leade
 	return leader, addr, err
 }
 
-// syncshLeader returns the leader's address once object is deployed.
+// syncshLeader returns the leader's address once the given object is deployed.
 func syncshLeader(ctx context.Context, addrs []string, object string) (string, error) {
 	c, err := client.Dial(ctx, client.Config{Addrs: addrs})
 	if err != nil {

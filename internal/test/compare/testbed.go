@@ -64,8 +64,8 @@ func (t *testbed) close(failed bool) {
 
 func (t *testbed) path(name string) string { return filepath.Join(t.dir, name) }
 
-// command prepares a child that ignores the user's syncsh and etcd settings and dies with this
-// process. It has its own process group, because Redis and PySyncObj fork.
+// command prepares a child that ignores the user's syncsh and etcd settings and dies with
+// this process. The child gets its own process group, because Redis and PySyncObj fork.
 func (t *testbed) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.ctx, name, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
@@ -120,7 +120,6 @@ func (t *testbed) freeAddrs(n int) (addrs []string, err error) {
 	return addrs, nil
 }
 
-// await retries until a server is ready.
 func (t *testbed) await(what string, ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()

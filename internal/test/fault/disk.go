@@ -39,7 +39,7 @@ type write struct {
 	bytes int64
 }
 
-// NewDisk adds fault injection to a file system. The seed determines the lost writes.
+// NewDisk adds fault injection to a file system. The seed determines which writes are lost.
 func NewDisk(under persist.FS, seed uint64) *Disk {
 	return &Disk{FS: under, rng: rand.New(rand.NewPCG(seed, 0)), files: map[string]*unsynced{}}
 }
@@ -49,7 +49,7 @@ func (d *Disk) Heal() { d.set(0, 0, false, false) }
 // Slow delays each sync by a random duration between min and max.
 func (d *Disk) Slow(min, max time.Duration) { d.set(min, max, false, false) }
 
-// FailSyncs makes every sync fail, and may discard the writes it should have made durable.
+// FailSyncs makes every sync fail. A failed sync may discard unsynced writes.
 func (d *Disk) FailSyncs() { d.set(0, 0, true, false) }
 
 // Fill simulates a full disk: files can't be created or grow.
@@ -81,7 +81,8 @@ func (d *Disk) PowerCut(then func()) {
 	then()
 }
 
-// wait sleeps for the sync delay without the lock, so fault commands are not delayed.
+// wait sleeps for the sync delay. It does not hold the lock while sleeping, so that fault
+// commands are not blocked.
 func (d *Disk) wait() {
 	d.mu.Lock()
 	min, max := d.min, d.max
@@ -209,8 +210,8 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return f.write(p, at, room)
 }
 
-// write writes p and records the bytes it overwrites. room is the file's length after
-// offset at.
+// write writes p at the given offset and records the bytes that it overwrites. The room
+// argument is the number of bytes from that offset to the end of the file.
 func (f *file) write(p []byte, at, room int64) (int, error) {
 	w := write{at: at, old: make([]byte, min(room, int64(len(p)))), bytes: int64(len(p))}
 	if len(w.old) > 0 {

@@ -1,17 +1,20 @@
-// Package model tests the state machine's features in combination. Digests can't reveal a fault
-// that all replicas share, so each seed records a random run and checks equivalences on it:
+// Package model tests the state machine's features in combination. Digests can't reveal a
+// bug that all replicas share, so each seed records a random run and checks these
+// properties of it:
 //
-//   - restore: a restored machine continues like one that never stopped.
-//   - batching: entry boundaries change no result or ordering guarantee, and starve nothing.
-//   - stepwise: a stepwise migration ends where the ordinary one does.
-//   - watch: the changes that a watch reports rebuild the state.
-//   - history: at shows what was, blame explains it, and rehearse of unchanged code finds no
-//     difference.
+//   - restore: a restored state machine behaves like one that never stopped.
+//   - batching: the way commands are grouped into entries changes no result or ordering
+//     guarantee, and causes no starvation.
+//   - stepwise: a stepwise migration produces the same state as an ordinary one.
+//   - watch: replaying the changes that a watch reports rebuilds the state.
+//   - history: "at" shows the past state, "blame" explains it, and "rehearse" finds no
+//     difference if the code is unchanged.
 //
-// To cover a new command or setting, add a row to actions in actions_test.go. To cover a Lua
-// feature, add a method to testdata/object.lua, or an operation to testdata/junk.lua. A new
-// oracle is a function of a recorded run and a row in oracles. A row in expected proves that
-// runs reach a state.
+// To cover a new command or setting, add a row to the "actions" table in actions_test.go.
+// To cover a Lua feature, add a method to testdata/object.lua, or an operation to
+// testdata/junk.lua. To check a new property, write a function that takes a recorded run
+// and add it to the "oracles" table. To assert that runs reach a state, add a row to the
+// "expected" table.
 //
 //	make model                                    # more seeds
 //	go test ./internal/test/model -seed 17 -v     # one seed, with its log

@@ -22,7 +22,8 @@ const importPath = "github.com/syncsh/syncsh/internal/test/mutant"
 
 const ownFile = "internal/test/mutant/mutant.go"
 
-// Built reports whether this program includes the mutants. Sources rewrites it to true.
+// Built reports whether this program includes the mutants. In the overlay that Sources
+// generates, it is true.
 const Built = false
 
 var planted string
@@ -30,8 +31,8 @@ var planted string
 // On reports whether the named mutant is active.
 func On(bug string) bool { return planted == bug }
 
-// Plant makes bug the only active mutant; "" selects none. It is not safe for concurrent
-// use.
+// Plant activates the named mutant and deactivates any other. An empty name deactivates
+// all. Plant is not safe for concurrent use.
 func Plant(bug string) { planted = bug }
 
 func Names() []string {
@@ -72,8 +73,8 @@ func edits(bug string) ([]edit, error) {
 }
 
 // Sources returns the source files with all mutants applied, keyed by path relative to the
-// module root. read returns an original file, in which each text to replace must occur
-// exactly once.
+// module root. It calls read to get each original file. The text that a mutant replaces
+// must occur exactly once in its file.
 func Sources(read func(file string) ([]byte, error)) (map[string]string, error) {
 	byFile := map[string][]edit{}
 	for _, bug := range Names() {

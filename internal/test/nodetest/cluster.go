@@ -16,8 +16,8 @@ import (
 
 const poll = 20 * time.Millisecond
 
-// Build compiles the syncsh command to file. It enables cgo only if the first flag is
-// -race.
+// Build compiles the syncsh command and writes the binary to the given file. It enables cgo
+// only if the first flag is -race.
 func Build(file string, flags ...string) error {
 	args := append([]string{"build", "-buildvcs=false", "-o", file}, flags...)
 	build := exec.Command("go", append(args, "github.com/syncsh/syncsh/cmd/syncsh")...)
@@ -56,9 +56,8 @@ func Status(cmd *exec.Cmd) *client.Status {
 	return &s
 }
 
-// Await polls done until it reports true. It fails the test if a node crashes or the wait
-// takes too long. The failure message includes the description what and the cluster's
-// status.
+// Await polls until the done function returns true. It fails the test if a node crashes or
+// the wait times out, printing the given description and the cluster's status.
 func Await[P interface{ Crash() error }](t testing.TB, nodes []P, status func() *client.Status, what string, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(wiretest.Patience); !done(); time.Sleep(poll) {
@@ -74,7 +73,7 @@ func Await[P interface{ Crash() error }](t testing.TB, nodes []P, status func() 
 	}
 }
 
-// Dial connects a client, and retries while no node responds, as on a busy host.
+// Dial connects a client. It retries until a node responds, since the host may be busy.
 func Dial(ctx context.Context, t testing.TB, conf client.Config) *client.Client {
 	t.Helper()
 	for deadline := time.Now().Add(wiretest.Patience); ; {

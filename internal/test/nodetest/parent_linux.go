@@ -2,5 +2,5 @@ package nodetest
 
 import "syscall"
 
-// diesWithParent keeps a node, even a paused one, from outliving a test binary that is killed.
+// diesWithParent ensures that a node, even a paused one, dies if the test binary is killed.
 func diesWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -26,7 +26,7 @@ type Process struct {
 	Env    []string // added to the test's environment
 
 	mu      sync.Mutex
-	run     *run // the current or last run; nil before the first
+	run     *run // the current or last run; nil until the first Start
 	starts  int
 	log     bytes.Buffer // standard error of all runs
 	awaited int          // length of the log that AwaitLine has consumed
@@ -145,8 +145,8 @@ func cause(log string) string {
 
 var crashReport = regexp.MustCompile(`(?m)^(runtime|fatal error|panic): `)
 
-// Wait waits for the node to exit and returns its exit code. If it keeps running, Wait fails
-// the test and makes the node write its stacks to its log.
+// Wait waits for the node to exit and returns its exit code. If the node does not exit in
+// time, Wait fails the test and makes the node write its goroutine stacks to its log.
 func (p *Process) Wait(t testing.TB) int {
 	t.Helper()
 	r := p.current()

@@ -68,7 +68,7 @@ type op struct {
 	took    bool // the member has received the request
 	answers int  // number of responses from the member
 	outcome outcome
-	floor   raft.Index // highest index that any client had seen when the request began
+	floor   raft.Index // highest log index that any client had seen when the request began
 	by      *client
 
 	began, ended time.Duration // first attempt only: when the call began, and when it first got a result
@@ -94,7 +94,7 @@ func (o *op) String() string {
 	return fmt.Sprintf("#%d %v", o.id, o.kind)
 }
 
-// call returns the first attempt of o.
+// call returns the op for the first attempt of o's call.
 func (o *op) call() *op {
 	if o.first != nil {
 		return o.first
@@ -122,7 +122,7 @@ type client struct {
 	w        *world
 	open     int
 	user     string // the logged-in user, or empty for a cluster member's permissions
-	once     bool   // sends only the requests passed to ask
+	once     bool   // the client sends only the requests passed to its ask method
 	sessions bool   // the client makes its calls in a session
 	session  uint64 // 0 if none is open
 	calls    []*op  // the session's calls, indexed by sequence number minus 1
@@ -277,7 +277,7 @@ func (c *client) enter(o *op) {
 	}
 }
 
-// leave abandons an expired session. Its unsettled calls keep an unknown outcome.
+// leave abandons an expired session. The outcome of its unsettled calls remains unknown.
 func (c *client) leave(session uint64) {
 	if c.session == session {
 		c.session, c.calls = 0, nil

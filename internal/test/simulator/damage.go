@@ -44,8 +44,8 @@ func (w *world) damage() {
 	}
 }
 
-// flipSnapshot flips a bit in the newest snapshot while the member may be sending it. The
-// receiver must detect the corruption, and so must the member at its next start.
+// flipSnapshot flips a bit in the newest snapshot, which the member may be sending to a
+// peer. The peer must detect the corruption, and so must the member at its next start.
 func (m *member) flipSnapshot() {
 	w := m.w
 	names, err := m.disk.List(virtual.DataDir)
@@ -82,9 +82,10 @@ func (m *member) flipWithin(path string, from, to int64) int64 {
 	return bit
 }
 
-// flipBit flips a bit on the disk of a stopped member and checks that loading either
-// detects it or is unaffected. It favours the last record, where corruption could be
-// mistaken for a torn write, which would silently discard an acknowledged entry.
+// flipBit flips a bit on the disk of a stopped member. It checks that loading the disk
+// either detects the corruption or recovers the same data. It favours the last record,
+// because mistaking corruption there for a torn write would silently discard an
+// acknowledged entry.
 func (m *member) flipBit() {
 	w := m.w
 	names, err := m.disk.List(virtual.DataDir)
@@ -127,8 +128,8 @@ func (m *member) flipBit() {
 	}
 }
 
-// lastRecord returns the location of the log's last complete record. file is empty if that
-// is the first record of its segment.
+// lastRecord returns the location of the log's last complete record. It returns an empty
+// file name if that record is the first in its segment.
 func (m *member) lastRecord() (file string, from, to int64) {
 	c, err := persist.Inspect(virtual.DataDir, persist.InspectOptions{FS: m.disk.Clone()})
 	if err != nil {
@@ -165,8 +166,8 @@ func logEnd(r *persist.Recovered) raft.Index {
 	return 0
 }
 
-// sameLog reports whether two loads recovered the same log. They may start from different
-// snapshots, because Load skips a corrupt one.
+// sameLog reports whether a and b hold the same log. They may start from different
+// snapshots, because Load skips a corrupt snapshot.
 func sameLog(a, b *persist.Recovered) bool {
 	return a.HardState.Term == b.HardState.Term && a.HardState.Vote == b.HardState.Vote && logEnd(a) == logEnd(b) && prefixOf(b, a)
 }

@@ -18,11 +18,11 @@ var errDisk = errors.New("input/output error")
 type disk struct {
 	*persist.MemFS
 	left int  // mutating operations left before the power fails
-	arm  bool // the countdown in left is running
+	arm  bool // the power failure is scheduled; see the left field
 	dead bool // the power has failed
 
 	other persist.Fault
-	ops   int // number of operations passed to the fault set by SetFault
+	ops   int // number of operations since the last SetFault
 }
 
 // powerGoesAfter schedules a power failure after n more mutating operations.
@@ -33,7 +33,7 @@ func (d *disk) powerBack() {
 	d.MemFS.SetFault(d.fault)
 }
 
-// SetFault is like MemFS.SetFault, but keeps power failures working.
+// SetFault is like MemFS.SetFault, but leaves simulated power failures enabled.
 func (d *disk) SetFault(f persist.Fault) { d.other, d.ops = f, 0 }
 
 func (d *disk) fault(_ int, op persist.Op, path string) (keep int, err error) {

@@ -86,8 +86,8 @@ func (m *member) breaks(why string) {
 	}
 }
 
-// forget stops a memory-only member. Its successor has the same name but a new ID, an empty
-// log and no vote. The old ID stays in the configuration until it is removed.
+// forget stops a memory-only member. Its replacement has the same name but a new ID, an
+// empty log and no vote. The old ID stays in the configuration until it is removed.
 func (m *member) forget(how string) {
 	w := m.w
 	w.stats.Forgot++
@@ -191,7 +191,7 @@ func (w *world) remove() {
 		w.stats.RemovedDead++
 	}
 	w.log("operator: remove %v", m.ID)
-	for _, c := range config.Members { // prefer to replace it with a learner in one step
+	for _, c := range config.Members { // prefer to replace m with a learner in one step
 		if x := w.machines[c.ID]; c.Role == raft.Learner && x.up && w.rng.IntN(4) != 0 {
 			w.changeMembers(l, []raft.ID{c.ID}, []raft.ID{m.ID})
 			return

@@ -12,13 +12,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// history is the reference model of a run. It records the applied entries, the member that
-// applied each first, the expected state at every index, and the responses to clients.
+// history is the reference model of a run. It records the applied entries, which member
+// applied each entry first, the expected state at every index, and the responses to
+// clients.
 //
 // Checking linearizability needs no search, because every response includes its log index
-// and the indexes order the calls. Two checks suffice: a response has the value expected at
-// its index, and that index is at least as high as any that a client had seen before the
-// request began.
+// and the indexes order the calls. Two checks suffice. A response must have the value
+// expected at its index, and that index must not be lower than any index that a client saw
+// before the request began.
 type history struct {
 	version   int    // the machine version, once the log has raised it
 	deadAfter int64  // the dead_after setting; 0 means the default
@@ -136,7 +137,8 @@ func (h *history) applied(m *member, e raft.Entry, s replica.Applied) {
 	}
 }
 
-// stamp records the timestamp that a leader assigned to a batch of calls.
+// stamp records the timestamp that a leader assigned to a batch of calls. These timestamps
+// make up the log clock.
 type stamp struct {
 	term  raft.Term
 	clock int64
@@ -145,16 +147,17 @@ type stamp struct {
 	settled bool // the log clock will not jump again in this term
 }
 
-// after returns the range in which the log's clock must be now, if m has remained leader
-// since s. That clock may run up to 5% fast or slow to track the leader's wall clock.
+// after returns the bounds on the current value of the log clock, assuming that m has been
+// leader since it issued s. The log clock may run up to 5% fast or slow to track the
+// leader's wall clock.
 func (s stamp) after(m *member) (least, most int64) {
 	passed := int64(m.mono - s.mono)
 	return s.clock + passed - passed/20 - 1, s.clock + passed + passed/20 + 1
 }
 
 // stamps checks that the timestamps of a leader's batches advance with elapsed time, even
-// if its wall clock jumps. They may also jump forward to a timestamp of the previous
-// leader.
+// if its wall clock jumps. The timestamps may also jump forward to catch up with those of
+// the previous leader.
 func (h *history) stamps(m *member, s *raft.Save) {
 	for _, e := range s.Entries {
 		if e.Kind != raft.EntryBatch || e.Term != m.Term() || m.State() != raft.Leader {
@@ -175,7 +178,7 @@ func (h *history) stamps(m *member, s *raft.Save) {
 	}
 }
 
-// extend advances the model by an entry that no member has applied before.
+// extend applies an entry to the model when the first member applies it.
 func (h *history) extend(e raft.Entry) {
 	if e.Kind == raft.EntryConfig {
 		c, err := raft.DecodeConfiguration(e.Data)
@@ -235,7 +238,7 @@ func (h *history) extend(e raft.Entry) {
 			h.deadAfter = o.setting.value
 		case c.Kind == command.Setting:
 			h.sessions.set(o.setting)
-			h.sessions.tick(h.clock / 1000) // a lower TTL already affects later calls in this entry
+			h.sessions.tick(h.clock / 1000) // a reduced TTL already applies to later calls in this entry
 		case c.Kind == command.SetUser:
 			h.setUser(o)
 		default:
@@ -398,8 +401,7 @@ func (h *history) ok(o *op, res command.Result) {
 	}
 }
 
-// wanted returns the values expected in a response at index, or nil if they are not
-// checked.
+// wanted returns the response values expected at the given index, or nil to skip the check.
 func (h *history) wanted(o *op, index raft.Index) []int64 {
 	state := h.states[index]
 	switch o.kind {

@@ -8,15 +8,15 @@ import (
 )
 
 // A trap is a scenario that tries to make a leader serve reads under an expired lease. The
-// leader is partitioned or paused while another is elected, and clients read from the old
-// leader and write through other members. Random faults almost never produce this
+// leader is partitioned or paused while a new one is elected. Meanwhile, clients read from
+// the old leader and write through other members. Random faults almost never produce this
 // combination.
 
 const (
 	trapTime      = 3 * time.Second // maximum duration of a trap
 	trapReadEvery = 30 * time.Millisecond
-	// trapPromise is roughly how long after its last heartbeat the leader's lease promises
-	// expire.
+	// trapPromise is roughly the time from the leader's last heartbeat until its followers'
+	// lease promises expire.
 	trapPromise = 600 * time.Millisecond
 )
 
@@ -63,7 +63,7 @@ func (w *world) otherVoter(l *member) raft.ID {
 	return 0
 }
 
-// bait sends lease reads to l, and writes to other members, until the time end.
+// bait sends lease reads to l and writes to the other members, until the given end time.
 func (w *world) bait(l *member, end time.Duration) {
 	if !w.faults || w.Now >= end {
 		return

@@ -9,9 +9,10 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Linearizability is checked twice. history.answered compares each response with the state
-// at its log index, which is complete and needs no search, but trusts that index. Here
-// porcupine checks the same calls using only their start times, end times and results.
+// Linearizability is checked twice. First, history.answered compares each response with the
+// state at its log index. That check is complete and needs no search, but it trusts the
+// reported index. Second, this file uses porcupine to check the same calls from only their
+// start times, end times and results.
 
 const (
 	// linearMax limits the operations checked per object, since porcupine's search can take

@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	// wideEvery makes one seed in this many simulate a wide-area network. Its links have
-	// high latency and limited bandwidth, and deliver messages in order, like TCP
-	// connections.
+	// One in wideEvery seeds simulates a wide-area network. Its links have high latency and
+	// limited bandwidth, and deliver messages in order, like TCP connections.
 	wideEvery = 8
 	// routerQueue is how long control messages, such as heartbeats, are delayed on a
 	// saturated link.
@@ -48,7 +47,7 @@ func (p *profile) widen(r *rand.Rand) {
 	p.Raft.CompactKeepEntries, p.Raft.CompactKeepBytes = small.CompactKeepEntries, small.CompactKeepBytes
 	p.Raft.SnapshotChunkBytes = 2000
 	p.Voters, p.Joiners = max(p.Voters, 3), min(p.Joiners, membersMax-max(p.Voters, 3))
-	p.SaveMax = min(p.SaveMax, 3*time.Millisecond) // keep the link the bottleneck
+	p.SaveMax = min(p.SaveMax, 3*time.Millisecond) // so that the link, not the disk, is the bottleneck
 	p.Drop, p.Double = min(p.Drop, 0.005), 0
 }
 
@@ -60,8 +59,8 @@ func (g *geography) roundTrip(a, b raft.ID) time.Duration {
 	return g.RoundTrip * parts[a%3][b%3] / 25
 }
 
-// patience scales a time limit meant for a local network in proportion to the longer
-// election timeouts of this network.
+// patience converts a time limit for a local network to one for this network. It scales the
+// limit by the ratio of their election timeouts.
 func (g *geography) patience(near time.Duration) time.Duration {
 	base := replica.ElectionTicks * tickInterval
 	longest := base + 3*g.RoundTrip
@@ -74,8 +73,8 @@ func (g *geography) patience(near time.Duration) time.Duration {
 // fixedTimeoutMax is the longest --election-timeout given to a member.
 const fixedTimeoutMax = 2 * time.Second
 
-// configureTimeout may give a starting member a fixed election timeout: either a long one
-// or the shortest that works, which can be shorter than a lease promise.
+// configureTimeout may give a starting member a fixed election timeout. It picks a long one
+// or the shortest that works. The short one may expire before a lease promise does.
 func (m *member) configureTimeout(c *raft.Config) {
 	g := &m.w.profile.geography
 	if !g.Timeouts {
@@ -132,7 +131,7 @@ func (n *network) route(from, to raft.ID) *route {
 	return n.routes[key]
 }
 
-// sentOnce fails if a message repeats an entry or a snapshot chunk.
+// sentOnce fails the simulation if a message repeats an entry or a snapshot chunk.
 func (n *network) sentOnce(from *member, m *raft.Message) {
 	l := n.route(from.id, m.To)
 	if len(m.Entries) > 0 {

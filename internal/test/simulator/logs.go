@@ -18,7 +18,7 @@ type position struct {
 // link records an entry's checksum and its predecessor.
 type link struct {
 	sum  uint64
-	prev position // its term is 0 if unknown
+	prev position // prev.term is 0 if the predecessor is unknown
 	by   *member
 }
 
@@ -89,9 +89,9 @@ func sumOf(e *raft.Entry) uint64 {
 	return sum.Sum64() ^ uint64(e.Span)<<32 ^ uint64(e.Kind)
 }
 
-// taken records entries appended to a member's log after prev. Entries with the same index
-// and term must be equal and have the same predecessor, so by induction the logs are equal
-// up to that point (log matching, §3.5).
+// taken records entries appended to a member's log after prev. It checks that entries with
+// the same index and term are equal and have the same predecessor. By induction, the logs
+// are then equal up to that point (log matching, §3.5).
 func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 	for i := range entries {
 		e := &entries[i]
@@ -116,7 +116,7 @@ func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 	}
 }
 
-// saves checks the entries in a Save for log matching.
+// saves checks that the entries in a Save satisfy the log matching property.
 func (h *history) saves(m *member, s *raft.Save) {
 	if len(s.Entries) == 0 {
 		return
@@ -136,10 +136,10 @@ func (h *history) saves(m *member, s *raft.Save) {
 	h.taken(m, s.Entries, prev)
 }
 
-// commits checks that a leader's newly committed entry is of its own term (§3.6.2) and on
-// the disks of a majority, so that no crash can undo it. With async durability, an entry
-// counts as on disk once it is flushed to the operating system, even if the member has
-// since lost it and not yet caught up.
+// commits checks an entry that a leader has just committed. The entry must be from the
+// leader's term (§3.6.2) and on the disks of a majority, so that no crash can undo it. With
+// async durability, an entry counts as on disk once it is flushed to the operating system,
+// even if the member has since lost it and not yet caught up.
 func (h *history) commits(m *member, out *replica.Output) {
 	at := position{}
 	for i := range out.Work {
@@ -163,10 +163,10 @@ func (h *history) commits(m *member, out *replica.Output) {
 	h.logs.committed, h.logs.committedIn = at, m.Term()
 }
 
-// changes checks the configurations that a leader appends. The previous configuration,
-// joint or not, and an entry of the leader's term must already be committed. Otherwise two
-// leaders could each commit a change unknown to the other's majority (§4.1, scenarios 34
-// and 35). Changing more than one voter requires a joint configuration (§4.3).
+// changes checks the configurations that a leader appends. The previous configuration must
+// already be committed, whether or not it is joint. So must an entry of the leader's term.
+// Otherwise two leaders could each commit a change unknown to the other's majority (§4.1,
+// scenarios 34 and 35). Changing more than one voter requires a joint configuration (§4.3).
 func (h *history) changes(m *member, s *raft.Save) {
 	term, commit := m.Term(), m.Commit()
 	for _, e := range s.Entries {
@@ -228,7 +228,7 @@ func (h *history) onMajority(c raft.Configuration, at position) bool {
 	return len(voters) > 0
 }
 
-// leads checks that m is the only member claiming to lead term.
+// leads checks that m is the only member that claims to be leader in the given term.
 func (h *history) leads(m *member, term raft.Term) {
 	if other := h.logs.leaders[term]; other != nil && other != m {
 		h.w.fail(electionSafety, "%v and %v both lead term %d", m, other, term)
@@ -236,8 +236,8 @@ func (h *history) leads(m *member, term raft.Term) {
 	h.logs.leaders[term] = m
 }
 
-// elected checks that a new leader has every entry committed in earlier terms (§3.4). By
-// log matching, checking the last one is enough.
+// elected checks that a new leader has every entry committed in earlier terms (§3.4). The
+// log matching property makes it enough to check the last such entry.
 func (h *history) elected(m *member, term raft.Term) {
 	h.w.stats.Elections++
 	if c := h.logs.committed; term > h.logs.committedIn && !m.durable.has(c) {

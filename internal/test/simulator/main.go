@@ -69,7 +69,7 @@ func main() {
 
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }
 
-// tell is like play but records a trace.
+// tell is like the play function, but also records a trace.
 func tell(seed uint64, print func(string)) (*world, error) { return end(newWorld(seed, true, print)) }
 
 func end(w *world) (*world, error) {
@@ -78,8 +78,8 @@ func end(w *world) (*world, error) {
 	return w, err
 }
 
-// playAll runs seeds on all CPUs. It calls failed for each failing seed, one call at a
-// time, and stops if that returns false.
+// playAll runs seeds on all CPUs. It passes each failing seed to the callback, one at a
+// time, and stops if the callback returns false.
 func playAll(first, seeds uint64, failed func(seed uint64, err error) bool) (total stats) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -121,8 +121,8 @@ func report(seed uint64, err error) string {
 	return fmt.Sprintf("%sseed %d, commit %s: %v\nreplay: %s", events, seed, commit(), err, replay(seed))
 }
 
-// replay returns the command that reruns a seed. playMutants replaces it to include the
-// mutant.
+// replay returns the command that reruns a seed. playMutants overrides it so that the
+// command also names the mutant.
 var replay = func(seed uint64) string { return fmt.Sprintf("go run ./internal/test/simulator -seed %d -v", seed) }
 
 // commit returns the source revision. It asks git, because go test and go run do not embed

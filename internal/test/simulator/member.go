@@ -24,8 +24,8 @@ const (
 	flushMs = 1000
 )
 
-// member is a replica with its disk and clock. It implements virtual.Host. The fields in
-// running are reset when its process ends.
+// member is a replica with its disk and clock. It implements virtual.Host. The fields of
+// the embedded running struct are reset when its process ends.
 type member struct {
 	w        *world
 	id       raft.ID
@@ -62,9 +62,9 @@ type running struct {
 	kept []raft.Save // Saves buffered because the disk is full
 	full bool        // the disk was full at the last tick
 
-	votedIn raft.Term // the last term in which it began to save a vote
+	votedIn raft.Term // the last term in which the member began to save a vote
 
-	mono    uint64 // last monotonic clock reading, which may still be used to timestamp batches after a save
+	mono    uint64 // last monotonic clock reading; batches may still be timestamped with it after a save
 	stamped stamp  // the last batch timestamp that the member issued as leader
 
 	commit raft.Index // the commit index as last seen by history.check
@@ -72,7 +72,7 @@ type running struct {
 	state  raft.State
 	term   raft.Term
 	config raft.Configuration
-	change change // the last configuration it appended as leader
+	change change // the last configuration that the member appended as leader
 }
 
 func (m *member) String() string { return m.name }
@@ -167,8 +167,8 @@ func (m *member) recovered(rec *persist.Recovered) {
 	m.w.history.taken(m, rec.Entries, prev)
 }
 
-// Settled implements virtual.Host. It handles a power failure during the event and checks
-// invariants.
+// Settled implements virtual.Host. It handles any power failure that occurred during the
+// last event, and checks invariants.
 func (m *member) Settled() {
 	if !m.up {
 		return
@@ -222,8 +222,8 @@ func (m *member) Fails(err error) {
 	m.stop(err)
 }
 
-// maybeCrashWithin may cut the power before a write completes. Writes of votes are rare, so
-// they get a higher probability.
+// maybeCrashWithin may cut the power before a write completes. It is more likely to do so
+// if the write saves a vote, because such writes are rare.
 func (m *member) maybeCrashWithin(wait time.Duration) {
 	p := m.w.profile.SaveCrash
 	if hs := m.Saves[0].HardState; hs != nil && hs.Vote != 0 && hs.Term != m.votedIn {
@@ -352,9 +352,9 @@ func (m *member) kill() {
 }
 
 // mayLosePower reports whether m can lose power without the cluster losing acknowledged
-// data, and sets w.atRisk if m itself may lose some. With async durability, this requires
-// at least three voters and no other member at risk. With memory durability, the same
-// conditions apply to killing the process.
+// data. It sets w.atRisk if m itself may lose such data. With async durability, m may lose
+// power only if there are at least three voters and no other member is at risk. With memory
+// durability, the same conditions apply to killing the process.
 func (m *member) mayLosePower() bool {
 	w := m.w
 	switch {
@@ -466,7 +466,6 @@ func (m *member) Work(works []replica.Work, done *replica.Done) int {
 	return n
 }
 
-// Dumped checks a newly written snapshot.
 func (m *member) Dumped(meta raft.SnapshotMeta, err error) {
 	if err == nil {
 		m.w.history.dumped(m, meta)
@@ -517,8 +516,8 @@ func (m *member) keptIsStored() {
 	m.kept = nil
 }
 
-// noticeSpace runs after each tick. Once a full disk has space again, the driver has stored
-// the buffered Saves, so they are recorded as durable.
+// noticeSpace runs after each tick. If a full disk has space again, the driver has already
+// stored the buffered Saves, so noticeSpace records them as durable.
 func (m *member) noticeSpace() {
 	full := m.Full() != nil
 	if !full {

@@ -22,8 +22,7 @@ var (
 	oneMutant   = flag.String("mutant", "", "plant this bug and play as asked")
 )
 
-// playMutants handles the -mutant and -mutants flags. done reports whether main has nothing
-// left to do.
+// playMutants handles the -mutant and -mutants flags. It reports whether main should exit.
 func playMutants(seeds uint64) (done bool, err error) {
 	names := mutant.Names()
 	switch {
@@ -117,8 +116,8 @@ func findAll(names []string, seeds uint64) error {
 	return nil
 }
 
-// find returns the lowest failing seed and the check that it violated. It waits for lower
-// seeds that are still running on other CPUs.
+// find returns the lowest failing seed and the check that it violated. After a failure, it
+// waits for any lower seeds that are still running on other CPUs.
 func find(seeds uint64) (seed uint64, by string) {
 	playAll(1, seeds, func(s uint64, err error) bool {
 		if seed == 0 || s < seed {

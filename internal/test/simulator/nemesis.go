@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// every calls run at random intervals of about mean during the fault phase. A mean of 0
-// disables it.
+// every calls a function repeatedly during the fault phase, at random intervals with the
+// given mean. If the mean is 0, the function is never called.
 func (w *world) every(mean time.Duration, run func()) {
 	if mean == 0 {
 		return
@@ -259,7 +259,7 @@ func (w *world) heal() {
 	if w.profile.wide() {
 		effects := w.stats.Effects
 		w.underLoad()
-		w.stats.Effects = effects // exclude the calls made after the faults ended from effectsMin
+		w.stats.Effects = effects // calls made after the fault phase do not count towards effectsMin
 	}
 	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
 	w.converge()
@@ -286,8 +286,8 @@ func (w *world) serves(m *member) {
 	}
 }
 
-// timersRang checks that each timer that is due according to the log's timestamps has fired
-// exactly once. Some timers may not be due yet if a leader's clock was slow.
+// timersRang checks that every due timer has fired exactly once. Timers follow the log's
+// timestamps, so some may not be due yet if a leader's clock was slow.
 func (w *world) timersRang() {
 	l := w.leader()
 	next, later := l.Applier.State().NextTimer, w.history.states[w.history.top()].later

@@ -97,7 +97,7 @@ func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 	to.Receive(msg)
 }
 
-// cutLink cuts the link from a to b and, if both is set, the reverse link.
+// cutLink cuts the link from a to b, and optionally the link from b to a.
 func (n *network) cutLink(a, b *member, both bool) {
 	n.cut[[2]raft.ID{a.id, b.id}] = true
 	if both {
@@ -125,7 +125,6 @@ func (n *network) silence(m *member) {
 	}
 }
 
-// isolate partitions a group from the other members.
 func (n *network) isolate(group []*member) {
 	for _, a := range group {
 		for _, b := range n.w.members {

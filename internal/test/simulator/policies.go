@@ -17,7 +17,7 @@ type policies struct {
 	CallTime   time.Duration // the longest simulated execution time reported for a group of calls
 	Priorities int           // number of distinct leader priorities
 	Expect     int           // the Expect setting of joining members
-	DeadAfter  int64         // the dead_after setting in seconds; 0 means the default, which no run reaches
+	DeadAfter  int64         // the dead_after setting in seconds; 0 means the default, which is longer than any run
 	// Unattended makes the simulated operator do less. The autopilot must replace a member
 	// that returns under the same name, and learners stay unpromoted during the fault
 	// phase.
@@ -38,7 +38,7 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 	if p.Voters >= 3 && p.RemoveEvery == 0 { // the member with the wrong clock never becomes the only voter
 		p.WrongClock = pick(r, 0, 0, year, -year)
 	}
-	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare, and outages longer than DeadAfter
+	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare member, and pauses longer than DeadAfter
 		p.Joiners, p.Expect, p.PauseEvery = max(p.Joiners, 1), 0, 3*time.Second
 	}
 }
@@ -75,8 +75,8 @@ func (m *member) acted(out *replica.Output) {
 	}
 }
 
-// harmless checks that an autopilot change neither reduces the number of voters nor changes
-// the role of an observer or a live voter.
+// harmless checks a membership change made by the autopilot. The change must not reduce the
+// number of voters, or alter the role of an observer or a live voter.
 func (w *world) harmless(l *member, action string) {
 	was, now := l.config, l.Configuration()
 	if len(now.Voters()) < len(was.Voters()) {
@@ -110,7 +110,8 @@ func (w *world) leftToAutopilot(config raft.Configuration, c raft.Member) bool {
 }
 
 // vouchedFor checks that a leader's timestamp is not far in the future. At most one clock
-// is off by more than a few minutes, so a majority can never confirm such a timestamp.
+// is off by more than a few minutes, so a majority should never confirm a timestamp that
+// far ahead.
 func (w *world) vouchedFor(l *member, clock int64) {
 	if l.skew > year/2 {
 		w.stats.WrongLeaders++
@@ -120,7 +121,7 @@ func (w *world) vouchedFor(l *member, clock int64) {
 	}
 }
 
-// isAutopilots reports whether the autopilot issued a log command. The model skips those.
+// isAutopilots reports whether the autopilot issued cmd. The model skips such commands.
 func isAutopilots(cmd []byte) bool {
 	h, _, err := command.Split(cmd)
 	_, _, demoted := command.DecodeDemoted(cmd)

@@ -43,8 +43,8 @@ type profile struct {
 	SnapshotsMs int64  // replica.Config.SnapshotIntervalMs
 	Raft        raft.Config
 
-	// The session_ttl (in seconds) and sessions settings; 0 means the default, which no run
-	// reaches.
+	// SessionTTL and SessionsMost are the "session_ttl" (in seconds) and "sessions"
+	// settings. Zero selects the default, which is too high to affect an ordinary run.
 	SessionTTL, SessionsMost int64
 
 	policies

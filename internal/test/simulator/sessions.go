@@ -7,23 +7,25 @@ import (
 )
 
 // sessions models the state machine's open sessions. A session expires when the log's
-// timestamps show that it has been idle for session_ttl seconds. When the limit on sessions
-// is reached, the least recently used one is evicted, preferably one of the same user.
+// timestamps show that it has been idle for session_ttl seconds. If opening a session would
+// exceed the limit, the least recently used session is evicted. Sessions of the same user
+// are evicted first.
 type sessions struct {
 	floors map[uint64]uint64 // acknowledged sequence number of every session ever opened
 	used   map[uint64]int64  // last use of each open session
 	owner  map[uint64]string // the user who opened each session, or empty for a member
 	pushed map[uint64]bool   // evicted sessions
 	ttl    int64             // the session_ttl setting; 0 means the default
-	most   int               // the sessions setting; 0 means the default
+	most   int               // the "sessions" setting; 0 means the default
 }
 
-// sessionTTLDefault is the default session_ttl in seconds. A run exceeds it only when a
-// leader's clock that was far behind jumps forward.
+// sessionTTLDefault is the default session_ttl in seconds. A run exceeds it only if a
+// leader's clock is far behind and then jumps forward.
 const sessionTTLDefault = 3600
 
-// sessionsOpenMax is the number of sessions that luafsm expires at once (sessionsDropMax).
-// With more open sessions, the model could expire more than the state machine does.
+// sessionsOpenMax is the most open sessions that the model supports. It equals luafsm's
+// sessionsDropMax, the most sessions that expire at once. With more, the model could expire
+// sessions that the state machine still keeps.
 const sessionsOpenMax = 32
 
 func (s *sessions) init() {

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// stats counts events, so that missing can report rare states that no seed reached. Each
-// tag gives a counter's label and kind:
+// stats counts events, so that the simulator can report rare states that no seed reached.
+// In each field's tag, the value is the counter's label and the key is its kind:
 //
 //   - done: something that was exercised and checked
 //   - maybe: like done, but may be 0
 //   - fault: a class of fault, or of operator action during faults
-//   - injected: a fault that counts towards faultsMin, each counted once. This excludes
-//     client and operator actions, and errors that also occur in an undisturbed world, such
-//     as a disk error during a snapshot.
+//   - injected: a fault that counts once towards faultsMin. This excludes client and
+//     operator actions, and errors that also occur in an undisturbed world, such as a disk
+//     error during a snapshot.
 type stats struct {
 	Elections        int `done:"leaders elected"`
 	Effects          int `done:"calls that took effect"`

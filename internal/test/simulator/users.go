@@ -7,9 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Some clients log in as a user. The first client acts as administrator: it grants users
-// access to all objects or only the counter, and removes users. Simulated nodes do not check
-// permissions, so forbidden commands reach the log, where they must have no effect.
+// Some clients log in as a user. The first client acts as administrator: it removes users,
+// and grants them access to all objects or to the counter alone. Simulated nodes do not
+// check permissions, so forbidden commands reach the log, where they must have no effect.
 
 func (w *world) anyUser() string { return pick(w.rng, "anna", "ben") }
 

@@ -6,13 +6,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Only safety can be checked during faults. Once the faults on a wide-area network have
-// ended, the cluster is therefore given loads that it must handle without an election or a
-// resent entry.
+// While faults are injected, only safety can be checked. On a wide-area network, the
+// simulator therefore runs load tests after the faults end. The cluster must handle each
+// load without holding an election or resending an entry.
 
 const (
-	// saturatedTime is how long a load saturates the leader's links: several election
-	// timeouts on a local network.
+	// saturatedTime is how long a load saturates the leader's links. It equals several
+	// election timeouts of a local network.
 	saturatedTime = 1500 * time.Millisecond
 	// burstCallBytes is the size of a call in a burst.
 	burstCallBytes = 10_000
@@ -65,7 +65,7 @@ func (w *world) calls(to *member, n, bytes int) (ops []*op) {
 	return ops
 }
 
-// succeed waits for calls. At least one must succeed, and none may time out.
+// succeed waits for calls to finish. At least one must succeed, and none may time out.
 func (w *world) succeed(ops []*op) {
 	some := false
 	for _, o := range ops {
@@ -107,8 +107,8 @@ func (w *world) catchesUp(l, m *member, bytes int) {
 	w.converge()
 }
 
-// keepDown kills a member and prevents its restart. The others see their connections close,
-// as when only the process dies.
+// keepDown kills a member and prevents its restart. The other members see their connections
+// close, as they would if the process died but the host stayed up.
 func (w *world) keepDown(m *member) {
 	m.gone = true
 	m.kill()

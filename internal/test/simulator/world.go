@@ -36,10 +36,11 @@ type world struct {
 	profile profile
 	faults  bool          // true during the fault phase
 	calm    time.Duration // multiplier for the intervals between faults
-	// atRisk is the member whose disk may lack acknowledged data, until it is trusted again
-	// or removed. The cause is a corrupt disk, a power failure (past or scheduled) under
-	// async durability, or a stop under memory durability. Only one member may be at risk
-	// at a time, since no cluster survives the loss of a majority.
+	// atRisk is the member whose disk may lack acknowledged data. It is cleared when that
+	// member is trusted again or removed. The cause is a corrupt disk, a power failure
+	// (past or scheduled) under async durability, or a stop under memory durability. Only
+	// one member may be at risk at a time, since no cluster survives the loss of a
+	// majority.
 	atRisk *member
 
 	members  []*member           // members in service
@@ -125,7 +126,7 @@ func (w *world) between(low, high time.Duration) time.Duration {
 func (w *world) chance(p float64) bool { return w.faults && w.rng.Float64() < p }
 
 // log adds a line to the trace. Tracing is off when many seeds are run; a failing seed is
-// rerun with it on.
+// then rerun with tracing on.
 func (w *world) log(format string, args ...any) {
 	if !w.telling {
 		return
@@ -146,5 +147,4 @@ func (w *world) lastEvents() string {
 	return strings.Join(w.story[max(len(w.story)-storyLines, 0):], "\n")
 }
 
-// anyMember returns a random member, up or down.
 func (w *world) anyMember() *member { return w.members[w.rng.IntN(len(w.members))] }

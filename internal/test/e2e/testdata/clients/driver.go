@@ -1,5 +1,5 @@
-// Executes the commands of scenarios_test.go, one JSON array per line. It is built together
-// with the output of "syncsh generate go".
+// This program executes the commands that scenarios_test.go sends, one JSON array per line.
+// It is built together with the output of "syncsh generate go".
 package main
 
 import (
@@ -154,7 +154,8 @@ func roundTrip(kv Kv, rng *rand.Rand, n int) (string, error) {
 	return "equal", nil
 }
 
-// value is a random value of the types that results have. It sets lossy if it can't come back equal.
+// value returns a random value of a type that results can have. It sets *lossy if the value
+// cannot survive a round trip unchanged.
 func value(rng *rand.Rand, lossy *bool, depth int) any {
 	n, kind := rng.IntN(4), rng.IntN(6)
 	if depth > 0 && rng.IntN(20) == 0 {

@@ -155,5 +155,5 @@ func main() {
 	}
 	stacks := make([]byte, 4096)
 	record("left", "-", runtime.NumGoroutine()-1, string(stacks[:runtime.Stack(stacks, true)]))
-	os.Stdin.Read(stacks) // the test counts connections first
+	os.Stdin.Read(stacks) // wait until the test has counted the connections
 }

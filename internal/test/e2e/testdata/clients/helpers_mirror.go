@@ -1,4 +1,5 @@
-// The mirrors of the Go driver, which are left out with a release that lacks them.
+// This file adds mirrors to the Go driver. It is left out when the driver is built against
+// a release that has no client.Mirror.
 package main
 
 import (
@@ -16,7 +17,7 @@ func mirrors() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		return m // closing the client closes it
+		return m // the mirror is closed with the client
 	}
 	pair, count := open("probe", "pair"), open("counter", "value")
 	loop("mirror", func(*rand.Rand) error {
