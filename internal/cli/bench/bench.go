@@ -36,15 +36,15 @@ const (
 	// Latencies are in microseconds, to three significant digits, up to latencyMax.
 	latencyMax    = int64(10 * time.Minute / time.Microsecond)
 	latencyDigits = 3
-	// pauseRefused is the pause before a call is reissued after the cluster rejected it.
-	// Without it, the benchmark would spin while there is no leader.
+	// pauseRefused is the delay before a rejected call is sent again. Without it, the
+	// benchmark would spin while there is no leader.
 	pauseRefused = 10 * time.Millisecond
 )
 
 // ErrCheck is returned when the counter's growth does not match the acknowledged calls.
 var ErrCheck = errors.New("bench: acknowledged calls and the object's value do not match")
 
-// ErrNothing is returned, wrapped around the last error, when no call succeeded.
+// ErrNothing is returned when no call succeeded. Run wraps it with a failed call's error.
 var ErrNothing = errors.New("bench: no call succeeded")
 
 // ErrOptions is returned, wrapped, for invalid Options.
@@ -58,7 +58,7 @@ type Options struct {
 	Args          []any
 	Clients       int  // connections
 	Pipeline      int  // calls in flight per connection
-	HTTP          bool // send batches of Pipeline calls; requires a cluster without a key
+	HTTP          bool // send HTTP batches of Pipeline calls; requires a cluster without a key
 	Duration      time.Duration
 	Progress      func(Progress) // called several times a second, unless nil
 }
@@ -150,7 +150,7 @@ type worker struct {
 	mu       sync.Mutex
 	latency  *hdrhistogram.Histogram
 	acked    uint64
-	inWindow uint64 // acknowledged before the duration elapsed
+	inWindow uint64 // calls acknowledged within Options.Duration
 	unknown  uint64
 	errors   map[client.Code]uint64
 	last     error
@@ -214,7 +214,8 @@ func (r *run) prepare(ctx context.Context) error {
 	return nil
 }
 
-// step returns the counter increment per call: 1 for inc(), n for inc(n), and 0 if unknown.
+// step returns how much each call adds to the counter: 1 for inc(), n for inc(n), and 0 if
+// the amount is unknown.
 func step(o Options) float64 {
 	if o.Method != "inc" || len(o.Args) > 1 {
 		return 0
@@ -245,7 +246,7 @@ func number(v any) (float64, bool) {
 	return 0, false
 }
 
-// value returns the counter's value, or the reason for skipping the check.
+// value reads the counter. If the final check must be skipped, skip gives the reason.
 func (r *run) value(ctx context.Context) (v float64, skip string) {
 	if r.step == 0 {
 		return 0, fmt.Sprintf("%s.%s is not inc with a positive integer step", r.o.Object, r.o.Method)
@@ -328,7 +329,7 @@ func (s *slot) ended(_ command.Result, err error) {
 	}
 }
 
-// lastError returns the last error of some worker, or nil if no call has failed.
+// lastError returns the last error of any one worker, or nil if no call has failed.
 func (r *run) lastError() error {
 	for _, w := range r.workers {
 		w.mu.Lock()

@@ -26,7 +26,7 @@ type Report struct {
 	Clients        int               `json:"clients"`
 	Pipeline       int               `json:"pipeline"`
 	Seconds        float64           `json:"seconds"`
-	CallsPerSecond float64           `json:"calls_per_second"` // acknowledged within Seconds
+	CallsPerSecond float64           `json:"calls_per_second"` // counts only calls acknowledged within Seconds
 	Latency        Latency           `json:"latency_us"`
 	Errors         map[string]uint64 `json:"errors"` // by code
 	Check          string            `json:"check"`  // ok, failed, skipped
@@ -46,7 +46,7 @@ type Latency struct {
 	Max  int64   `json:"max"`
 }
 
-// report merges the workers' results. No calls may be in flight.
+// report merges the workers' results. It must be called after all calls have finished.
 func (r *run) report(window time.Duration) *Report {
 	out := &Report{
 		Object: r.o.Object, Method: r.o.Method, Clients: r.o.Clients, Pipeline: r.o.Pipeline,

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Deployer is the subset of client.Client that deploys need.
+// Deployer is the subset of client.Client that is needed to deploy scripts.
 type Deployer interface {
 	Describe(ctx context.Context) (command.Description, error)
 	Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error)
@@ -33,8 +33,8 @@ func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []st
 	return report, nil
 }
 
-// Error is returned when a deploy fails. Source positions in its message refer to Scripts,
-// not to the deployed scripts.
+// Error is returned when a deploy fails. Source positions in its message refer to the
+// Scripts field, not to the scripts that are currently deployed.
 type Error struct {
 	Err     error
 	Scripts []command.Script
@@ -74,8 +74,8 @@ func refuseEmpty(ctx context.Context, c Deployer, scripts []command.Script) erro
 	return nil
 }
 
-// namesObject reports whether s mentions the object function, and so might define an
-// object. It returns true for a script with errors, which the leader will report.
+// namesObject reports whether s mentions the Lua function "object", and so might define an
+// object. It returns true for an invalid script, so that the leader reports the error.
 func namesObject(s command.Script) bool {
 	if len(lint.Check([]command.Script{s}, nil)) > 0 {
 		return true
@@ -84,10 +84,10 @@ func namesObject(s command.Script) bool {
 	return err != nil || w.Names["object"]
 }
 
-// NeedsUpgrade ends a message about a feature that machine version 1 lacks.
+// NeedsUpgrade is the suffix of messages about features that machine version 1 lacks.
 const NeedsUpgrade = "needs machine version 2: upgrade every node ('syncsh status' shows the active version)"
 
-// explainUpgrade amends the errors with which earlier machine versions refuse newer features.
+// explainUpgrade adds upgrade advice to err if an older machine version rejected a feature.
 func explainUpgrade(err error) {
 	if failed, ok := errors.AsType[*command.Error](err); ok {
 		failed.Message = strings.NewReplacer(luafsm.Missing("require"), "require "+NeedsUpgrade,
@@ -116,9 +116,9 @@ func AtStart(ctx context.Context, c *client.Client, node string, scripts []comma
 // IsWarning reports whether a line of a deploy's report needs attention.
 func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
 
-// Warnings returns the warnings that a deploy would report. They all concern pending
-// timers, so the dry run is skipped if no timer is pending. Errors are ignored, because the
-// deploy itself reports them.
+// Warnings returns the warnings that a deploy would report. All warnings concern pending
+// timers, so it skips the dry run if there are none. It ignores errors, because the deploy
+// itself reports them.
 func Warnings(ctx context.Context, d Deployer, scripts []command.Script) []string {
 	c, ok := d.(interface {
 		Timers(context.Context) (client.TimerList, error)

@@ -14,10 +14,10 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// WithModules appends to given the modules that script requires, directly or indirectly,
-// unless they are already there. Module a.b is the file a/b.lua in dir, deployed as
-// a.b.lua. A module that is neither on disk nor in the library is skipped, since it may be
-// deployed already.
+// WithModules finds the modules that script requires, directly or indirectly, and appends
+// the missing ones to the given list. Module a.b is read from a/b.lua in dir and deployed
+// as a.b.lua. A module that is neither on disk nor in the library is skipped, since it may
+// be deployed already.
 func WithModules(given []command.Script, script command.Script, dir string) ([]command.Script, error) {
 	for _, r := range lint.Requires(script) {
 		file := filepath.Join(dir, strings.ReplaceAll(r.Module, ".", "/")+".lua")
@@ -44,9 +44,9 @@ func WithModules(given []command.Script, script command.Script, dir string) ([]c
 	return given, nil
 }
 
-// nameModules renames each module in given to the name under which it is required or
-// deployed: lib/money.lua must become lib.money.lua to replace the module lib.money. It
-// returns the directory in which to look for each script's modules.
+// nameModules renames each of the given modules to the name under which it is required or
+// deployed. For example, lib/money.lua must become lib.money.lua to replace the module
+// lib.money. For each script, it returns the directory to search for modules.
 func nameModules(given []command.Script, files, deployed []string) (dirs []string) {
 	known := slices.Clone(deployed)
 	for i, s := range given {
@@ -72,8 +72,8 @@ func nameModules(given []command.Script, files, deployed []string) (dirs []strin
 
 func onlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObjects(s.Source) }
 
-// AsDeployed renames the modules among files to match their deployed names. given must be
-// the result of ReadScripts(files).
+// AsDeployed renames any modules among the given scripts to match their deployed names. The
+// scripts must be the result of ReadScripts(files).
 func AsDeployed(ctx context.Context, c Deployer, files []string, given []command.Script) ([]command.Script, error) {
 	if !slices.ContainsFunc(given[:len(files)], onlyModule) {
 		return given, nil

@@ -34,8 +34,8 @@ func Deployed(d *command.Description, name string) (command.Script, bool) {
 	return command.Script{Name: name}, false
 }
 
-// WithRequired appends to list s and the modules that it requires, directly or indirectly,
-// unless they are already there. find returns a module's script, or false to skip it.
+// WithRequired appends s and its direct and indirect dependencies to the list, skipping
+// duplicates. The find function returns a module's script, or false to skip the module.
 func WithRequired(list []command.Script, s command.Script, find func(name string) (command.Script, bool)) []command.Script {
 	if slices.Contains(list, s) {
 		return list
@@ -49,9 +49,9 @@ func WithRequired(list []command.Script, s command.Script, find func(name string
 	return list
 }
 
-// Previous returns the sources that the last deploy of the named scripts replaced,
-// including any of their modules that the same deploy replaced. The caller must fetch d
-// first, so that Over can detect a concurrent deploy.
+// Previous returns the named scripts as they were before their last deploy. It includes any
+// of their modules that the same deploy replaced. The caller must fetch d first, so that
+// Over can detect a concurrent deploy.
 func Previous(ctx context.Context, c *client.Client, d *command.Description, names []string) (scripts []command.Script, err error) {
 	list, err := c.Deployments(ctx, true)
 	if err != nil {
@@ -82,7 +82,7 @@ func Previous(ctx context.Context, c *client.Client, d *command.Description, nam
 // lowered matches the state machine's error for a script that lowers an object's version.
 var lowered = regexp.MustCompile(`object (\w+) has version (\d+), the script says \d+$`)
 
-// ExplainRollback adds a remedy to err if it rejects a rollback of an object's version.
+// ExplainRollback adds advice to err if the deploy failed for lowering an object's version.
 func ExplainRollback(err error) error {
 	var failed *command.Error
 	if !errors.As(err, &failed) {
@@ -96,7 +96,8 @@ func ExplainRollback(err error) error {
 		"the migrated state. Save that code with 'syncsh scripts show --previous %[1]s', give it a version above %[2]s and a migrate function that converts the state back, and deploy it", m[1], m[2])}
 }
 
-// Over is a Deployer whose deploys apply only if the scripts they replace still match Read.
+// Over is a Deployer that detects concurrent deploys. A deploy fails if a script that it
+// would replace has changed since the description in the Read field was fetched.
 type Over struct {
 	*client.Client
 	Read *command.Description

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// ArgumentError is returned when the files or the object that the user named can't be used.
+// ArgumentError is returned when the user names a file or object that cannot be used.
 type ArgumentError struct{ Text string }
 
 func (e *ArgumentError) Error() string { return e.Text }
@@ -89,8 +89,9 @@ func suggestScript(file string) string {
 	return api.Suggest(dir+base, names)
 }
 
-// Expand replaces each directory among paths by the Lua files directly in it that define
-// objects. Specs and client scripts are left out, and ReadScripts finds the modules.
+// Expand replaces each directory in paths with the Lua files in it that define objects. It
+// does not descend into subdirectories. It omits test specs and client scripts, and leaves
+// modules for ReadScripts to find.
 func Expand(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		entries, err := os.ReadDir(path)

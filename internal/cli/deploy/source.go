@@ -12,7 +12,7 @@ import (
 )
 
 // ScriptOf returns the script that defines the named object. If name is empty, it returns
-// the only deployed script, or a new empty one if none is deployed.
+// the only deployed script, or a new empty script if nothing is deployed.
 func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	if name == "" {
 		if len(d.Scripts) == 1 {
@@ -62,7 +62,7 @@ func SourceOf(d *command.Description, name string) (string, error) {
 func lastLine(sc command.Script, line int) int {
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(sc.Source)), sc.Name)
 	if err != nil {
-		return line // deployed by a version with different syntax rules
+		return line // the script was deployed by a release with different syntax rules
 	}
 	for _, st := range stmts {
 		if def, ok := st.(*ast.FuncDefStmt); ok && def.Line() == line {

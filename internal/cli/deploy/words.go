@@ -68,7 +68,7 @@ func (w Words) note(node any) {
 			return
 		}
 		name, ok := node.Args[0].(*ast.StringExpr)
-		if ok && len(node.Args) > 1 { // a table holds options; a string names a prototype to instantiate
+		if ok && len(node.Args) > 1 { // a definition takes a table of options; an instance takes a prototype name
 			_, ok = node.Args[1].(*ast.TableExpr)
 		}
 		if ok {
@@ -86,8 +86,8 @@ func DefinesObjects(source string) bool {
 	return len(w.Objects) > 0
 }
 
-// IsClient reports whether a script never calls the object function. It returns false for a
-// script with a syntax error, which could be of either kind.
+// IsClient reports whether a script is client code, which never calls the Lua function
+// "object". It returns false for a script with a syntax error, whose kind is unknown.
 func IsClient(source string) bool {
 	w, err := WordsOf(source)
 	return err == nil && !w.Calls["object"]

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// clockRounds is the number of clock samples per node. The shortest round trip is used.
+	// clockRounds is the number of clock samples per node. Only the sample with the
+	// shortest round trip is used.
 	clockRounds = 3
 	// Thresholds for clock skew. Skew matters because each leader stamps the log with its
 	// own clock, and the log clock never goes back.
@@ -119,7 +120,8 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 
 const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; if others may know the key, replace it"
 
-// reach checks that each member is reachable over TCP (from s), UDP and gossip.
+// reach checks that each member is reachable over TCP, UDP and gossip. The TCP results are
+// taken from the status s.
 func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys secure.Keys) []Check {
 	checks := make([]Check, 0, 2*len(s.Nodes))
 	for _, n := range s.Nodes {
@@ -170,8 +172,8 @@ func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
 	return c
 }
 
-// clocks compares the nodes' wall clocks with each other and with this host's. Each offset
-// is uncertain by half a round trip, and only skew beyond that is reported.
+// clocks compares the nodes' wall clocks with each other and with this host's clock. Each
+// offset is accurate to half a round trip, so smaller skew is not reported.
 func clocks(nodes []client.StatusNode) Check {
 	c := Check{Name: "clocks", Status: OK}
 	var seen []string
@@ -237,8 +239,8 @@ func architectures(nodes []client.StatusNode) Check {
 	return c
 }
 
-// groups groups the live nodes by the value that of returns, and formats each group as
-// "value on nodes". If all nodes agree, it returns just the value.
+// groups partitions the live nodes by the value of(node), and formats each group as "value
+// on nodes". If all nodes agree, it returns just the value.
 func groups(nodes []client.StatusNode, of func(client.StatusNode) string) []string {
 	var values []string
 	named := map[string][]string{}

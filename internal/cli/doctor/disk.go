@@ -43,7 +43,8 @@ func disk(data string) []Check {
 	return []Check{fsync(persist.OSFS(), dir, data), space(dir, data)}
 }
 
-// existing returns path or its nearest ancestor that exists, which must be a directory.
+// existing returns the nearest existing directory at or above path. It fails if it finds a
+// file instead.
 func existing(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -131,8 +132,8 @@ func space(dir, data string) Check {
 	return judgeSpace(data, free, used-min(history, used), history)
 }
 
-// judgeSpace rates the free space. History counts as free, because a node deletes it when
-// space runs low.
+// judgeSpace checks whether there is enough free space. Space used by history counts as
+// free, because a node deletes history when space runs low.
 func judgeSpace(data string, free, used, history uint64) Check {
 	c := Check{Name: "disk space", Of: data, Status: OK, Seen: fmt.Sprintf("%s free, %s used by the node", tty.Size(free), tty.Size(used))}
 	if history > 0 {

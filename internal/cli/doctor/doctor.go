@@ -27,7 +27,7 @@ const (
 // Check is the result of one check.
 type Check struct {
 	Name   string `json:"check"`
-	Of     string `json:"of,omitempty"` // address, directory or node
+	Of     string `json:"of,omitempty"` // the address, directory or node that was checked
 	Status Status `json:"status"`
 	Seen   string `json:"seen"`
 	Advice string `json:"advice,omitempty"` // the remedy; empty if Status is OK
@@ -42,7 +42,7 @@ type Report struct {
 // Options selects what to check.
 type Options struct {
 	Client   client.Config // for connecting to the cluster; Timeout must be set
-	Expected bool          // an unreachable cluster is a failure, not a warning
+	Expected bool          // treat an unreachable cluster as a failure, not a warning
 	Addr     string        // listen address to check; empty to skip
 	Data     string        // data directory to check; empty to skip
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// table writes rows in columns, padding each row to the length of the first.
+// table writes aligned columns. Rows shorter than the first are padded with empty cells.
 func table(w io.Writer, rows [][]string) {
 	for i, r := range rows {
 		rows[i] = append(r, make([]string, len(rows[0])-len(r))...)

@@ -56,8 +56,8 @@ var foreign = []struct {
 	{regexp.MustCompile(`^(import|from)\s+\w+`), "no import is needed; type help for an introduction"},
 }
 
-// adviseForeign prints advice if input is a command of another shell, and reports whether
-// it did.
+// adviseForeign prints advice if the input is a command from another shell. It reports
+// whether it printed anything.
 func (c *Console) adviseForeign(ctx context.Context, input string) bool {
 	if assignment.MatchString(input) { // an assignment, such as ttl = 5, is valid Lua
 		return false
@@ -95,7 +95,7 @@ func (c *Console) advice(err error) string {
 		return ""
 	}
 	if words := strings.Fields(c.source); len(words) > 1 {
-		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // the input is written as for the syncsh call command
+		if _, err := api.FindMethod(c.Session.Description(), words[0], words[1]); err == nil { // the input uses the argument syntax of `syncsh call`
 			args := words[2:]
 			for i, a := range args {
 				if v, err := shell.ParseArg(a); err == nil {
@@ -129,8 +129,8 @@ func (c *Console) hasDot(name string) bool {
 	return ok
 }
 
-// bare handles help, exit, quit and other commands that shells accept without a dot, unless
-// a variable or an object has that name.
+// bare handles commands that other shells accept without a dot, such as "help" and "quit".
+// A variable or object of the same name takes precedence.
 func (c *Console) bare(ctx context.Context, word string) (known bool, err error) {
 	switch {
 	case c.pretty != nil && c.adviseForeign(ctx, word):

@@ -16,8 +16,8 @@ const indentStep = 2
 // closesBlock matches a line that must be unindented by one level.
 var closesBlock = regexp.MustCompile(`^(?:(?:end|else|elseif|until)\b|[})])`)
 
-// indentation returns the number of spaces to indent the line that follows lines. It
-// returns 0 inside a string literal, where spaces would change the value.
+// indentation returns the number of spaces by which to indent the next line, given the
+// lines so far. It returns 0 inside a string literal, where spaces would change the value.
 func indentation(lines []string) int {
 	scanner, lexer := parse.NewScanner(strings.NewReader(strings.Join(lines, "\n")+"\n"), ""), &parse.Lexer{}
 	var open []int // the line of each open block or bracket
@@ -53,8 +53,8 @@ func reindent(line string, indent int) (string, bool) {
 	return "", false
 }
 
-// run executes a line. After Ctrl-O, or .edit within a block, it first opens the whole
-// input in the editor. If the editor fails, the earlier lines are kept.
+// run executes a line. If the user pressed Ctrl-O or typed .edit within a block, it first
+// opens the whole input in the editor. If the editor fails, the earlier lines are kept.
 func (t *terminal) run(ctx context.Context, line string) (more bool, err error) {
 	c := t.console
 	byCommand := len(c.pending) > 0 && strings.TrimSpace(line) == ".edit"

@@ -24,10 +24,10 @@ type cells struct {
 	mu    sync.Mutex
 	texts []string // texts[i] is the text of the placeholder firstStandIn+i
 	known map[string]rune
-	last  []rune // readline's line after the last key
-	at    int    // the cursor position in last
+	last  []rune // readline's line after the most recent key press
+	at    int    // the cursor position in c.last
 
-	moving bool // the cursor must move to target
+	moving bool // the cursor must move to c.target
 	target int
 
 	deleting bool // the character under the cursor must be deleted
@@ -84,8 +84,8 @@ func (c *cells) text(line []rune) string {
 	return b.String()
 }
 
-// stored encodes text for readline's history. The result is searchable unless text is long
-// enough to be abbreviated.
+// stored encodes text for readline's history. History search can find the text, unless it
+// is so long that it is abbreviated.
 func (c *cells) stored(text string) string {
 	if isLong(text) {
 		return string(c.standIn(text))
@@ -138,9 +138,9 @@ func (c *cells) shown(line []rune) string {
 	return b.String()
 }
 
-// layOut pads each character or placeholder in line to its display width, given the widths
-// of the prompt and the terminal. The cursor never rests on a filler: it moves to the start
-// of the character if left is set, and past it otherwise.
+// layOut pads each character or placeholder in the line to its display width. prompt and
+// columns are the widths of the prompt and the terminal. A cursor on a filler moves to the
+// start of the character if left is true, and past the character otherwise.
 func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []rune, newPos int) {
 	part := 0       // index in out of the last character added
 	here := false   // the cursor belongs on the next character
@@ -199,8 +199,8 @@ func (c *cells) layOut(line []rune, pos, prompt, columns int, left bool) (out []
 	return out, newPos
 }
 
-// moves reports whether key moves the cursor within a multi-line input: up, down, or to the
-// start or end of a line. If so, the next call to changed performs the move.
+// moves reports whether the key moves the cursor within a multi-line input: up, down, or to
+// the start or end of a line. If so, the next call to c.changed performs the move.
 func (c *cells) moves(key rune) bool {
 	begins, ends, at := []int{0}, []int{}, 0
 	for i, r := range c.last {
@@ -239,8 +239,8 @@ func (c *cells) moves(key rune) bool {
 	return c.moving
 }
 
-// changed is called after each key with readline's line and cursor position. It returns
-// their replacements, or false if they need no change.
+// changed is called after each key press with readline's line and cursor position. It
+// returns the new line and position, or false if neither needs to change.
 func (c *cells) changed(line []rune, pos int, key rune, prompt, columns int) (newLine []rune, newPos int, ok bool) {
 	before := c.last
 	c.last, c.at = line, pos

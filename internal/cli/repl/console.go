@@ -26,7 +26,7 @@ type Node interface {
 	Use(ctx context.Context, addr string) error
 }
 
-// A Console executes input line by line: Lua, whose results it prints, and dot-commands.
+// A Console executes Lua code and dot-commands line by line, and prints the results.
 type Console struct {
 	Session  *shell.Session
 	node     Node
@@ -34,7 +34,7 @@ type Console struct {
 	err      io.Writer
 	pretty   *shell.Pretty // nil without a terminal
 	name     string        // the input's name in error messages
-	numbers  bool          // errors count lines from the start of the whole input
+	numbers  bool          // line numbers in errors count from the start of the whole input
 	dots     []DotCommand
 	terminal *os.File  // nil without a terminal
 	history  *history  // nil without a terminal
@@ -43,15 +43,15 @@ type Console struct {
 	confirm func(question string) bool
 
 	pending []string // lines of the current, incomplete input
-	line    int      // number of lines read before those in pending
+	line    int      // number of lines read before the pending input
 	source  string   // the last input, which error messages quote
 	left    int      // lines remaining in the current paste
 
 	ahead    *script // the upcoming lines; nil if the caller supplies one line at a time
-	ranUntil int     // number of the last line of the last Lua input
-	returned bool    // the current line executed a return that ends the script
+	ranUntil int     // line number at which the previous Lua input ended
+	returned bool    // the current line ended the script with a return statement
 
-	script bool              // pending holds a script that defines objects; a .deploy line ends it
+	script bool              // the pending lines define objects, and continue until a .deploy line
 	drafts map[string]draft  // edits that could not be deployed, by script name
 	files  map[string]string // source file paths, by script name
 }
@@ -70,7 +70,7 @@ func NewConsole(s *shell.Session, node Node, name string, extra []DotCommand) *C
 	}
 }
 
-// Line processes one line. It returns more == true if the input continues on the next line.
+// Line processes one line and reports whether the input continues on the next line.
 func (c *Console) Line(ctx context.Context, line string) (more bool, err error) {
 	if c.returned = false; len(c.pending) == 0 {
 		trimmed := strings.TrimSpace(line)
@@ -126,7 +126,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 }
 
 // goesOn handles a line that leaves the input incomplete. On a terminal, it rejects a
-// Python-style block immediately, and prints how to cancel when a blank line is entered.
+// Python-style block immediately. After a blank line, it explains how to cancel the input.
 func (c *Console) goesOn(line string) (more bool, err error) {
 	if c.pretty == nil || c.left > 0 {
 		return true, nil

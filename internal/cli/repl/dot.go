@@ -163,7 +163,7 @@ func dotPage(ctx context.Context, c *Console, _ string) error {
 }
 
 // runTool runs an editor or pager on this terminal. It takes the command from the named
-// environment variable, or uses the command usual if the variable is empty.
+// environment variable. The usual argument is the default command.
 func runTool(variable, usual string, in io.Reader, args ...string) error {
 	words := strings.Fields(os.Getenv(variable))
 	if len(words) == 0 {

@@ -46,7 +46,7 @@ func StartEmbedded(ctx context.Context, data, build string) (*Embedded, error) {
 // Done returns a channel that is closed when the node has stopped.
 func (e *Embedded) Done() <-chan struct{} { return e.node.Done() }
 
-// Close stops the node. If it has failed, Close returns the reason.
+// Close stops the node. If the node has failed, Close returns its error.
 func (e *Embedded) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()

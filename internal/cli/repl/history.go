@@ -24,8 +24,8 @@ const (
 )
 
 // history records the user's inputs. Within a session, all of them can be recalled
-// verbatim. Inputs that contain a secret are omitted from the file rather than masked,
-// since re-running a masked input in a later session would store the mask as the secret.
+// verbatim. Inputs that contain a secret are not written to the history file. Masking them
+// would be unsafe: re-running a masked input would store the mask as the secret.
 type history struct {
 	rl    *readline.Instance
 	cells *cells
@@ -37,8 +37,8 @@ type history struct {
 	inputs   []string // oldest first
 	browsing bool     // the last key was Up or Down
 	prefix   string   // the search prefix; empty while readline steps through all inputs
-	at       int      // index of the input shown, or len(inputs) while the prefix is shown
-	moved    bool     // the field at has changed since the last call to found
+	at       int      // index of the displayed input, or len(inputs) if only the prefix is displayed
+	moved    bool     // h.at has changed since the last call to h.found
 }
 
 // newHistory loads the history file into readline, and trims it to historyLinesMax.
@@ -85,8 +85,8 @@ func (h *history) add(input string) {
 	}
 }
 
-// search is called for each key. If Up or Down follows typed text, it moves to the previous
-// or next input that starts with that text, and returns true.
+// search is called for each key press. If the user has typed some text and presses Up or
+// Down, search moves to the previous or next input with that prefix and returns true.
 func (h *history) search(key rune, typed []rune) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,7 +113,7 @@ func (h *history) entry(i int) string {
 	return h.inputs[i]
 }
 
-// found returns the line that search has just moved to, if any.
+// found returns the line that h.search has just selected, if any.
 func (h *history) found() (line string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

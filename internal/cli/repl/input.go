@@ -23,10 +23,10 @@ const (
 	inputBytesMax = 16 << 20
 	// If a read returns a multiple of pageBytes, the writer probably has more to send.
 	pageBytes = 4096
-	// statementWait is how long a complete statement waits for a line that might continue
-	// it. A complete expression does not wait, because a program may be waiting for its
-	// value. Both wait for bulkWait instead if the last read appears to have stopped
-	// mid-stream.
+	// statementWait is how long to wait after a complete statement for a line that might
+	// continue it. There is no such wait after an expression, because a program may be
+	// waiting for its value. In both cases, bulkWait applies instead if the last read
+	// appears to have stopped mid-stream.
 	statementWait = 50 * time.Millisecond
 	bulkWait      = time.Second
 )
@@ -35,11 +35,11 @@ const (
 // line may continue a statement that looks complete.
 type script struct {
 	in      io.Reader
-	done    <-chan struct{} // cancels a read of standard input
+	done    <-chan struct{} // closed to cancel a read of standard input
 	lines   []string
-	partial []byte // an incomplete line that follows lines
+	partial []byte // an incomplete line that follows s.lines
 	buf     []byte
-	bulk    bool  // the last read was a multiple of pageBytes
+	bulk    bool  // the size of the last read was a multiple of pageBytes
 	err     error // why the input ended; normally io.EOF
 }
 
@@ -89,7 +89,7 @@ func (s *script) next(ctx context.Context) (line string, ok bool) {
 }
 
 // peek returns the upcoming lines, up to and including the first that contains code. It
-// returns "" if no such line arrives within the duration returned by wait.
+// returns "" if no such line arrives in time. The wait function supplies the timeout.
 func (s *script) peek(ctx context.Context, wait func() time.Duration) string {
 	var text strings.Builder
 	for i := 0; text.Len() < inputBytesMax; i++ {
@@ -116,7 +116,7 @@ func (c *Console) continued(ctx context.Context) bool {
 	if c.ahead == nil || !shell.HasCode(c.source) {
 		return false
 	}
-	if shell.Jumps(c.source) { // a goto may reach any later line
+	if shell.Jumps(c.source) { // a goto may jump to any later line
 		return c.ahead.peek(ctx, func() time.Duration { return math.MaxInt64 }) != ""
 	}
 	next := c.ahead.peek(ctx, func() time.Duration {
@@ -130,8 +130,8 @@ func (c *Console) continued(ctx context.Context) bool {
 	return !isCommand && shell.Continues(c.source, next)
 }
 
-// Lines runs text that was typed or pasted as a unit. If the text defines objects, it is
-// deployed as a script. Otherwise, its lines run until one fails or executes a return.
+// Lines runs a block of typed or pasted text. If the text defines objects, it is deployed
+// as a script. Otherwise, its lines run until one fails or executes a return statement.
 func (c *Console) Lines(ctx context.Context, text string) (more bool, err error) {
 	lines := strings.Split(text, "\n")
 	c.left = 0
@@ -148,9 +148,9 @@ func (c *Console) Lines(ctx context.Context, text string) (more bool, err error)
 	return more, err
 }
 
-// RunInput runs input that is not a terminal as a Lua script in which expressions print
-// their values and dot-commands are allowed. Statements run as they arrive, and the first
-// error ends the run. At the end it waits for asynchronous calls.
+// RunInput runs non-interactive input as a Lua script. Expressions print their values, and
+// dot-commands are allowed. Statements run as they arrive, and the first error ends the
+// run. Before returning, RunInput waits for asynchronous calls.
 func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	s := &script{done: ctx.Done(), buf: make([]byte, 64<<10)}
 	if c.numbers, c.ahead = true, s; in == os.Stdin {
@@ -186,8 +186,8 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	return c.Session.Drain(ctx, false)
 }
 
-// late reports whether an indented line continues a statement that has already run because
-// the line did not arrive in time. An unindented line counts as a new expression.
+// late reports whether the line arrived too late: it continues a statement that has already
+// run. Only indented lines qualify; an unindented line starts a new expression.
 func (c *Console) late(line string) bool {
 	trimmed := strings.TrimLeft(line, " \t")
 	return len(c.pending) == 0 && trimmed != line && !isDot(trimmed) && c.ranUntil == c.line && shell.Continues(c.source, "\n"+line)

@@ -6,9 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// prints forwards the output of print calls in replicated code from in-process nodes. The
-// zero value discards the output, so that a node is silent while it replays its log at
-// startup.
+// prints forwards the text that replicated code prints on in-process nodes. The zero value
+// discards the text, so that a node is silent while it replays its log at startup.
 type prints struct{ to atomic.Pointer[io.Writer] }
 
 func (p *prints) redirect(w io.Writer) { p.to.Store(&w) }

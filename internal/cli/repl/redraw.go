@@ -68,7 +68,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 	})
 }
 
-// repeatEvery calls f every period until f fails, ctx is done or the channel is closed.
+// repeatEvery calls f once per period until f fails, ctx is done or the channel is closed.
 func repeatEvery(ctx context.Context, over <-chan struct{}, period time.Duration, f func() error) error {
 	for {
 		if err := f(); err != nil {
@@ -97,9 +97,8 @@ func (p *redrawn) draw(lines []string) error {
 	return err
 }
 
-// overdraw returns the terminal output that erases the last drawn lines and prints new
-// lines in their place. It omits lines that do not fit, so that the terminal does not
-// scroll.
+// overdraw returns terminal output that replaces the previously drawn lines with new ones.
+// It omits lines that do not fit, so that the terminal does not scroll.
 func overdraw(lines []string, drawn, width, height int) string {
 	var b strings.Builder
 	if drawn > 0 {
@@ -115,10 +114,10 @@ func overdraw(lines []string, drawn, width, height int) string {
 	return b.String()
 }
 
-// cutShort is the last line of output that is too tall for the terminal.
+// cutShort is shown as the last line when the output is too tall for the terminal.
 const cutShort = "..."
 
-// Repeat calls f to write to standard output. If more is set, it repeats the call every
+// Repeat calls f with standard output. If the more flag is set, it repeats the call every
 // second until ctx is done. If inPlace is also set, each output replaces the previous one
 // on a terminal. An error from the first call is returned; later errors are printed.
 func Repeat(ctx context.Context, more, inPlace bool, f func(w io.Writer) error) error {

@@ -31,10 +31,10 @@ type Config struct {
 	Extra   []DotCommand
 	Files   []string // script files given at startup
 	Prints  *prints  // output of in-process nodes; nil if there are none
-	// Reload lists the files and directories whose scripts are redeployed when saved, in
-	// addition to those deployed with .load. It is nil outside a development cluster.
+	// Reload lists the files and directories to watch. Their scripts are redeployed when
+	// saved, as are scripts deployed with .load. It is nil outside a development cluster.
 	Reload  []string
-	Stopped <-chan struct{} // closed when the embedded node stops, which ends the REPL
+	Stopped <-chan struct{} // closed when the embedded node stops; the REPL then exits
 }
 
 // statusPeriod is how often the node's status is polled to update the prompt.
@@ -75,7 +75,7 @@ type terminal struct {
 	ended   atomic.Pointer[shell.ExitError] // set when a signal ends the REPL
 	colours bool
 
-	question atomic.Pointer[string] // replaces the prompt during confirm
+	question atomic.Pointer[string] // replaces the prompt while the REPL asks for confirmation
 	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
 	editing  atomic.Bool            // the line was ended by editKey
 
@@ -83,9 +83,9 @@ type terminal struct {
 	out, err io.Writer
 }
 
-// screen writes above the line being edited, or directly to the terminal while code runs.
-// The direct path is needed because readline remains in editing mode briefly after Enter,
-// and would redraw its prompt in the middle of the output.
+// screen writes output above the line being edited. While code is running, it writes
+// directly to the terminal instead, because readline stays in editing mode briefly after
+// Enter and would redraw its prompt in the middle of the output.
 type screen struct {
 	reading      *atomic.Bool
 	above, plain io.Writer
@@ -247,9 +247,9 @@ func (t *terminal) filter(key rune) (rune, bool) {
 }
 
 func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
-	// readline receives Ctrl-C as a key, but between its calls Ctrl-C raises SIGINT, which
-	// would kill the process. Catch the signal, and never remove the handler, so that a
-	// signal arriving during exit cannot leave the terminal in raw mode.
+	// Ctrl-C is an ordinary key while readline is reading. At other times it raises SIGINT,
+	// which would kill the process, so catch the signal. Never remove the handler: a signal
+	// during exit could otherwise leave the terminal in raw mode.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	for {
@@ -302,7 +302,8 @@ func (t *terminal) confirm(question string) bool {
 	return err == nil && (answer == "y" || answer == "yes")
 }
 
-// readInput reads what is typed or pasted until Enter. The line starts with indent spaces.
+// readInput reads typed or pasted text until Enter. indent is the number of spaces that the
+// line starts with.
 func (t *terminal) readInput(indent int) (string, error) {
 	t.indent.Store(int32(indent))
 	t.editing.Store(false)
@@ -428,7 +429,7 @@ func (t *terminal) promptText() string {
 	return text
 }
 
-// prompt returns the prompt for a node's status, which is nil while disconnected.
+// prompt returns the prompt for a node's status. st is nil while the REPL is disconnected.
 func prompt(st *client.NodeStatus) string {
 	if st == nil {
 		return "syncsh (no node)> "

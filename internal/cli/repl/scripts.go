@@ -47,9 +47,9 @@ end
 // definition finds the name of the first object that a script defines.
 var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']([A-Za-z0-9_]+)["']`)
 
-// scriptName chooses a name for a script that has no file. If the first object in source
-// already exists, it uses the name of that object's script, and otherwise the object's
-// name.
+// scriptName chooses a name for a script that has no file, based on the first object that
+// it defines. If that object exists, its script's name is reused. Otherwise, the script is
+// named after the object.
 func (c *Console) scriptName(source string) string {
 	m := definition.FindStringSubmatch(source)
 	if m == nil {
@@ -138,7 +138,7 @@ func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []comm
 	return c.Session.Refresh(ctx)
 }
 
-// A draft is an edit that was not deployed. The next .edit of its script opens it again.
+// A draft is an edit that was not deployed. The next .edit of the same script reopens it.
 type draft struct {
 	text string
 	base string // the deployed source that the edit started from
@@ -189,8 +189,8 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	return err
 }
 
-// saveDraft writes a draft to a file that outlives the session, and returns a message for
-// the user with its path.
+// saveDraft writes a draft to a file that outlives the session. It returns a message that
+// tells the user where the file is.
 func saveDraft(name string, d draft) string {
 	file, err := writeTemp(name, []byte(d.text))
 	if err != nil {
@@ -227,8 +227,8 @@ func edit(name string, text []byte) (edited []byte, err error) {
 	return edited, cmp.Or(failed, err)
 }
 
-// writeBack writes an edited script to the file that it was loaded from, unless the file
-// differs from the previously deployed source.
+// writeBack saves an edited script to the file that it was loaded from. It leaves the file
+// alone if the contents differ from the previously deployed source.
 func (c *Console) writeBack(script command.Script, edited []byte) error {
 	file, ok := c.files[script.Name]
 	if !ok {

@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
-// exitSignalled plus the signal number is the conventional exit code after a signal.
+// exitSignalled is added to a signal's number to form the conventional exit code.
 const exitSignalled = 128
 
 // endSignals returns the termination signals to handle. Their default action would leave
@@ -31,7 +31,7 @@ func endSignals() []os.Signal {
 // come in pairs: timeout(1) sends two, and so does a closing terminal.
 const forceDelay = 300 * time.Millisecond
 
-// toolRuns is set while an editor or pager is running. Ctrl-C is then left to that program.
+// toolRuns is set while an editor or pager is running. That program then handles Ctrl-C.
 var toolRuns atomic.Bool
 
 // temporary holds the directories that a forced exit must delete.
@@ -81,8 +81,8 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 	return err
 }
 
-// saveTerminal returns a function that restores the current mode of the terminal, if
-// standard input is one.
+// saveTerminal returns a function that restores the current terminal mode. The function
+// does nothing if standard input is not a terminal.
 func saveTerminal() (restore func()) {
 	fd := int(os.Stdin.Fd())
 	state, err := term.GetState(fd)

@@ -21,7 +21,7 @@ import (
 type typeahead struct {
 	in    io.Reader
 	cells *cells
-	ahead atomic.Bool // the next Read returns what was typed while code ran
+	ahead atomic.Bool // the next Read returns text that was typed while code was running
 	read  []byte      // unprocessed input, such as an incomplete escape sequence
 	keys  []byte      // processed input, ready for readline
 
@@ -32,7 +32,7 @@ const (
 	// Escape sequences that enable bracketed paste mode and delimit a paste.
 	pasteOn, pasteOff     = "\x1b[?2004h", "\x1b[?2004l"
 	pasteBegin, pasteEnds = "\x1b[200~", "\x1b[201~"
-	// pasteMin is the length at which text received in one read is treated as a paste.
+	// Text counts as a paste if at least pasteMin bytes arrive in one read.
 	pasteMin = 16
 
 	// readline treats the Delete key like Ctrl-D, which exits on an empty line. To avoid
@@ -46,9 +46,8 @@ const (
 	editKey = '\ufffe'
 )
 
-// otherKeys maps Home, End, Ctrl-Left and Ctrl-Right to their readline equivalents.
-// readline would insert the sequences that tmux, screen, PuTTY and rxvt send for these keys
-// as text.
+// otherKeys maps Home, End, Ctrl-Left and Ctrl-Right to their readline equivalents. tmux,
+// screen, PuTTY and rxvt send sequences for these keys that readline would insert as text.
 var otherKeys = strings.NewReplacer(
 	"\x1b[1~", "\x01", "\x1b[7~", "\x01", "\x1b[4~", "\x05", "\x1b[8~", "\x05",
 	"\x1b[1;5D", "\x1bb", "\x1bOd", "\x1bb", "\x1b[1;5C", "\x1bf", "\x1bOc", "\x1bf",
@@ -103,7 +102,7 @@ func (t *typeahead) Read(p []byte) (int, error) {
 }
 
 // take converts t.read into keys. It keeps an incomplete escape sequence or paste for the
-// next call, unless over is set because the input has ended.
+// next call, unless the input has ended (over is true).
 func (t *typeahead) take(over bool) {
 	for len(t.read) > 0 {
 		typed, rest, pasted := bytes.Cut(t.read, []byte(pasteBegin))
@@ -126,8 +125,8 @@ func (t *typeahead) take(over bool) {
 	}
 }
 
-// endsWithinKey reports whether read ends in the middle of the escape sequence for the
-// start of a paste or for the Delete key.
+// endsWithinKey reports whether the input ends partway through the start-of-paste sequence
+// or the Delete key's sequence.
 func endsWithinKey(read []byte) bool {
 	at := bytes.LastIndexByte(read, readline.CharEsc)
 	return at >= 0 && (strings.HasPrefix(pasteBegin, string(read[at:])) || string(read[at:]) == strings.TrimSuffix(deleteSequence, "~"))

@@ -1,11 +1,12 @@
 // Package scan reads tables of any size from a cluster, page by page, from a single version
 // of the state.
 //
-// The node retains that version for the connection, so it is lost when the client moves to
-// another node. Read then starts over, and an Iterator resumes if the entries it has
-// returned are unchanged. Neither ever mixes two versions.
+// The node retains that version for one connection, so the version is lost when the client
+// moves to another node. Source.Read then starts over. An Iterator resumes, provided that
+// the entries it has already returned are unchanged. Neither ever mixes two versions.
 //
-// Nodes that predate Page queries are read with one Get, up to the message size limit.
+// If a node predates Page queries, the table is read with a single Get query and must fit
+// in one message.
 package scan
 
 import (
@@ -22,7 +23,7 @@ import (
 // stops early, large enough that round trips don't matter.
 const PageBytes = 256 << 10
 
-// restartsMax bounds the attempts at a read that keeps failing with ErrLost.
+// restartsMax limits how often a read is attempted if it keeps failing with ErrLost.
 const restartsMax = 5
 
 var (
@@ -34,8 +35,8 @@ var (
 
 // A Source sends page queries to a cluster.
 type Source struct {
-	// Query executes a query. If continues is set, the query continues an earlier read; it
-	// needs no leader and should be sent as a stale read.
+	// Query executes a query. The continues flag marks a query that is part of an earlier
+	// read. Such a query needs no leader and should be sent as a stale read.
 	Query func(query []byte, continues bool) (command.Result, error)
 	// Post sends a query as a stale read without waiting. Any goroutine may call it.
 	Post func(query []byte)
@@ -44,8 +45,8 @@ type Source struct {
 // lastCursor is the most recent cursor id allocated in this process.
 var lastCursor atomic.Uint64
 
-// A Cursor reads one version of an object's state, which is fixed by the first page. It
-// must be closed, and is not safe for concurrent use.
+// A Cursor reads one version of an object's state. Reading the first page selects the
+// version. A Cursor must be closed, and is not safe for concurrent use.
 type Cursor struct {
 	Source Source
 
@@ -55,7 +56,7 @@ type Cursor struct {
 	open   bool   // the node is retaining the state version for this cursor
 
 	usedAt    time.Time
-	usedAfter uint64 // the value of lastCursor at usedAt
+	usedAfter uint64 // the value of lastCursor when this cursor was last used
 }
 
 // Open returns a cursor on an object.
@@ -75,7 +76,7 @@ func (c *Cursor) Close() {
 	c.id, c.index, c.open = lastCursor.Add(1), 0, false // use a new id, since the next query may arrive before the close request
 }
 
-// All returns the query for all entries at path, in the iteration order of pairs.
+// All returns a query for all entries at path, in the same order as Lua's pairs.
 func All(path command.Path) command.PageQuery {
 	return command.PageQuery{Path: path, Entries: command.AllEntries, Bytes: PageBytes}
 }
@@ -130,7 +131,7 @@ func (c *Cursor) Each(path command.Path, page command.TablePage, yield func(comm
 	}
 }
 
-// Append appends the whole value at a path, encoded as by a Get query.
+// Append appends the whole value at path to b, in the encoding that a Get query returns.
 func (c *Cursor) Append(b []byte, path command.Path) ([]byte, error) {
 	page, err := c.Page(All(path))
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // A node closes its least recently used cursors. To keep its cursor open, an iterator sends
-// an empty query after keepAliveAfter, or once keepAliveCursors other cursors have been
-// opened.
+// an empty query. It does so when keepAliveAfter has elapsed or keepAliveCursors other
+// cursors have been opened.
 const (
 	keepAliveAfter   = time.Minute
 	keepAliveCursors = 32
@@ -30,13 +30,12 @@ type Iterator struct {
 	sum   maphash.Hash // hash of the entries returned
 }
 
-// Iterate returns an Iterator that starts with page, which c returned for q.
+// Iterate returns an Iterator that starts with page, the result of c.Page(q).
 func (c *Cursor) Iterate(q command.PageQuery, page command.TablePage) *Iterator {
 	return &Iterator{cursor: c, first: q, query: q, page: page}
 }
 
-// Next returns the next entry; its Key is nil after the last. An error ends the
-// iteration.
+// Next returns the next entry. At the end, its Key is nil. An error ends the iteration.
 func (it *Iterator) Next() (command.Entry, error) {
 	e, err := it.step()
 	for try := 1; errors.Is(err, ErrLost) && try < restartsMax; try++ {
@@ -99,8 +98,8 @@ func (it *Iterator) resume() error {
 	return nil
 }
 
-// Index returns the log index of the newer state that the iterator switched to after losing
-// its cursor, or 0 if it never switched.
+// Index returns 0 unless the iterator lost its cursor and resumed on a newer state. In that
+// case, it returns the log index of the newer state.
 func (it *Iterator) Index() uint64 { return it.index }
 
 // ErrChanged is returned when an iterator loses its cursor and the entries that it has

@@ -2,13 +2,12 @@ package shell
 
 import "regexp"
 
-// habits maps run-time errors caused by habits from other languages to the Lua idiom.
+// habits lists run-time errors that users of other languages often cause, with advice.
 var habits = []struct {
 	message *regexp.Regexp
 	advice  string
 }{
-	// Do not match if a + comes first, as in "total: " + price * 2, where the + is the
-	// error.
+	// Do not match if + comes first, as in "total: " + price * 2. There, + is the mistake.
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*%\s`), `("%d"):format(n) formats values into a string`},
 	{regexp.MustCompile(`arithmetic on a string value[^+]*["'\w)]\s*\*`), `("a"):rep(3) repeats a string; tonumber(s) converts a string to a number`},
 	{regexp.MustCompile(`arithmetic on a string value`), `strings are concatenated with .., not +: "a" .. "b"; tonumber(s) converts a string to a number`},

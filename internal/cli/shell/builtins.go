@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// Where a built-in function is available, as shown in its help.
+// These labels appear in help text and say where a built-in function is available.
 const (
 	everywhere = ""
 	inMethods  = "in methods"
@@ -82,7 +82,8 @@ func (s *Session) builtinName(f *lua.LFunction) string {
 	return ""
 }
 
-// builtins lists all built-in functions. docs/LUA.md has examples for those in methods.
+// builtins lists all built-in functions. docs/LUA.md has examples of the functions that
+// methods can call.
 var builtins = []builtin{
 	{inMethods, "after(seconds, method, ...)", `Schedules a call to a replicated method of the same object, by the log clock: after(60, "expire", id). Returns the timer's id. The timer survives restarts.`},
 	{inClient, "after(seconds, f)", "Calls f once after a delay. Returns a handle; h:stop() cancels the timer."},

@@ -17,8 +17,8 @@ const (
 	ColourComment = tty.Grey
 )
 
-// Highlight adds terminal colours to Lua source, which may be incomplete, and changes
-// nothing else. objects, if not nil, reports whether a name is a cluster object.
+// Highlight adds terminal colours to Lua source without changing its text. The source may
+// be incomplete. The optional objects function reports whether a name is a cluster object.
 func Highlight(text string, objects func(name string) bool) string {
 	var b strings.Builder
 	for text != "" {
@@ -68,8 +68,8 @@ func isWord(c byte) bool {
 	return c == '_' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
 }
 
-// quoted returns the length of the string literal that starts s, or len(s) if it is
-// unterminated.
+// quoted returns the length of the string literal at the start of s, or len(s) if the
+// literal is unterminated.
 func quoted(s string) int {
 	for i := 1; i < len(s); i++ {
 		switch s[i] {

@@ -49,7 +49,7 @@ func (s *Session) compileInput(src, name string, line int) (*lua.FunctionProto, 
 	}
 	// Report the error from whichever parse got further.
 	var e, st *syntaxError
-	if !errors.As(asExpr, &e) { // it parsed as an expression but failed to compile
+	if !errors.As(asExpr, &e) { // the input parsed as an expression but failed to compile
 		return nil, asExpr
 	}
 	if errors.As(asStmt, &st) {
@@ -180,9 +180,10 @@ func IsExpression(text string) bool {
 	return err == nil
 }
 
-// Continues reports whether next, which starts with a line break, would continue the last
-// statement of input in a Lua file. There is one exception, for programs that send one
-// expression per line: an unindented expression never continues another expression.
+// Continues reports whether Lua would parse the next text as part of the input's last
+// statement. That text must start with a line break. As an exception, an unindented
+// expression never continues another expression, because some programs send one expression
+// per line.
 func Continues(input, next string) bool {
 	code := skipComments(next)
 	if code == "" || !continuation.MatchString(code) && !strings.HasSuffix(strings.TrimSpace(input), "return") {

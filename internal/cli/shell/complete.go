@@ -16,7 +16,7 @@ import (
 // stays responsive. Tests raise it.
 var CompleteTimeout = 500 * time.Millisecond
 
-// keyTablesMax bounds how many of an object's tables are queried for keys to complete.
+// keyTablesMax limits how many of an object's tables are queried during key completion.
 const keyTablesMax = 8
 
 // lastName matches the dotted name at the end of the text before the cursor.
@@ -129,7 +129,7 @@ func (c Completer) names(path ...string) []string {
 	return c.Session.Names(ctx, path...)
 }
 
-// fields returns the field names that start with word at a path in an object's state.
+// fields returns the field names at a path in an object's state. word is a prefix to match.
 func (c Completer) fields(path []string, word string) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), CompleteTimeout)
 	defer cancel()
@@ -151,8 +151,8 @@ func Hint(d *command.Description, before string) string {
 // nameBytesMax bounds how far OpenCall looks back for an object:method name.
 const nameBytesMax = 200
 
-// OpenCall finds the innermost unclosed call in the text before the cursor. ok is false
-// unless it calls a method of a cluster object.
+// OpenCall finds the innermost unclosed call in the text before the cursor. ok reports
+// whether that is a method call on a cluster object.
 func OpenCall(d *command.Description, before string) (object string, m command.Method, ok bool) {
 	var stack []string // the name before each open bracket, if any
 	for rest := before; rest != ""; {

@@ -15,10 +15,10 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// dialect is the Lua dialect of client code: gopher-lua's tables, with the number and
-// string semantics of replicated code. It also checks calls to missing methods and
-// assignments to a copy of an object's state, which would otherwise fail silently or with a
-// confusing error about a nil value.
+// dialect is the Lua dialect of client code. It combines gopher-lua's tables with the
+// number and string semantics of replicated code. It also detects calls to missing methods
+// and assignments to a copy of an object's state. These would otherwise fail silently or
+// with a confusing error about a nil value.
 var dialect = luacode.Dialect{
 	Table: goFunction(makeTable), More: goFunction(growTable),
 	Concat: goFunction(basics[".."]), Bound: goFunction(basics["for"]),
@@ -82,7 +82,7 @@ func (h host) Show(v lua.LValue) string         { return v.String() }
 func (h host) Index(t, k lua.LValue) lua.LValue { return h.GetTable(t, k) }
 
 func (h host) Metamethod(v lua.LValue, event string) lua.LValue {
-	if v.Type() == lua.LTString { // the string metamethods call these operators, which would recurse forever
+	if v.Type() == lua.LTString { // string metamethods call the operators, so using them would recurse forever
 		return lua.LNil
 	}
 	return h.GetMetaField(v, event)
@@ -178,8 +178,7 @@ func fillTable(l *lua.LState, t *lua.LTable, items, layout int) {
 }
 
 // items returns the length of t. Lua leaves the length of a list with nil holes
-// unspecified. To match replicated code, items stops at the first hole if it is among the
-// first 64 elements.
+// unspecified. To match replicated code, a hole among the first 64 elements ends the list.
 func items(t *lua.LTable) int {
 	const exact = 64
 	n := t.Len()
@@ -329,8 +328,8 @@ func luaXPCall(l *lua.LState) int {
 }
 
 // guard returns a Lua function that calls its first argument and rewords any operator error
-// (see named). If traceback is not empty, it is attached to errors, which saves PCall the
-// cost of building a real one.
+// (see func named). A non-empty traceback is attached to errors as a placeholder, which
+// saves PCall the cost of building the real traceback.
 func guard(traceback string) *lua.LFunction {
 	return goFunction(func(l *lua.LState) int {
 		l.Panic = func(l *lua.LState) {
@@ -387,7 +386,7 @@ var nothing = goFunction(func(*lua.LState) int { return 0 })
 // arguments.
 func protected(l *lua.LState, nargs int, handler lua.LValue) int {
 	l.Push(nothing)
-	l.Call(0, 0) // raise a stack overflow here, because PCall would lose stack frames
+	l.Call(0, 0) // if the stack is full, overflow here; inside PCall, frames would be lost
 	l.Insert(untraced, l.GetTop()-nargs)
 	err := luacode.PCall(l, nargs+1, lua.MultRet, handler)
 	if err == nil {
@@ -447,7 +446,7 @@ func luaDoFile(l *lua.LState) int {
 	return returnCall(l, l.Get(-1))
 }
 
-// loadPackage is the require loader that searches package.path.
+// loadPackage is the loader with which Lua's require searches package.path.
 func loadPackage(l *lua.LState) int {
 	name := strings.ReplaceAll(l.CheckString(1), ".", string(os.PathSeparator))
 	path := lua.LVAsString(l.GetField(l.GetGlobal("package"), "path"))

@@ -9,7 +9,8 @@ import (
 )
 
 // emptyLists marks the tables that were decoded from empty arrays, so that they are encoded
-// as arrays again. An LTable has no room for a flag, and scripts would see a metatable.
+// as arrays again. The mark cannot be stored in the table: an LTable has no spare field,
+// and a metatable would be visible to scripts.
 var emptyLists sync.Map // keyed by weak.Pointer[lua.LTable]
 
 func markList(t *lua.LTable) {

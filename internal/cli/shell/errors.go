@@ -43,7 +43,7 @@ func (e *UsageError) Error() string { return e.Text }
 // any size. The state machine's own messages are shorter.
 const errorTextMax = 8 << 10
 
-// ErrorText formats an error for display. It truncates long messages unless whole is set.
+// ErrorText formats an error for display. It truncates long messages unless whole is true.
 func ErrorText(err error, whole bool) string {
 	text := err.Error()
 	var call *command.Error
@@ -60,7 +60,7 @@ func ErrorText(err error, whole bool) string {
 	return fmt.Sprintf("%s... (%d more bytes; use --json to see everything)", text[:at], len(text)-at)
 }
 
-// noMessage is the prefix of the message for a raised value that has no text.
+// noMessage starts the error message when a script raises a value that has no text form.
 const noMessage = "(error object is a "
 
 // raisedText returns the message of a failed call. If the script raised a non-string value,

@@ -24,8 +24,8 @@ const nameExplain = "\x00explain"
 
 var errNoCall = &UsageError{".explain requires a single method call, such as .explain counter:inc(5)"}
 
-// asUser matches "as USER call", after the blank lines that dotExplain adds for line
-// numbering.
+// asUser matches "as USER call". It allows leading blank lines, which the .explain command
+// adds to keep line numbers correct.
 var asUser = regexp.MustCompile(`(?s)^(\n*)as\s+([\w.-]+)\s+(.*)`)
 
 // explainTextMax bounds the length of a value in .explain output; JSON is not truncated.
@@ -272,9 +272,9 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 	return places, nil
 }
 
-// PlaceValue decodes a state value for display. path is a msgpack array of keys, relative
-// to the path text in place. It returns the full path, and the value both as (possibly
-// truncated) text and in a form suitable for JSON.
+// PlaceValue decodes a state value for display. The place argument is a path in text form,
+// and path is a msgpack array of keys below it. The results are the full path, the value as
+// text (possibly truncated), and the value in a form suitable for JSON.
 func PlaceValue(place string, path, value []byte) (where, text string, plain any, err error) {
 	keys, err := decodeValues(path)
 	if err != nil {

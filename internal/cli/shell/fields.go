@@ -16,20 +16,21 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A field is a path in an object's state whose value has not necessarily been read yet. It
-// lets an expression such as inv.rows[5].who or #inv.rows avoid fetching all of inv.rows.
-// Lua code never sees a field: any value that the code keeps is copied into a real table.
+// A field is a lazily read path in an object's state. It lets an expression such as
+// inv.rows[5].who or #inv.rows avoid fetching all of inv.rows. Lua code never sees a field:
+// any value that the code keeps is copied into a real table.
 type field struct {
 	object string
 	keys   []lua.LValue
 	sites  []site // the source position of each key
 
-	// After a successful read, value is the value at keys[:depth].
+	// After a successful read, f.value holds the data found at f.keys[:f.depth].
 	value lua.LValue
 	depth int
 	err   error
 
-	// If a REPL input evaluates to a large table, these hold its first page for printField.
+	// If a REPL input evaluates to a large table, these fields hold the cursor and the
+	// first page for printField.
 	cursor *scan.Cursor
 	page   command.TablePage
 }
@@ -85,8 +86,8 @@ func (s *Session) take(f *field) {
 
 func (f *field) isRead() bool { return f.value != nil }
 
-// readField reads the value of f. If the path passes through a non-table value, it reads
-// that value instead.
+// readField reads the value of f. If a prefix of the path leads to a value that is not a
+// table, it reads that value instead.
 func (s *Session) readField(l *lua.LState, f *field) {
 	if s.take(f); f.isRead() {
 		return

@@ -40,7 +40,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// newFile wraps an open file. Reads go through stream unless f is a regular file.
+// newFile wraps an open file. Unless f is a regular file, reads use the stream argument.
 func (s *Session) newFile(f *os.File, stream *tty.Reader, readable, writable bool) *file {
 	out := &file{closer: f}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
@@ -97,7 +97,7 @@ func (f *file) acquire(t *task) (release func(), err error) {
 }
 
 // read reads one value in a format accepted by Lua's file:read. It returns io.EOF at the
-// end.
+// end of the file.
 func (f *file) read(format lua.LValue) (lua.LValue, error) {
 	if err := f.flush(); err != nil {
 		return nil, err
@@ -193,8 +193,8 @@ func (s *Session) popen(line string, write bool) (*file, error) {
 }
 
 // awaitCommand waits for a command while other tasks run, and returns its exit code. If the
-// task is interrupted, it signals the command but still waits for it to exit, so that the
-// script does not release a lock while the command is still working.
+// task is interrupted, awaitCommand signals the command but keeps waiting. Otherwise, the
+// script could release a lock while the command is still running.
 func (t *task) awaitCommand(cmd *exec.Cmd) int {
 	defer context.AfterFunc(t.ctx, func() {
 		if cmd.Process.Signal(syscall.SIGTERM) != nil { // Windows has no such signal

@@ -62,7 +62,7 @@ func (s *Session) help(l *lua.LState, name string) error {
 func ObjectIn(name string) string { return name[:strings.IndexAny(name+".", ".:")] }
 
 // helpFor returns the documentation of an object, a built-in function, or a method written
-// as object.method or object:method. It wraps to width columns unless width is 0.
+// as object.method or object:method. It wraps lines to the given width, unless that is 0.
 func (s *Session) helpFor(d *command.Description, name string, width int) (string, error) {
 	objectName, method, ok := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
 	if ok {

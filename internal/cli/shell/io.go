@@ -25,7 +25,8 @@ type ioLibrary struct {
 	temporary     []string       // removed when the session closes
 }
 
-// A fileMethod implements a Lua file method. The file has been removed from the Lua stack.
+// A fileMethod implements a Lua file method. The caller has already removed the file
+// argument from the Lua stack.
 type fileMethod func(l *lua.LState, f *file) int
 
 var openModes = map[string]int{
@@ -116,14 +117,14 @@ func (b *ioLibrary) on(l *lua.LState, f *file, m fileMethod) int {
 	return m(l, f)
 }
 
-// onFirst calls m on the file that is the first argument.
+// onFirst calls m on the file passed as the first Lua argument.
 func (b *ioLibrary) onFirst(l *lua.LState, m fileMethod) int {
 	f := checkFile(l)
 	l.Remove(1)
 	return b.on(l, f, m)
 }
 
-// result returns v to Lua or, if err is set, nil, the message and an error number.
+// result returns v to Lua. If err is not nil, it returns (nil, message, errno) instead.
 func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 	if b.sched.current.ctx.Err() != nil {
 		b.Raise(l, ErrInterrupted)
@@ -276,8 +277,8 @@ func (b *ioLibrary) seek(l *lua.LState, f *file) int {
 	return b.result(l, lua.LNumber(at), err)
 }
 
-// setvbuf buffers a file in mode "full". The standard streams stay unbuffered, which
-// keeps them in order with print.
+// setvbuf implements file:setvbuf. Only the mode "full" enables buffering. The standard
+// streams stay unbuffered, so that writes to them stay in order with print output.
 func (b *ioLibrary) setvbuf(l *lua.LState, f *file) int {
 	full := l.CheckOption(1, []string{"no", "line", "full"}) == 2
 	err := f.flush()
@@ -287,7 +288,8 @@ func (b *ioLibrary) setvbuf(l *lua.LState, f *file) int {
 	return b.result(l, lua.LTrue, err)
 }
 
-// close returns true or, for a pipe of io.popen, the command's exit code.
+// close implements file:close. It returns true to Lua, or the command's exit code if the
+// file came from io.popen.
 func (b *ioLibrary) close(l *lua.LState, f *file) int {
 	if f.closed = true; f.closer == nil {
 		return Return(l, lua.LTrue)

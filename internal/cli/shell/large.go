@@ -35,7 +35,7 @@ func (s *Session) printField(f *field) error {
 		}
 		return err
 	}
-	// Read the remaining pages without yielding, so that no other task prints in mid-line.
+	// Read the remaining pages without yielding, so that no other task can print mid-line.
 	t := s.sched.current
 	c.Source.Query = func(query []byte, _ bool) (command.Result, error) {
 		return t.proc.cluster.Exec(t.ctx, wire.OpQuery, wire.Stale, query)
@@ -78,8 +78,8 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 	return out.WriteByte('}')
 }
 
-// preview shows the first page of a large table, which already fills a screen. The .all
-// command shows the rest.
+// preview shows only the first page of a large table, which is enough to fill a screen. The
+// .all command shows the rest.
 func (s *Session) preview(w *printer, lead string, f *field, c *scan.Cursor, page command.TablePage) error {
 	w.sizes, w.cut = map[*lua.LTable]int{}, true
 	t, err := firstEntries(c, encodePath(f.keys), page, w.sizes)
@@ -90,7 +90,7 @@ func (s *Session) preview(w *printer, lead string, f *field, c *scan.Cursor, pag
 	return err
 }
 
-// firstEntries builds a table from one page, and records the table's full size in sizes.
+// firstEntries builds a table from one page, and records its full size in the sizes map.
 func firstEntries(c *scan.Cursor, path command.Path, page command.TablePage, sizes map[*lua.LTable]int) (*lua.LTable, error) {
 	t := &lua.LTable{Metatable: lua.LNil}
 	sizes[t] = page.Size
@@ -115,7 +115,8 @@ func firstEntries(c *scan.Cursor, path command.Path, page command.TablePage, siz
 	return t, nil
 }
 
-// wholeResults returns the last results. If they were a preview, it reads the whole table.
+// wholeResults returns the most recent results. If only a preview of a table was shown, it
+// reads the whole table.
 func (s *Session) wholeResults(l *lua.LState) ([]lua.LValue, error) {
 	f := fieldIn(s.results[0])
 	if f == nil {

@@ -19,7 +19,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// openCallsMax bounds the asynchronous calls in flight. Further calls fail as overloaded.
+// openCallsMax limits the number of asynchronous calls in flight. Further calls fail with
+// an "overloaded" error.
 const openCallsMax = 1 << 16
 
 // timerMin is the shortest period of a repeating timer.
@@ -87,8 +88,9 @@ func (s *Session) setGlobal(name string, v lua.LValue) {
 	s.lua.G.Global.RawSetString(name, v)
 }
 
-// globalIndex is the __index metamethod of the globals. It resolves cluster objects,
-// returns nil for previously assigned names, and raises an error for any other name.
+// globalIndex is the __index metamethod of the global table. It resolves the names of
+// cluster objects, returns nil for names that were assigned earlier, and raises an error
+// for any other name.
 func (s *Session) globalIndex(l *lua.LState) int {
 	name, ok := l.Get(2).(lua.LString)
 	if !ok {
@@ -112,8 +114,8 @@ func (s *Session) globalIndex(l *lua.LState) int {
 	return Return(l, s.proxyOf(string(name)))
 }
 
-// lastResult returns the value of the REPL variable _. If the last result was a large
-// table, which is printed without being stored, it reads the table again.
+// lastResult returns the value of the REPL variable _. Large tables are printed without
+// being stored, so if the last result was a large table, it is read again.
 func (s *Session) lastResult(l *lua.LState) lua.LValue {
 	if f := fieldIn(s.last); f != nil {
 		v, err := s.read(l, f.object, f.keys...)
@@ -202,7 +204,7 @@ type timer struct {
 	run     func(*task) error
 	period  time.Duration // 0 for a one-shot timer
 	unset   func()        // cancels the next firing
-	running bool          // run has not returned yet
+	running bool          // t.run has not returned yet
 	ended   bool
 }
 
@@ -245,7 +247,8 @@ func (s *Session) newTimer(name string, d time.Duration, repeat bool, run func(*
 	return t
 }
 
-// PrintEvery prints an expression's value now and every period until StopTimers is called.
+// PrintEvery prints an expression's value immediately, and then once per period until
+// StopTimers is called.
 func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr string) error {
 	proto, err := s.compileInput(expr, "watch", 1)
 	if err != nil {
@@ -304,11 +307,12 @@ func (s *Session) background(p *Process, where string, f func(*task) error) {
 func (s *Session) luaEvery(l *lua.LState) int { return s.luaTimer(l, true) }
 func (s *Session) luaAfter(l *lua.LState) int { return s.luaTimer(l, false) }
 
-// A handle is the result of every, after, watch or an asynchronous call.
+// A handle is returned by an asynchronous call and by the Lua functions "every", "after"
+// and "watch".
 type handle struct {
-	timer   *timer        // set by every and after
-	watch   *subscription // set by watch
-	proc    *Process      // this and the fields below are set for a call
+	timer   *timer        // set for a timer
+	watch   *subscription // set for a watch
+	proc    *Process      // this field and those below are set for an asynchronous call
 	name    string
 	done    bool
 	values  []lua.LValue
@@ -396,8 +400,9 @@ func (s *Session) luaAwait(l *lua.LState) int {
 	return Return(l, h.values...)
 }
 
-// invokeAsync implements obj.async:method(..., callback), which does not wait. The callback
-// receives the first result, an error or nil, and the remaining results.
+// invokeAsync implements obj.async:method(..., callback), which returns without waiting.
+// The callback receives three things in order: the first result, the error (or nil), and
+// any remaining results.
 func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	args := arguments(l, object+"."+asyncField, name)
 	var callback *lua.LFunction

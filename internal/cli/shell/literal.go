@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// ParseArg parses a command-line argument as nil, true, false, a quoted string, a table
-// such as {a = 1, 2}, or a number that formats back to the same text. Anything else is a
-// string, including 01234 and 1.10, which may be a postcode and a version.
+// ParseArg parses a command-line argument. It recognises nil, true, false, quoted strings,
+// tables such as {a = 1, 2}, and numbers that format back to the same text. Anything else
+// is a string. For example, the postcode 01234 and the version 1.10 remain strings.
 func ParseArg(arg string) (lua.LValue, error) {
 	if n, ok := lualib.ParseNumber(arg); ok && formatNumber(n) == arg {
 		return lua.LNumber(n), nil
@@ -100,9 +100,9 @@ func tableLiteral(e *ast.TableExpr, depth int) (lua.LValue, bool) {
 	return t, true
 }
 
-// CallParsed calls a method and prints its results. args are the command-line words as parsed
-// by ParseArg, but a parameter declared as a string receives the original word. If known is
-// not nil, it is used instead of fetching the objects' description.
+// CallParsed calls a method and prints its results. args holds the command-line words as
+// parsed by ParseArg. A parameter declared as a string receives the original word instead.
+// The known argument describes the objects; if it is nil, the description is fetched.
 func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
 	return s.do(ctx, func(t *task) error {
 		if known != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// A localScript is a deployed script that was loaded in the client for its local methods.
+// A localScript is a deployed script that the client has loaded to run its local methods.
 type localScript struct {
 	source  string
 	objects map[string]*lua.LTable // object definitions, by name
@@ -32,7 +32,8 @@ func (s *Session) invokeLocal(l *lua.LState, name, method string, args []lua.LVa
 	return returnCall(l, f, append([]lua.LValue{s.proxyOf(name)}, args...)...)
 }
 
-// localMethod returns a local method's function, loading its script if new or changed.
+// localMethod returns the function of a local method. It loads the method's script first if
+// that script is new or has changed.
 func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunction, error) {
 	d, err := s.about(l, name)
 	if err != nil {
@@ -60,8 +61,8 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 
 var localDefinition = regexp.MustCompile(`function\s+(\w+)\s*:\s*(\w+)`)
 
-// asReplicated returns a hint on how to declare the running local method as replicated, so
-// that it may change state. It returns "" if no local method is running.
+// asReplicated returns a hint for a local method that tries to change state. The hint shows
+// how to declare the method as replicated. It is "" if no local method is running.
 func (s *Session) asReplicated(l *lua.LState) string {
 	const levelsMax = 100 // GetStack takes time proportional to the level
 	for level := 1; level < levelsMax; level++ {

@@ -12,7 +12,7 @@ import (
 // A LogCommand is a command from the replicated log, decoded for text and JSON output.
 type LogCommand struct {
 	Kind    string `json:"kind"`           // call, deploy, create, drop, setting, user, tick, ...
-	User    string `json:"user,omitempty"` // the sender; empty for a member or a holder of the cluster key
+	User    string `json:"user,omitempty"` // the sender; empty if it was a member or used the cluster key
 	Session uint64 `json:"session,omitempty"`
 	Serial  uint64 `json:"serial,omitempty"`
 	Object  string `json:"object,omitempty"`

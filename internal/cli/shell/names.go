@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// KeysAt returns keys that start with prefix in the table at path, whose first element is
-// the object. The node examines a bounded number of keys, so the result may be partial.
+// KeysAt returns the keys with the given prefix in the table at path. path[0] is the
+// object's name. The node examines a limited number of keys, so the result may be partial.
 func KeysAt(ctx context.Context, c Cluster, path []string, prefix string) ([]string, error) {
 	keys := codec.AppendArrayLen(nil, len(path)-1)
 	for _, k := range path[1:] {
@@ -74,7 +74,8 @@ func namesIn(v lua.LValue, path []string) (names []string) {
 	return names
 }
 
-// Taken reports whether word names an object or a variable other than a built-in function.
+// Taken reports whether word is the name of an object or variable. Built-in functions do
+// not count.
 func (s *Session) Taken(ctx context.Context, word string) bool {
 	if _, taken := s.Object(word); taken {
 		return true

@@ -11,8 +11,9 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 )
 
-// After a watch fails, w:wait falls back to polling: it returns after a delay that doubles
-// from lookMin to lookMax, so that the caller can check for changes itself.
+// After a watch fails, the Lua method w:wait falls back to polling. It returns after a
+// delay, so that the caller can check for changes itself. The delay doubles each time, from
+// lookMin up to lookMax.
 const (
 	lookMin = 10 * time.Millisecond
 	lookMax = 500 * time.Millisecond
@@ -53,7 +54,7 @@ func (n *news) wake() {
 	}
 }
 
-// luaWait implements w:wait(seconds). It returns on timeout or once there has been an event
+// luaWait implements w:wait(seconds). It returns on timeout, or once an event has arrived
 // since the last wait. It may also return spuriously, so callers must recheck the state.
 func (s *Session) luaWait(l *lua.LState) int {
 	w := checkHandle(l).watch

@@ -28,8 +28,8 @@ const asyncField = "async"
 // Object returns the cached description of an object.
 func (s *Session) Object(name string) (command.Object, bool) { return s.catalog.Load().Object(name) }
 
-// findMethod looks up a method in the cached description. Without a leader, that
-// description may predate the latest deploy, and the error says so.
+// findMethod looks up a method in the cached description. If the cluster has no leader, the
+// description may be out of date, and the "not found" error mentions this.
 func (s *Session) findMethod(object, method string) (command.Method, error) {
 	d, err := s.about(s.sched.current.thread, object)
 	if err != nil {
@@ -47,7 +47,8 @@ func notKnown(text string) error {
 	return &command.Error{Code: command.CodeNoLeader, Message: text + "; there is no leader, and this node may be lagging"}
 }
 
-// proxyOf returns the unique proxy for an object, so that references to it compare equal.
+// proxyOf returns an object's proxy. There is only one per object, so that references to
+// the same object compare equal.
 func (s *Session) proxyOf(name string) *lua.LUserData {
 	if p := s.proxies[name]; p != nil {
 		return p
@@ -142,7 +143,7 @@ func (s *Session) proxyNewIndex(l *lua.LState) int {
 	return 0
 }
 
-// assignError returns the error for assigning to state, with methods to call instead.
+// assignError returns the error for an assignment to state. It suggests methods to call.
 func (s *Session) assignError(l *lua.LState, name, path string) error {
 	o, _ := s.Object(name)
 	var calls []string
@@ -302,6 +303,6 @@ func (s *Session) createObject(l *lua.LState) int {
 	return Return(l, s.proxyOf(name))
 }
 
-// refreshedMax limits when createObject reloads the description to make the new name
-// available for completion. With more objects than this, it only updates the cache.
+// refreshedMax is the number of objects above which createObject stops reloading the
+// description. It then adds the new name, which completion needs, directly to the cache.
 const refreshedMax = 64

@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// openOrdered defines next, table.range, table.size and table.equal as in replicated code.
+// openOrdered defines the Lua functions next, table.range, table.size and table.equal,
+// which behave as they do in replicated code.
 func (s *Session) openOrdered(l *lua.LState) {
 	setFunctions(l, l.G.Global, luastd.Library{"next": s.luaNext})
 	setFunctions(l, l.GetGlobal("table").(*lua.LTable), luastd.Tables(hostOf, func(l *lua.LState, v lua.LValue) (luastd.Table, bool) {
@@ -71,9 +72,9 @@ func (s sorted) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok 
 	}
 }
 
-// neighbor returns the next boolean, number or string key after k, or before k if reverse
-// is set. If k is LNil, it starts at the first or last key. It returns LNil if there is
-// none.
+// neighbor returns the boolean, number or string key that follows k, or precedes k if
+// reverse is true. If k is LNil, it returns the first or last key. It returns LNil if there
+// is no such key.
 func (s sorted) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	index := indexOf(s.t)
 	for {
@@ -87,7 +88,7 @@ func (s sorted) neighbor(k lua.LValue, reverse bool) lua.LValue {
 	}
 }
 
-// inArray returns the first key in the array part that lies strictly between from and to.
+// inArray returns the array part's first key in the open interval (from, to).
 func (s sorted) inArray(from, to lua.LValue, reverse bool) lua.LValue {
 	array := luacode.Array(s.t)
 	position := func(k lua.LValue, open float64) float64 {
@@ -150,9 +151,9 @@ type keyIndex struct {
 	count int  // number of entries of gopher-lua's key list already indexed
 	early bool // the table has had a boolean key, or a number key that is not a positive integer
 
-	// last is the key that sequenceFirst last returned, and length is the sequence length
-	// at that time. They save a loop that calls next from recounting the sequence at every
-	// step.
+	// last caches the most recent result of sequenceFirst, and length is the sequence
+	// length at that time. Without them, a loop over Lua's next would recount the sequence
+	// at every step.
 	last   lua.LValue
 	length int
 }
@@ -201,7 +202,7 @@ func (x *keyIndex) neighbor(k lua.LValue, reverse bool) lua.LValue {
 func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 	i := listIndex(k)
 	switch {
-	case k == lua.LNil && item(s.t, 1) != lua.LNil: // keep the emptiness test next(t) == nil from scanning the sequence
+	case k == lua.LNil && item(s.t, 1) != lua.LNil: // fast path, so that next(t) == nil does not scan the sequence
 		x.last = nil
 		return lua.LNumber(1)
 	case k != x.last || k == lua.LNil:
@@ -218,7 +219,7 @@ func (x *keyIndex) sequenceFirst(s sorted, k lua.LValue) lua.LValue {
 		x.last = lua.LNumber(i + 1)
 		return x.last
 	}
-	if 0 < i && i <= x.length+1 { // k is the last element of the sequence, or was until it was removed
+	if 0 < i && i <= x.length+1 { // k is the last element of the sequence, or is the removed last element
 		k = lua.LNil
 	}
 	for {

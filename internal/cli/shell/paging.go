@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// rangeBytes is the first page size for table.range, which usually reads few entries.
+// rangeBytes is the size of table.range's first page. Most ranges read few entries.
 const rangeBytes = 8 << 10
 
 // A pagedFunction implements a library function, such as pairs, for a table in the
@@ -50,8 +50,8 @@ func (s *Session) openPaging(l *lua.LState) {
 }
 
 // firstPage starts reading the table at f. It returns a nil cursor if the caller must use
-// fieldValue instead: f is not a table, it has been read completely, the read failed, or
-// the node does not support pages.
+// fieldValue instead. That happens if f is not a table, f has been read completely, the
+// read failed, or the node does not support pagination.
 func (s *Session) firstPage(l *lua.LState, f *field, q *command.PageQuery) (*scan.Cursor, command.TablePage) {
 	if s.take(f); f.isRead() || !s.canPage() {
 		return nil, command.TablePage{}
@@ -110,7 +110,7 @@ func (s *Session) pagedNext(l *lua.LState, f *field) (int, bool) {
 	return Return(l, lua.LNil), true
 }
 
-// nextEntry decodes the next entry; k is LNil after the last.
+// nextEntry decodes the next entry. k is LNil at the end of the table.
 func (s *Session) nextEntry(l *lua.LState, it *scan.Iterator) (k, v lua.LValue) {
 	e, err := it.Next()
 	if s.must(l, err); e.Key == nil {

@@ -31,9 +31,8 @@ func DeployPlace(err error) string {
 	return ""
 }
 
-// PlaceOf returns the source line that err refers to, with a caret under the column, or ""
-// if it is not found. It looks in input, in the scripts of a failed deploy, and in
-// d.Scripts.
+// PlaceOf returns the source line that err refers to, with a caret under the column. It
+// searches the input, a failed deploy's scripts and d.Scripts, and returns "" on failure.
 func PlaceOf(err error, input string, d *command.Description) string {
 	text := err.Error()
 	var failed *command.Error
@@ -83,7 +82,8 @@ func PlaceOf(err error, input string, d *command.Description) string {
 var quotedName = regexp.MustCompile(`'([A-Za-z0-9_]+)'`)
 
 // columnOf guesses the column of a run-time error. If the message quotes a name that occurs
-// once in line, it returns that name's column, and otherwise the first non-blank column.
+// exactly once in the line, it returns that name's column. Otherwise, it returns the first
+// non-blank column.
 func columnOf(line, message string) int {
 	if m := quotedName.FindStringSubmatch(message); m != nil {
 		word := regexp.MustCompile(`\b` + m[1] + `\b`)

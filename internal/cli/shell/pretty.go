@@ -20,11 +20,11 @@ type Pretty struct {
 }
 
 const (
-	// prettyLinesMax bounds the lines per value, so that the input stays on screen.
+	// prettyLinesMax limits the lines shown per value, so that the input stays on screen.
 	prettyLinesMax = 60
 	// objectLinesMax bounds the lines for an object's state, shown above its methods.
 	objectLinesMax = 15
-	// prettyTextMax bounds the bytes shown of one string.
+	// prettyTextMax is the maximum number of bytes shown per string.
 	prettyTextMax = 2000
 	// columnsValuesMin is the minimum number of values for printing a table in columns.
 	columnsValuesMin = 10
@@ -63,7 +63,7 @@ func (p *Pretty) printer(linesMax int) printer {
 	return printer{width: p.Width(), max: linesMax, textMax: prettyTextMax, colours: p.Colours, columned: map[*lua.LTable]bool{}}
 }
 
-// Lines formats the results of an input. It truncates them unless all is set.
+// Lines formats the results of an input. Long results are truncated unless all is true.
 func (p *Pretty) Lines(values []lua.LValue, all bool) []string {
 	w := p.printer(prettyLinesMax)
 	show := func() {
@@ -150,7 +150,7 @@ func clipText(s string, bytesMax int) string {
 // harmless is like tty.Harmless, but also escapes newlines.
 func harmless(s string) string { return strings.ReplaceAll(tty.Harmless(s), "\n", `\010`) }
 
-// value prints v between lead and trail, on one line if it fits.
+// value prints v with the prefix lead and the suffix trail, on one line if it fits.
 func (w *printer) value(lead string, v lua.LValue, trail string, depth int, outer []*lua.LTable) {
 	if w.full() {
 		return
@@ -248,7 +248,7 @@ func (w *printer) scalar(v lua.LValue) string {
 	return harmless(quote(string(s)))
 }
 
-// flat formats t on one line and reports whether it fits in room columns.
+// flat formats t on one line and reports whether the line's width is at most room.
 func (w *printer) flat(t *lua.LTable, room int, outer []*lua.LTable) (string, bool) {
 	if recursive(t, outer) {
 		return "{...}", true
@@ -261,8 +261,8 @@ func (w *printer) flat(t *lua.LTable, room int, outer []*lua.LTable) (string, bo
 	return text, tty.Width(text) <= room
 }
 
-// records prints a table of records (tables of named scalars) in columns, with a key column
-// unless the table is a list. It returns false if the table does not qualify.
+// records prints a list or map of records in columns. A record is a table of named scalars.
+// A map gets an extra column for its keys. The result is false if t does not qualify.
 func (w *printer) records(t *lua.LTable) bool {
 	n, keys := tableKeys(t)
 	if n+len(keys) < 2 || n > 0 && len(keys) > 0 {
@@ -342,8 +342,8 @@ func (w *printer) cell(v lua.LValue) tty.Cell {
 	return tty.Cell{Text: w.scalar(v), Colour: colourOf(v), Right: v.Type() == lua.LTNumber}
 }
 
-// columns prints aligned rows, the first as a heading. If they are wider than the terminal,
-// it prints nothing and returns false, unless force is set.
+// columns prints aligned rows, using the first row as the heading. If the rows are wider
+// than the terminal and force is false, it prints nothing and returns false.
 func (w *printer) columns(rows [][]tty.Cell, force bool) bool {
 	for i := range rows[0] {
 		rows[0][i].Colour = tty.Bold

@@ -36,7 +36,8 @@ var primer = [][2]string{
 	{`x = nil -- a comment`, `x = None  # a comment`},
 }
 
-// primerFor returns the primer if name is lua, python, self or a keyword, or else "".
+// primerFor returns the primer if name is "lua", "python", "self" or a Lua keyword.
+// Otherwise, it returns "".
 func primerFor(name string, width int) string {
 	if !luaKeywords[name] && !slices.Contains([]string{"lua", "python", "self"}, name) {
 		return ""

@@ -10,19 +10,21 @@ import (
 )
 
 // Successive inputs share their top-level locals as if they were statements of one file.
-// An input that mentions the earlier local a and declares b is compiled as
+// Suppose that an input uses a local variable x from an earlier input and declares a new
+// one, y. It is compiled as
 //
-//	local keep, a
-//	return function() INPUT keep(function() return b end) end
+//	local keep, x
+//	return function() INPUT keep(function() return y end) end
 //
-// Only the inner function runs. callProto binds its upvalue a to the earlier variable, and
-// keep stores b for later inputs. An input that ends without calling keep has returned.
+// Only the inner function runs. Session.bind connects its upvalue x to the earlier
+// variable, and the call to keep stores y for later inputs. If an input ends without
+// calling keep, it must have executed a return statement.
 
 // nameKeep is the name of the hidden keep function. It is not a valid Lua identifier.
 const nameKeep = "(keep)"
 
-// compileInScope compiles statements with the locals of earlier inputs in scope. Unless
-// expression is set, the locals that they declare remain visible to later inputs.
+// compileInScope compiles statements with the locals of earlier inputs in scope. New locals
+// remain visible to later inputs, unless the input is an expression.
 func (s *Session) compileInScope(stmts []ast.Stmt, tokens []ast.Token, name string, expression bool) (*lua.FunctionProto, error) {
 	outer := []string{nameKeep}
 	prefix := []ast.Token{{Type: parse.TIdent, Str: nameKeep}}
@@ -49,8 +51,9 @@ func isLabel(s ast.Stmt) bool {
 	return ok
 }
 
-// withKeep adds a call to keep (see above) to stmts. A final return without values ends the
-// script. A return with values only prints them, since programs use it to send expressions.
+// withKeep inserts a call to the hidden keep function into stmts. A final bare "return"
+// ends the script. A "return" with values only prints them, because programs use that form
+// to send expressions.
 func withKeep(stmts []ast.Stmt) []ast.Stmt {
 	declared, end := &ast.ReturnStmt{}, len(stmts)
 	call := &ast.FuncCallExpr{Func: &ast.IdentExpr{Value: nameKeep}, Args: []ast.Expr{&ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{declared}}}}
@@ -85,7 +88,7 @@ func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
 }
 
 // luaKeep saves an input's top-level locals for later inputs. Its Lua arguments are a
-// closure that captures the locals, and whether the input ends the script.
+// closure that captures the locals, and a flag that is true if the input ends the script.
 func (s *Session) luaKeep(l *lua.LState) int {
 	closure := l.CheckFunction(1)
 	for i, name := range closure.Proto.DbgUpvalues {

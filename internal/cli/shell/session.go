@@ -30,13 +30,13 @@ type Config struct {
 	JSON    bool          // results are printed as JSON
 	Out     io.Writer     // receives results and print output
 	Err     io.Writer     // receives warnings, and errors from timers and callbacks at the REPL
-	// KeepGoing prints errors from timers and callbacks instead of ending the session.
+	// If KeepGoing is set, timer and callback errors are printed but are not fatal.
 	KeepGoing bool
 	// Pretty formats results for a terminal. If nil, each value is printed on one line.
 	Pretty *Pretty
 	// World is the simulation that the session runs in, if any.
 	World World
-	// Instructions bounds the total Lua instructions of the session. 0 means no limit.
+	// Instructions limits how many Lua instructions the session may run. 0 means no limit.
 	Instructions int
 	// Open, if set, is called before any code runs, to define additional globals.
 	Open func(s *Session, l *lua.LState)
@@ -71,7 +71,7 @@ type Session struct {
 	builtins []builtin // the built-ins that Help documents in this session
 
 	catalog    atomic.Pointer[api.Catalog] // the most recently fetched catalog
-	leaderless atomic.Bool                 // catalog came from a stale read because there was no leader
+	leaderless atomic.Bool                 // the catalog came from a stale read, because there was no leader
 
 	// Only the running task or scheduler event may access the fields below.
 	proxies   map[string]*lua.LUserData
@@ -79,13 +79,13 @@ type Session struct {
 	declared  map[string]bool         // names of all globals ever assigned; reading them is not an error
 	timers    map[*timer]bool
 	watches   map[*subscription]bool
-	results   []lua.LValue // the most recent results, for .all; kept only with Pretty
-	last      lua.LValue   // the most recent non-nil result, for _
+	results   []lua.LValue // the most recent results, for .all; kept only if Config.Pretty is set
+	last      lua.LValue   // the most recent non-nil result, for the REPL variable _
 	open      int          // asynchronous calls in flight plus pending one-shot timers
 	unawaited unawaited
 	idle      []idleWaiter
 	paging    map[lua.LValue]bool // the functions that can read a state table in pages; see openPaging
-	noPages   bool                // the node predates Page queries, as of the last refresh
+	noPages   bool                // the last refresh found that the node does not support Page queries
 }
 
 type idleWaiter struct {
@@ -200,8 +200,7 @@ func (s *Session) Input(ctx context.Context, name string, line int, src string) 
 	return err
 }
 
-// Statement is like Input, but also reports whether src executed a return that ends the
-// script.
+// Statement is like Input, but also reports whether src ended the script with "return".
 func (s *Session) Statement(ctx context.Context, name string, line int, src string) (returned bool, err error) {
 	proto, err := s.compileInput(src, name, line)
 	if err != nil {
@@ -248,8 +247,8 @@ func (s *Session) Prepare(name, src string) (func(ctx context.Context) ([]lua.LV
 	}, err
 }
 
-// Run runs a script, passing args as ... and in the global arg. The script's top-level
-// locals are not shared with other inputs.
+// Run runs a script, which receives args both as varargs and in the global table "arg". The
+// script's top-level locals are not shared with other inputs.
 func (s *Session) Run(ctx context.Context, name, src string, args []string) error {
 	proto, err := CompileScript(name, src)
 	if err != nil {
@@ -362,9 +361,10 @@ func (s *Session) Write(p []byte) (int, error) {
 	return s.conf.Out.Write(p)
 }
 
-// Drain waits for all asynchronous calls and one-shot timers to finish. If timers is set,
+// Drain waits for all asynchronous calls and one-shot timers to finish. If timers is true,
 // it also waits for repeating timers and watches to stop. It returns the error that ended
-// the session or, failing that, the error from an asynchronous call that was never awaited.
+// the session, if any. Otherwise, it returns the error of a failed asynchronous call that
+// was never awaited, or nil.
 func (s *Session) Drain(ctx context.Context, timers bool) error {
 	w := idleWaiter{timers, make(chan error, 1)}
 	s.sched.post(func() { s.idle = append(s.idle, w) })
@@ -479,7 +479,7 @@ func (s *Session) mode() wire.Mode {
 	return s.conf.Mode
 }
 
-// refresh reloads the description of the objects, making sure to include the named ones.
+// refresh reloads the description of the objects. The named objects are always included.
 func (s *Session) refresh(l *lua.LState, names ...string) error {
 	return s.readCatalog(l, func(query api.QueryFunc) (*api.Catalog, error) {
 		if s.conf.World != nil { // simulations are small, and the playground shows every object
@@ -532,7 +532,7 @@ func (s *Session) readCatalog(l *lua.LState, read func(api.QueryFunc) (*api.Cata
 }
 
 // Refresh reloads the description of the objects, for example after a deploy. If there are
-// many instances, it includes only some, but always the named ones.
+// many instances, the description may omit some, but it always includes the named ones.
 func (s *Session) Refresh(ctx context.Context, names ...string) error {
 	return s.do(ctx, func(t *task) error { return s.refresh(t.thread, names...) })
 }
@@ -563,7 +563,7 @@ func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// values decodes the results in a response, passing err through.
+// values decodes the results in a response. If err is not nil, it returns err instead.
 func values(r command.Result, err error) ([]lua.LValue, error) {
 	if err != nil {
 		return nil, err

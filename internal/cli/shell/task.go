@@ -15,8 +15,8 @@ const tasksMax = 4096
 
 var errTooManyTasks = &LuaError{Text: fmt.Sprintf("too many concurrent tasks (limit %d)", tasksMax)}
 
-// writePatience is how long a task may spend in blocking writes before other tasks run. Not
-// yielding on every write keeps a task's output from being interleaved with theirs.
+// writePatience is how long a task may spend in blocking writes before other tasks run. If
+// a task yielded on every write, its output would be interleaved with that of other tasks.
 const writePatience = 100 * time.Millisecond
 
 // A scheduler runs tasks cooperatively on one Lua state. Events run sequentially on its
@@ -27,7 +27,7 @@ type scheduler struct {
 
 	mu     sync.Mutex
 	events []func()
-	wake   chan struct{} // capacity 1; signals that events is not empty
+	wake   chan struct{} // capacity 1; signals that the event queue is not empty
 
 	parked  chan struct{} // signalled when the running task waits or ends
 	current *task         // the running task
@@ -43,7 +43,7 @@ type task struct {
 	sched   *scheduler
 	thread  *lua.LState
 	proc    *Process
-	ctx     context.Context // cancelling it stops the Lua code at the next instruction
+	ctx     context.Context // cancellation stops the Lua code at the next instruction
 	job     func(*task)
 	turn    chan struct{}
 	waiting uint64 // sequence number of the current wait, or 0
@@ -52,11 +52,11 @@ type task struct {
 	ended   bool
 	renewal bool      // the task's calls renew a lease; see wire.Renewal
 	times   callTimes // timings of the task's calls, when Session.Timing is set
-	// looked is the time spent fetching the catalog, which counts against the timeout of
-	// the call that needed it.
+	// looked is the time spent fetching the catalog. It is deducted from the timeout of the
+	// call that needed the catalog.
 	looked time.Duration
 
-	patience time.Duration // the remainder of writePatience since the task last resumed
+	patience time.Duration // unused part of writePatience; reset when the task resumes
 	watchdog *time.Timer   // lets other tasks run if mayBlock takes too long
 	// unconfirmed is set if the task was interrupted while a replicated call was in flight.
 	unconfirmed bool
@@ -81,8 +81,8 @@ func (s *scheduler) post(f func()) {
 	}
 }
 
-// run executes events until ctx is done and all tasks have ended, and then stops the
-// goroutines of the free tasks.
+// run executes events until ctx is done and all tasks have ended. It then stops the
+// goroutines of the tasks that were kept for reuse.
 func (s *scheduler) run(ctx context.Context, after func()) {
 	for {
 		s.mu.Lock()
@@ -158,8 +158,8 @@ func (s *scheduler) resumeTask(t *task) {
 	}
 }
 
-// wait lets other tasks run until wake is called or the task is cancelled. wake may be
-// called from any goroutine, even before begin returns.
+// wait lets other tasks run until the wake callback is called or the task is cancelled. Any
+// goroutine may call wake, even before the begin function returns.
 func (t *task) wait(begin func(wake func())) error {
 	if t.ctx.Err() != nil {
 		return ErrInterrupted
@@ -179,7 +179,7 @@ func (t *task) wait(begin func(wake func())) error {
 	begin(resume)
 	stop := context.AfterFunc(t.ctx, resume)
 	defer stop()
-	// Save the current thread, which may be a coroutine, since other tasks overwrite it.
+	// Save CurrentThread, which may be a coroutine, because other tasks overwrite it.
 	thread := t.sched.lua.G.CurrentThread
 	t.sched.parked <- struct{}{}
 	<-t.turn
@@ -190,8 +190,8 @@ func (t *task) wait(begin func(wake func())) error {
 	return nil
 }
 
-// block runs other tasks while it calls f, which may block in the operating system. f must
-// not touch the Lua state or the session. In a simulation, block simply calls f.
+// block lets other tasks run while it calls f, which may block in the operating system. f
+// must not touch the Lua state or the session. In a simulation, block simply calls f.
 func (t *task) block(f func()) {
 	t.patience = 0
 	t.mayBlock(f)

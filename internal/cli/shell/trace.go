@@ -64,8 +64,8 @@ func traceback(err error) string {
 }
 
 // CallLines is like TracebackLines, but adds the log index of a call that failed in the
-// cluster. Unless all is set, it returns "" for an error raised without a source position,
-// as by error(text, 0), because such a message is meant to be shown by itself.
+// cluster. An error raised without a source position, as by error(text, 0), is meant to be
+// shown by itself. For such an error, CallLines returns "" unless all is true.
 func CallLines(err error, all bool) string {
 	var call *command.Error
 	lines := TracebackLines(err)

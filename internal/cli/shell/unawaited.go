@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// unawaitedMax bounds the failed calls whose errors are kept for the report.
+	// unawaitedMax limits how many failed calls are kept for the error report.
 	unawaitedMax = 16
-	// unawaitedDelay is how long a failed call may remain unawaited before a warning.
+	// unawaitedDelay is the delay before warning that a failed call was not awaited.
 	unawaitedDelay = 10 * time.Second
 )
 

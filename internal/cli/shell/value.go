@@ -35,8 +35,8 @@ type encoder struct {
 	anyTable bool // also accept tables with a metatable, which the cluster does not
 }
 
-// value appends the encoding of v. A table with keys 1..n becomes an array, and any other a
-// map in canonical key order. path names the value in errors.
+// value appends the encoding of v to b. A table with keys 1..n becomes an array. Any other
+// table becomes a map in canonical key order. path identifies the value in errors.
 func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, error) {
 	switch v := v.(type) {
 	case *lua.LNilType:
@@ -170,15 +170,15 @@ func decodeMap(d *codec.Decoder, depth int) (lua.LValue, error) {
 	return t, nil
 }
 
-// sizedTable returns a table with the given array and hash capacities. By default
-// gopher-lua reserves 32 of each, ten times what a typical record needs.
+// sizedTable returns a table with the given array and hash capacities. By default,
+// gopher-lua reserves 32 slots in each part, ten times what a typical record needs.
 func sizedTable(items, fields int) *lua.LTable {
 	return (*lua.LState)(nil).CreateTable(min(items, lua.MaxArrayIndex), fields)
 }
 
 // gopher-lua grows a table's array part to fit any integer key below MaxArrayIndex. Lower
 // the limit, because by default a single large key can allocate a gigabyte. RawGetInt does
-// not find keys above the limit, so use item instead.
+// not find keys above the limit, so call the item function instead.
 func init() { lua.MaxArrayIndex = 1 << 18 }
 
 // item returns t[i], whether it is in the array part or the hash part.
@@ -280,8 +280,8 @@ func Format(v lua.LValue) string {
 	return text
 }
 
-// formatWithin is like Format, but stops once the text exceeds bytesMax. outer lists the
-// enclosing tables; a cycle is written as {...}.
+// formatWithin is like Format, but stops once the text exceeds bytesMax. The outer slice
+// holds the enclosing tables. A cycle is written as {...}.
 func formatWithin(v lua.LValue, bytesMax int, outer []*lua.LTable) (text string, whole bool) {
 	f := formatter{bytesMax: bytesMax}
 	f.value(v, outer)
@@ -390,8 +390,9 @@ func quote(s string) string {
 	return b.String()
 }
 
-// formatResults formats results one per line. A single string is printed unquoted, for use
-// by programs. If person is set, it is quoted, so that a reader can distinguish "5" from 5.
+// formatResults formats results one per line. A single string is normally left unquoted,
+// for use by programs. If the output is for a person, the string is quoted, so that "5" can
+// be distinguished from 5.
 func formatResults(values []lua.LValue, person bool) []string {
 	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
 		return []string{string(text)}
@@ -416,8 +417,7 @@ func typeName(v lua.LValue) string {
 	return v.Type().String()
 }
 
-// StateText formats an object's state, read into r, as one line truncated to bytesMax
-// bytes.
+// StateText formats the object state in r as one line, truncated to bytesMax bytes.
 func StateText(r command.Result, bytesMax int) string {
 	list, err := decodeValues(r.Values)
 	if err != nil || len(list) != 1 {

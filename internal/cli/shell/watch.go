@@ -22,8 +22,8 @@ type Watcher interface {
 	Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error]
 }
 
-// WorldWatcher is implemented by a simulated Cluster that supports watches. Tell starts a
-// watch, which calls onEvent for each event, during World.Step, until it is stopped.
+// WorldWatcher is implemented by a simulated Cluster that supports watches. Its Tell method
+// starts a watch. Until the watch is stopped, World.Step calls onEvent for each event.
 type WorldWatcher interface {
 	Tell(o client.WatchOptions, onEvent func(client.WatchEvent, error)) (stop func(), err error)
 }
@@ -127,8 +127,8 @@ func WatchTexts(o client.WatchOptions, e client.WatchEvent) (lines []string, err
 	return lines, nil
 }
 
-// A subscription is a watch started by client code. Except for name and cancel, only the
-// running task or scheduler event may access its fields.
+// A subscription is a watch started by client code. Only the running task or scheduler
+// event may access its fields, except for the name and cancel fields.
 type subscription struct {
 	s      *Session
 	proc   *Process
@@ -149,8 +149,9 @@ func (w *subscription) stop() {
 	w.news.wake()
 }
 
-// watchTarget parses the first argument of watch: an object, a string or a table of
-// options. A string is a path if it starts with an object's name, and otherwise a topic.
+// watchTarget parses the first argument of the Lua function "watch": an object, a string or
+// a table of options. A string is a path if it starts with an object's name, and a topic
+// otherwise.
 func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 	var o client.WatchOptions
 	var err error
@@ -250,7 +251,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 }
 
 // run delivers events one at a time, waiting for each callback to return. If the callback
-// is slow, events queue at the node, which bounds them.
+// is slow, events wait in a bounded queue on the node.
 func (w *subscription) run(ctx context.Context, events iter.Seq2[client.WatchEvent, error], fail func(error)) {
 	for e, err := range events {
 		if err != nil {
@@ -290,8 +291,9 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	}
 }
 
-// call invokes the callback: once with an emitted event's values, or once per change with
-// the new value, the path relative to the watched path, and the log index.
+// call invokes the callback. For an emitted event, it passes the event's values. For state
+// changes, it invokes the callback once per change, passing the new value, the path
+// relative to the watched path, and the log index.
 func (w *subscription) call(t *task, e client.WatchEvent) error {
 	w.index = e.Index
 	switch e.Kind {

@@ -32,7 +32,7 @@ func (s *Session) now() time.Time {
 	return time.Now()
 }
 
-// after calls f once d has elapsed in real or simulated time. f may only post an event.
+// after calls f once d has elapsed in real or simulated time. f must only post an event.
 func (s *Session) after(d time.Duration, f func()) (stop func()) {
 	if w := s.conf.World; w != nil {
 		return w.After(d, f)
@@ -118,7 +118,7 @@ func (p *Process) Kill() {
 func (p *Process) Dead() bool { return p.ctx.Err() != nil }
 
 // metered is a context that counts instructions. It relies on the interpreter calling Done
-// before each one.
+// before each instruction.
 type metered struct {
 	context.Context
 	left *int
@@ -154,13 +154,13 @@ func (c metered) Err() error {
 	return c.Context.Err()
 }
 
-// Task runs f as a task and waits for it. Functions that Lua calls must not use it.
+// Task runs f as a task and waits for it. It must not be called from Lua code.
 func (s *Session) Task(ctx context.Context, f func(l *lua.LState) error) error {
 	return s.do(ctx, func(t *task) error { return f(t.thread) })
 }
 
-// As runs f as a task of p and waits for it. It returns ErrInterrupted if p was killed.
-// Only functions that Lua calls may use it.
+// As runs f as a task of process p and waits for it. It returns ErrInterrupted if p was
+// killed. As must be called from a function that Lua invoked.
 func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 	var err error
 	werr := s.Wait(func(wake func()) {
@@ -183,16 +183,17 @@ func (s *Session) As(p *Process, f func(l *lua.LState) error) error {
 	return err
 }
 
-// Spawn runs f as a background task of p. An error from f is handled like one from a
-// callback. Only functions that Lua calls may use it.
+// Spawn runs f as a background task of process p. An error from f is handled like a
+// callback's error. Spawn must be called from a function that Lua invoked.
 func (s *Session) Spawn(p *Process, where string, f func(l *lua.LState) error) {
 	s.sched.post(func() { s.background(p, where, func(t *task) error { return f(t.thread) }) })
 }
 
-// Wait lets other tasks run until wake is called. Only functions that Lua calls may use it.
+// Wait lets other tasks run until wake is called. It must be called from a function that
+// Lua invoked.
 func (s *Session) Wait(begin func(wake func())) error { return s.sched.current.wait(begin) }
 
-// Sleep lets other tasks run for d. Only functions that Lua calls may use it.
+// Sleep lets other tasks run for d. It must be called from a function that Lua invoked.
 func (s *Session) Sleep(d time.Duration) error {
 	return s.Wait(func(wake func()) { s.after(d, wake) })
 }

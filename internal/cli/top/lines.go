@@ -55,9 +55,9 @@ func (v *View) Lines(l Layout) []string {
 // table that does not fit is omitted.
 const tableLinesMin = 3
 
-// shareLines truncates tables so that they fit in room lines, including a blank line before
-// each. It makes three passes over the tables in order: each gets the minimum, then up to
-// half of the remaining lines, then as many as are left.
+// shareLines truncates the tables to fit the available lines, counting a blank line before
+// each table. It allocates lines in three passes over the tables. Each table first gets the
+// minimum, then up to half of the remaining lines, and finally as many as are left.
 func shareLines(tables [][]string, room int) {
 	given := make([]int, len(tables))
 	give := func(i, most int) {

@@ -11,7 +11,7 @@ import (
 // answerTimeout is how long Live waits for a response before it shows an error.
 const answerTimeout = 5 * time.Second
 
-// Once fetches the status twice, interval apart, and returns the resulting view.
+// Once fetches the status twice, with the given interval in between, and returns the view.
 func Once(ctx context.Context, s Source, interval time.Duration) (*View, error) {
 	before, err := s.StatusWithCalls(ctx)
 	if err != nil {
@@ -29,8 +29,8 @@ func Once(ctx context.Context, s Source, interval time.Duration) (*View, error) 
 	return New(before, now), nil
 }
 
-// Live keeps a view on screen until ctx is done or the user quits. It waits for interval
-// between a response and the next request.
+// Live keeps a view on screen until ctx is done or the user quits. After each response, it
+// waits for the given interval before sending the next request.
 func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

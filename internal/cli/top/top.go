@@ -1,6 +1,6 @@
 // Package top implements `syncsh top`, which shows member health and call statistics.
-// Members keep cumulative counters (wire.Calls) and top computes rates from two successive
-// statuses, so any number of viewers can run at once.
+// Members keep cumulative counters (wire.Calls), and this package computes rates from two
+// successive statuses. Any number of viewers can therefore run at once.
 package top
 
 import (
@@ -64,8 +64,9 @@ type Node struct {
 	Rate
 }
 
-// Method holds the statistics of one method, summed over all nodes. If the Method field is
-// empty, they cover field reads. If Object is also empty, they cover all untracked methods.
+// Method holds the statistics of one method, summed over all nodes. An entry with an empty
+// Method field covers reads of the object's state. If Object is also empty, the entry
+// covers all untracked methods.
 type Method struct {
 	Object string `json:"object"`
 	Method string `json:"method"`
@@ -141,8 +142,8 @@ func New(before, now *client.Status) *View {
 	return v
 }
 
-// previousStatus returns the node's entry in before. It returns nil if the node was absent
-// or has since restarted, which resets its counters.
+// previousStatus returns the node's entry in the earlier status. It returns nil if the node
+// was absent, or if it has since restarted and so reset its counters.
 func previousStatus(before *client.Status, now *client.StatusNode) *client.StatusNode {
 	if before == nil {
 		return nil
@@ -161,7 +162,7 @@ type builder struct {
 	methods map[[2]string]*methodTally
 }
 
-// methodTally accumulates one method over all nodes. Nodes are sampled at slightly
+// methodTally sums one method's statistics over all nodes. Nodes are sampled at slightly
 // different times, so rates are computed per node and then summed.
 type methodTally struct {
 	Method
@@ -220,8 +221,8 @@ func trouble(n *client.StatusNode) string {
 	return ""
 }
 
-// count adds one node's counters for a method to the totals, and returns the change since
-// before.
+// count adds one node's counters for a method to the totals. It returns how much the
+// counters have grown since the earlier status.
 func (b *builder) count(before *client.StatusNode, now *wire.CallCount, seconds float64) (d tally) {
 	key := [2]string{now.Object, now.Method}
 	m := b.methods[key]
@@ -246,8 +247,8 @@ func (b *builder) count(before *client.StatusNode, now *wire.CallCount, seconds 
 	return d
 }
 
-// subtract subtracts the node's earlier counters from t. It does nothing if they were
-// higher, which means that the method's counter was evicted and has restarted at 0.
+// subtract subtracts the node's earlier counters from t. It does nothing if the earlier
+// counters are higher, because the node has then evicted them and restarted from 0.
 func (t *tally) subtract(before *client.StatusNode, now *wire.CallCount) {
 	i := slices.IndexFunc(before.Calls.Counts, func(c wire.CallCount) bool { return c.Object == now.Object && c.Method == now.Method })
 	if i < 0 || before.Calls.Counts[i].Calls > now.Calls {

@@ -34,7 +34,7 @@ type column struct {
 	index    int
 	name     string
 	typ      string
-	required bool   // an annotation requires a value, so only a string cell may be empty
+	required bool   // the type annotation requires a value; only a string cell may be empty
 	decimal  string // decimal separator; if empty, either is accepted when unambiguous
 }
 
@@ -53,7 +53,8 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 			columns = append(columns, column{index: i, name: name, typ: typeString, decimal: decimal})
 		}
 	}
-	// find looks up a column. If only the case differs, it matches and renames the column.
+	// find looks up a column by name. A column whose name differs only in case also
+	// matches, and is renamed.
 	find := func(name string) (int, bool) {
 		if i, ok := byName[name]; ok {
 			return i, true
@@ -102,7 +103,8 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 	return columns, key, nil
 }
 
-// typeOf returns the column type for an annotation, preferring string if it is allowed.
+// typeOf returns the column type for an annotation. It prefers typeString if the annotation
+// allows strings.
 func typeOf(t signature.Type, declared signature.Types, depth int) string {
 	switch t = declared.Resolve(t); t.Kind {
 	case signature.Number:
@@ -120,7 +122,7 @@ func typeOf(t signature.Type, declared signature.Types, depth int) string {
 			return typeNumber
 		}
 	case signature.Union:
-		if depth > 1 { // an alias may contain itself
+		if depth > 1 { // a type alias may refer to itself
 			break
 		}
 		var types []string

@@ -12,12 +12,12 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// csvFile reads the rows under the header of a CSV file.
+// csvFile reads the data rows of a CSV file.
 type csvFile struct {
 	layout
 	reader  *csv.Reader
 	limit   *io.LimitedReader // bounds the size of the current row
-	line    int               // line of the last record
+	line    int               // line number of the most recent record
 	columns []column
 	key     column // the Options.Key column; index is -1 if there is none
 	from    int
@@ -57,8 +57,9 @@ func (f *csvFile) next() (Row, error) {
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a quote left open?", errRowSize)}
 		}
-		// Skip blank rows, repeated headers and rows before the resume line. A syntax error
-		// is not skipped if it extends past that line, as an unclosed quote can.
+		// Skip blank rows, repeated headers and rows before the line where the import
+		// resumes. Do not skip a malformed row that extends past that line, such as one
+		// with an unclosed quote.
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && (filled(cells) == 0 || f.repeatsHeader(cells)) {
 			continue
 		}

@@ -21,18 +21,18 @@ type Export struct {
 	Source scan.Source
 	Object string
 	Path   command.Path
-	// Progress, if set, is called after each entry with the number written and the total.
+	// Progress, if set, is called after each entry is written.
 	Progress func(done, total int)
 
-	// Index is set to the log index of the version that was written.
+	// Index is set to the log index of the exported state.
 	Index uint64
 }
 
 // table reads one version of the table that is being exported.
 type table struct {
 	size int
-	// peek visits the entries and keeps the version open for another pass. entries is the
-	// last pass: it returns one entry per call.
+	// peek visits all entries and keeps the state version open for another pass. The
+	// entries function makes the final pass, returning one entry per call.
 	peek    func(yield func(command.Entry) error) error
 	entries func() (command.Entry, error)
 	close   func()
@@ -109,8 +109,8 @@ func (x *Export) each(t *table, write func(command.Entry) error) error {
 	}
 }
 
-// JSONLines writes a line {"$key":...,"$value":...} for each entry, in the exact form
-// of package jsonvalue.
+// JSONLines writes a line {"$key":...,"$value":...} for each entry, using the lossless
+// encoding of package jsonvalue.
 func (x *Export) JSONLines(w io.Writer) error {
 	t, err := x.open()
 	if err != nil {

@@ -23,15 +23,15 @@ const (
 	// Column names for an entry's key, and for a value that is not a record.
 	keyColumn   = "key"
 	valueColumn = "value"
-	// columnsMax is the most columns that spreadsheets can open.
+	// columnsMax is the largest number of columns that spreadsheets support.
 	columnsMax = 16384
 	// surveysMax limits the attempts to collect the column names. An attempt fails if the
 	// node no longer has the version of the state that it was reading.
 	surveysMax = 5
 )
 
-// CSV writes a header and a row for each entry: its key, then the fields of its value.
-// The table is read twice, first for the names of the fields.
+// CSV writes a header and one row per entry. A row holds the entry's key and the fields of
+// its value. The table is read twice; the first pass collects the field names.
 func (x *Export) CSV(w io.Writer) error {
 	t, header, err := x.survey()
 	for try := 1; errors.Is(err, scan.ErrLost) && try < surveysMax; try++ {
@@ -97,8 +97,8 @@ func (x *Export) survey() (t *table, header []string, err error) {
 	return t, append([]string{key}, slices.Sorted(maps.Keys(names))...), nil
 }
 
-// fieldsOf iterates over the fields of a record, a table whose keys are all UTF-8
-// strings. Any other value is one field, valueColumn.
+// fieldsOf iterates over the fields of a record, which is a table whose keys are all UTF-8
+// strings. Any other value is treated as a single field named by valueColumn.
 func fieldsOf(value []byte) func(yield func(name, value []byte) bool) {
 	return func(yield func(name, value []byte) bool) {
 		if !isRecord(value) {
@@ -142,8 +142,8 @@ func cellOf(value []byte) (string, error) {
 	return string(text), err
 }
 
-// inert prefixes an apostrophe to text that a spreadsheet would run as a formula. It allows
-// for spreadsheets that trim leading spaces or accept full-width signs.
+// inert adds a leading apostrophe to text that a spreadsheet would run as a formula. It
+// accounts for spreadsheets that trim leading spaces or accept full-width signs.
 func inert(text string) string {
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }))
 	if strings.ContainsRune("=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 {

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// Field names in the lines that Export writes. Like jsonvalue's special forms they start
-// with $, so that an ordinary row with key and value columns is not mistaken for an
+// Field names in the lines that Export writes. They start with $, as jsonvalue's special
+// keys do, so that an ordinary row with "key" and "value" columns is not mistaken for an
 // exported entry.
 const (
 	keyField   = "$key"
@@ -84,7 +84,8 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 	return typedArgs(o, key, row)
 }
 
-// typedArgs converts args and the row's fields to their declared types and encodes them.
+// typedArgs encodes args after converting them, and any fields of a table argument, to
+// their declared types.
 func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 	for i, param := range o.Params[:min(len(args), len(o.Params))] {
 		if args[i], err = convert(args[i], param, o.Declared); err != nil {

@@ -16,7 +16,7 @@ const (
 	delimiters = ",;\t|"
 	// sampleRecords is the number of records examined to detect the delimiter.
 	sampleRecords = 100
-	// titlesMax bounds the rows above the header that are skipped automatically.
+	// titlesMax limits how many title rows above the header are skipped automatically.
 	titlesMax = 10
 )
 
@@ -28,12 +28,12 @@ type layout struct {
 	header     []string
 
 	titles   []record // title rows above the header
-	fitting  int      // sample records as wide as the header, including the header
-	unfit    int      // sample records below the header with a different width
+	fitting  int      // number of sample records as wide as the header, including the header
+	unfit    int      // number of sample records below the header that differ from it in width
 	detached bool     // a blank line follows the header
 }
 
-// record is a row of the sample that isn't blank.
+// A record is a non-blank row of the sample.
 type record struct {
 	line  int
 	cells []string
@@ -48,7 +48,7 @@ func (l *layout) reader(file io.Reader) *csv.Reader {
 // separatorLine matches the "sep=" line with which Excel declares the delimiter.
 var separatorLine = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
 
-// findLayout picks the delimiter that makes the most sample rows as wide as the header.
+// findLayout picks the delimiter for which the most sample rows match the header's width.
 func findLayout(sample []byte, o *Options) (best layout, err error) {
 	candidates, firstLine := delimiters, 1
 	if m := separatorLine.FindSubmatch(sample); m != nil {
@@ -133,7 +133,7 @@ func (l *layout) take(records []record, at int) bool {
 	return true
 }
 
-// check rejects an implausible header, and reports skipped titles.
+// check rejects an implausible header, and tells the user about skipped title rows.
 func (l *layout) check(sample []byte, o *Options) error {
 	switch {
 	case l.header == nil && o.HeaderLine != 0:

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// windowBytesMax bounds the rows in flight, which are kept for retries.
+	// windowBytesMax limits the size of the rows in flight, which are kept for retries.
 	windowBytesMax = 8 << 20
-	// queueDelayMax is the queueing delay above which the loader keeps fewer calls in
-	// flight, so that a slow method neither times out nor delays other clients.
+	// If the queueing delay exceeds queueDelayMax, the loader keeps fewer calls in flight,
+	// so that a slow method neither times out nor delays other clients.
 	queueDelayMax = 100 * time.Millisecond
 	// rowsAhead is the number of rows parsed ahead of sending.
 	rowsAhead = 16
@@ -30,8 +30,9 @@ type Cluster interface {
 	Exec(ctx context.Context, op client.Op, mode client.Mode, payload []byte) (client.Result, error)
 }
 
-// Position is where an import resumes. With a session, the rows from Line on get the
-// sequence numbers from Serial on, so that the cluster skips those it has applied.
+// Position is the point at which an import resumes. If Session is set, the row at Line gets
+// the sequence number Serial, and later rows get the following numbers. This lets the
+// cluster skip rows that it has already applied.
 type Position struct {
 	Line            int
 	Session, Serial uint64
@@ -59,8 +60,8 @@ func ParsePosition(text string) (p Position, err error) {
 	return Position{int(numbers[0]), numbers[1], numbers[2]}, nil
 }
 
-// Stopped is returned when an import ends early. Every row before Resume.Line was
-// applied. No later one was, unless Resume has a session.
+// Stopped is returned when an import ends early. Every row before Resume.Line was applied.
+// Later rows may have been applied only if Resume has a session.
 type Stopped struct {
 	Resume Position
 	Err    error
@@ -80,9 +81,9 @@ type Loader struct {
 	Cluster        Cluster
 	Object, Method string
 	Timeout        time.Duration // how long to keep retrying a row
-	// Started, if set, is called before the first row is sent. If the process dies,
-	// resuming from that position is safe. pipelined is false on machine version 1,
-	// which has no ordered sessions: rows are then sent one at a time.
+	// Started, if set, is called with the starting position before the first row is sent.
+	// If the process dies, it is safe to resume from that position. pipelined is false on
+	// machine version 1, which has no ordered sessions: rows are then sent one at a time.
 	Started func(from Position, pipelined bool)
 	// Progress, if set, is called when Applied has grown.
 	Progress func()
@@ -90,9 +91,9 @@ type Loader struct {
 	Applied int
 
 	session  uint64
-	acked    uint64 // sequence number preceding that of window[0]
+	acked    uint64 // the sequence number of window[0], minus 1
 	window   []Row  // rows sent but not yet known to be applied
-	bytes    int    // total size of the rows in window
+	bytes    int    // total size of the rows in l.window
 	size     int    // current limit on len(window)
 	sizeMax  int
 	unknown  uint64 // calls up to this sequence number may have been applied without a response
@@ -112,8 +113,8 @@ type parsed struct {
 	err error
 }
 
-// Load imports rows, which start at from. When ctx ends it waits for the calls in
-// flight, so that it knows where to resume.
+// Load imports rows, which must start at the given position. When ctx is done, Load waits
+// for the calls in flight, so that it knows where to resume.
 func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 	if err := l.open(ctx, from); err != nil {
 		return err
@@ -158,11 +159,12 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 	return &Stopped{l.position(nextLine, l.acked >= l.unknown || l.unknown == anySerial && ctx.Err() == nil), end}
 }
 
-// anySerial is the value of Loader.unknown after resuming, when the earlier run may have
-// applied any number of rows.
+// anySerial is the value of Loader.unknown in a resumed import, because the earlier run may
+// have applied any number of rows.
 const anySerial = 1 << 53
 
-// position returns the resume position for line, the first row not known to be applied.
+// position returns the resume position. line is the line number of the first row that is
+// not known to be applied.
 func (l *Loader) position(line int, certain bool) Position {
 	if certain {
 		return Position{Line: line}
@@ -241,8 +243,9 @@ func (l *Loader) take(a answer) bool {
 }
 
 // record notes the outcome of an attempt and reports whether the call was applied. If so,
-// all earlier calls were too. CodeForgotten also means applied: the cluster forgets a
-// result only after a client, here the interrupted import, has acknowledged it.
+// all earlier calls were applied too. CodeForgotten also means that the call was applied:
+// the cluster forgets a result only after the client has acknowledged it. In this case,
+// that client was the interrupted import.
 func (l *Loader) record(serial uint64, err error) bool {
 	if code := client.CodeOf(err); err != nil && code != command.CodeHappened && code != command.CodeForgotten {
 		if code.Outcome() == command.Unknown {
@@ -261,7 +264,7 @@ func (l *Loader) record(serial uint64, err error) bool {
 	return true
 }
 
-// retry repeats the oldest call until its outcome is known, then sends the others again.
+// retry resends the oldest call until its outcome is known, and then resends the others.
 func (l *Loader) retry(ctx context.Context) error {
 	var pause client.Backoff
 	for deadline := time.Now().Add(l.Timeout); len(l.window) > 0; time.Sleep(pause.Next()) {

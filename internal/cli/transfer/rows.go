@@ -34,7 +34,7 @@ const (
 // Options configures how a file is read. The zero value detects the format and layout.
 type Options struct {
 	Format string // CSV or JSONLines
-	Key    string // the column that is passed first
+	Key    string // the column that is passed as the first argument
 	NoKey  bool   // pass only the value of exported entries
 	From   int    // rows that start before this line are skipped
 
@@ -44,7 +44,7 @@ type Options struct {
 	Decimal    string            // the decimal separator, "." or ","
 	Types      map[string]string // column name to one of TypeNames
 
-	// Params are the method's parameters, and Declared the named types they may refer to.
+	// Params lists the method's parameters. Declared holds the named types they may use.
 	Params   []signature.Field
 	Declared signature.Types
 
@@ -58,7 +58,7 @@ type Row struct {
 	Args []byte // an encoded array
 }
 
-// Rows returns the next row of a file, or io.EOF after the last. Any error is final.
+// Rows returns the next row of a file, or io.EOF at the end. Any error ends the iteration.
 type Rows func() (Row, error)
 
 // RowError is returned for a row that can't be read.
@@ -100,12 +100,13 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 	return jsonRows(file, o), nil
 }
 
-// firstLine returns text through the byte after its first CR.
+// firstLine truncates text one byte past the first carriage return.
 func firstLine(text []byte) []byte {
 	return text[:min(bytes.IndexByte(text, '\r')+2, len(text))]
 }
 
-// crLines reads a file whose lines end with CR alone, as Excel for Mac can save it.
+// crLines converts carriage returns to newlines. Excel for Mac can save files whose lines
+// end with a carriage return alone.
 type crLines struct{ io.Reader }
 
 func (r crLines) Read(p []byte) (int, error) {

@@ -31,8 +31,8 @@ type Bar struct {
 	shown bool
 	drawn time.Time // time of the last redraw
 	full  bool      // the last redraw showed 100%
-	// The label, byte count and time of the first update, from which Bytes computes the
-	// rate.
+	// The label, byte count and time of the first update. The Bytes method uses them to
+	// compute the transfer rate.
 	what  string
 	from  uint64
 	began time.Time
@@ -90,8 +90,8 @@ func (b *Bar) Show(what string, share float64, text string) {
 	b.show(b.now(), what, share, text)
 }
 
-// show redraws the bar at most once per barPause, but always for the first update and on
-// completion. The caller must hold mu.
+// show redraws the bar at most once per barPause. The first update and the completed bar
+// are always drawn. The caller must hold mu.
 func (b *Bar) show(now time.Time, what string, share float64, text string) {
 	if now.Sub(b.drawn) < barPause && (share < 1 || b.full) {
 		return
@@ -107,7 +107,7 @@ func (b *Bar) show(now time.Time, what string, share float64, text string) {
 		line += fmt.Sprintf("%3d%%  ", int(share*100))
 	}
 	b.shown = true
-	line = Cut(Clean(line+text), width-1) // a full line would wrap
+	line = Cut(Clean(line+text), width-1) // a line that fills the terminal's width would wrap
 	io.WriteString(b.out, clearLine+line) // best effort
 }
 

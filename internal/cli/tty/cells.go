@@ -40,7 +40,7 @@ func Align(rows [][]Cell) [][]Cell {
 	return aligned
 }
 
-// Line joins cells into a line, truncated to width columns unless width is 0.
+// Line joins cells into a line, truncated to the given width. A width of 0 means no limit.
 func Line(cells []Cell, width int, colours bool) string {
 	var b strings.Builder
 	left := width

@@ -10,8 +10,8 @@ const (
 	wrapIndent  = "      "
 )
 
-// Columns formats rows as aligned columns, prefixing each row with lead. It wraps the last
-// column to fit in width, unless width is 0.
+// Columns formats rows as aligned columns, starting each row with the prefix lead. It wraps
+// the last column to fit the given width. A width of 0 disables wrapping.
 func Columns(rows [][]string, lead string, width int) string {
 	var widths []int
 	for _, r := range rows {
@@ -64,8 +64,8 @@ func wrapWords(text string, width int) []string {
 	return append(lines, line)
 }
 
-// WrapParagraphs rewraps each paragraph that has a line wider than width, using the
-// indentation of its first line. A width of 0 disables wrapping.
+// WrapParagraphs rewraps each paragraph that exceeds the given width, using the indentation
+// of its first line. A width of 0 disables wrapping.
 func WrapParagraphs(text string, width int) string {
 	if width == 0 {
 		return text

@@ -29,7 +29,7 @@ func (c *checkedStdout) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// StdoutErr returns the first error of a write to Stdout, if any.
+// StdoutErr returns the first error that occurred while writing to Stdout, if any.
 func StdoutErr() error {
 	if err := stdout.err.Load(); err != nil {
 		return *err
@@ -71,9 +71,10 @@ const sgr = `\x1b\[[0-9;:]*m`
 
 var (
 	colours = regexp.MustCompile(sgr)
-	// drawing matches sgr plus cursor movement, erasing, scrolling, cursor visibility, line
-	// wrapping and the alternate screen. It excludes sequences that set a title, access the
-	// clipboard, remap characters or make the terminal send input.
+	// drawing matches SGR sequences and those that control cursor movement, erasing,
+	// scrolling, cursor visibility, line wrapping and the alternate screen. It excludes
+	// sequences that set a title, access the clipboard, remap characters or make the
+	// terminal send input.
 	drawing = regexp.MustCompile(sgr + `|[\a\x08\r]|\x1b(?:[78DEMc]|\(B|\[(?:[0-9;]*[@A-HJ-MPSTXdfrsu]|\?(?:7|12|25|47|1047|1049)[hl]))`)
 	// unfinished matches an incomplete escape sequence at the end of a write.
 	unfinished = regexp.MustCompile(`\x1b(?:\(|\[\??[0-9;:]{0,64})?$`)
@@ -90,8 +91,8 @@ func (g Guard) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Canvas is like Guard, but also passes cursor movement and erasing. Characters and
-// sequences may span writes.
+// Canvas is like Guard, but also allows sequences that move the cursor or erase text. A
+// character or sequence may be split across writes.
 type Canvas struct {
 	Terminal io.Writer
 	held     string // the incomplete end of the last write

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Stdin is standard input. The line editor, piped scripts and Lua's io.read share it,
-// so that a read abandoned by one of them does not swallow the input of the next.
+// Stdin is standard input. The line editor, piped scripts and Lua's io.read all share this
+// Reader, so that a read abandoned by one of them does not swallow input meant for another.
 var Stdin = NewReader(os.Stdin)
 
 // A Reader makes reads of a pipe or terminal cancellable. A cancelled read continues in
@@ -15,7 +15,7 @@ var Stdin = NewReader(os.Stdin)
 type Reader struct {
 	from     io.Reader
 	turn     chan struct{} // a semaphore that guards the fields below
-	inFlight chan error    // non-nil while a background read may write to data
+	inFlight chan error    // non-nil while a background read may write to r.data
 	data     []byte
 }
 

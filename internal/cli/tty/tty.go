@@ -29,7 +29,8 @@ const Reset = "\x1b[0m"
 // no-color.org) or TERM is "dumb".
 func Colours() bool { return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" }
 
-// Paint wraps text in the escape sequences for colour, unless either is empty.
+// Paint wraps text in the escape sequences for a colour. It returns text unchanged if
+// either argument is empty.
 func Paint(colour, text string) string {
 	if colour == "" || text == "" {
 		return text
@@ -54,7 +55,8 @@ func Clean(text string) string {
 	}, text)
 }
 
-// tabWidth is the display width of a tab. It must match readline's, to position the cursor.
+// tabWidth is the display width of a tab. It must match readline's tab width, or the cursor
+// would be misplaced.
 const tabWidth = 4
 
 // Width returns the display width of text, which must not contain escape sequences.
@@ -73,7 +75,7 @@ func Cut(text string, columns int) string {
 	return text[:end]
 }
 
-// Joins reports whether a character and what follows it form one grapheme cluster.
+// Joins reports whether a character and the text after it form one grapheme cluster.
 func Joins(character, next string) bool {
 	g := displaywidth.StringGraphemes(character + next)
 	return g.Next() && len(g.Value()) == len(character)+len(next)
