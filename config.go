@@ -17,8 +17,9 @@ import (
 // Config configures a Node. Its fields match the flags of `syncsh node`, which
 // docs/OPERATIONS.md explains.
 type Config struct {
-	// Name is unique in the cluster: letters, digits and any of . _ - : @. The default is the
-	// name stored in Dir, or else the host name ("local" without an Addr).
+	// Name identifies the node and must be unique in the cluster. It may contain letters,
+	// digits and the characters ". _ - : @". The default is the name stored in Dir, or else
+	// the host name ("local" if Addr is empty).
 	Name string
 	// Dir is the data directory. Without one the node keeps everything in memory.
 	Dir string
@@ -35,12 +36,12 @@ type Config struct {
 	Expect int
 
 	// Scripts contains the program's objects and modules: all files named *.lua, except
-	// specs (*_spec.lua) and editor stubs (---@meta). They are deployed if they are new or
-	// edited; a copy of the program with older files does not undo a later deploy. A
-	// script's name is its path below the deepest directory that contains all of them, with
-	// dots for slashes.
+	// specs (*_spec.lua) and editor stubs (---@meta). New and edited scripts are deployed
+	// at startup. Starting an older build of the program does not undo a later deploy. A
+	// script's name is its path relative to the scripts' deepest common directory, with
+	// slashes replaced by dots.
 	Scripts fs.FS
-	// Library names bundled objects to deploy in the same way, such as "counter" or "lock".
+	// Library names the bundled objects to deploy along with Scripts, such as "counter".
 	Library []string
 
 	// KeyFile is the path of the cluster key (see `syncsh keygen`), which authenticates and
@@ -68,14 +69,14 @@ type Config struct {
 	BackupEvery time.Duration // at least 1 s; default 1 h
 	BackupKeep  int           // how many backups to keep; default 24
 
-	// Memory is the number of bytes the node may use; 0 sets no bound. The default state
-	// quota is derived from the smallest value among the voters.
+	// Memory is the number of bytes the node may use; 0 means no limit. The default state
+	// quota is derived from the smallest Memory of any voter.
 	Memory int64
 
 	// Logger receives the node's log; by default it is discarded.
 	Logger *slog.Logger
-	// Print, if set, receives the output of Lua's print instead of Logger. Replicated
-	// methods print only on the leader. Print may be called concurrently.
+	// Print, if set, receives the output of Lua's print, which otherwise goes to Logger.
+	// Replicated methods print only on the leader. Print may be called concurrently.
 	Print func(object, text string)
 	// Version is the program's version, as shown by `syncsh status`.
 	Version string
@@ -87,7 +88,7 @@ var fieldNames = &node.OptionNames{
 	Expect: "Config.Expect", KeyFile: "Config.KeyFile", Insecure: "Config.Insecure", Scripts: "Config.Scripts",
 }
 
-// service validates c, reads its scripts and converts it to a service.Config.
+// service validates c, reads its scripts and returns the equivalent service.Config.
 func (c *Config) service() (service.Config, error) {
 	if err := c.check(); err != nil {
 		return service.Config{}, err
@@ -122,7 +123,7 @@ func (c *Config) check() error {
 	return nil
 }
 
-// backups returns the backup schedule, which has no Store without BackupTo.
+// backups returns the backup schedule. Its Store is nil if BackupTo is empty.
 func (c *Config) backups() (s backup.Schedule, err error) {
 	s.Every, s.Keep = cmp.Or(c.BackupEvery, backup.DefaultEvery), cmp.Or(c.BackupKeep, backup.DefaultKeep)
 	switch {

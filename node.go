@@ -18,9 +18,9 @@ type Node struct {
 	service *service.Service
 }
 
-// Start opens the data directory and the port and starts looking for the cluster. It returns
-// without waiting for a quorum; Client waits. ctx bounds only the start: the node runs until
-// Shutdown.
+// Start opens the data directory and the port and starts looking for the cluster. It does
+// not wait for a quorum; use Client for that. ctx applies only to startup: the node runs
+// until Shutdown is called.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	conf, err := cfg.service()
 	if err != nil {
@@ -47,9 +47,10 @@ func (n *Node) Client(ctx context.Context) (*client.Client, error) {
 // Addr returns the node's advertised address, or "" if it does not listen.
 func (n *Node) Addr() string { return n.service.Node().Addr() }
 
-// Shutdown stops the node and waits for its goroutines to exit. A leader first transfers
-// leadership, for at most two seconds or until ctx is done; acknowledged calls are kept
-// either way. Shutdown returns the same error as Err, and may be called more than once.
+// Shutdown stops the node and waits for its goroutines to exit. A leader first tries to
+// transfer leadership, for at most two seconds or until ctx is done. Acknowledged calls are
+// kept even if the transfer fails. Shutdown returns the same error as Err, and may be
+// called more than once.
 func (n *Node) Shutdown(ctx context.Context) error { return wrap(n.service.Shutdown(ctx)) }
 
 // Done returns a channel that is closed when the node stops, after Shutdown or a failure.

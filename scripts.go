@@ -68,7 +68,7 @@ func readScripts(files fs.FS) (found []client.Script, err error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("contains no *.lua files")
 	}
-	root := path.Dir(found[0].Name) // go:embed keeps the directories that lead to the files
+	root := path.Dir(found[0].Name) // paths from go:embed include their parent directories
 	for root != "." && slices.ContainsFunc(found, func(s client.Script) bool { return !strings.HasPrefix(s.Name, root+"/") }) {
 		root = path.Dir(root)
 	}

@@ -39,15 +39,16 @@ func Default() []command.Script {
 
 // Get returns the named script and reports whether the library contains it.
 //
-// Required modules are inlined. The script can therefore be deployed alone, even by or to
-// programs that predate require, and never changes another deployed object.
+// Modules that the script requires are inlined. The script can therefore be deployed on its
+// own, even with releases that predate Lua's require, and deploying it never changes
+// another object.
 func Get(name string) (s command.Script, ok bool) {
 	source, err := files.ReadFile(name)
 	return command.Script{Name: name, Source: inline(string(source))}, err == nil && !strings.Contains(name, "/")
 }
 
-// Standalone returns s as Get would if it is an unchanged source file of the library, and
-// s itself otherwise.
+// Standalone inlines the required modules, as Get does, if s is an unmodified library
+// source file. Otherwise it returns s unchanged.
 func Standalone(s command.Script) command.Script {
 	if source, err := files.ReadFile(s.Name); err == nil && string(source) == s.Source {
 		s.Source = inline(s.Source)

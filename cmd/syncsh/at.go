@@ -71,7 +71,7 @@ new cluster.`,
 				err = f.eval(ctx, v, args[1])
 			case f.json:
 				err = printJSON(momentOf(m))
-			} // Otherwise the REPL starts after this callback, because it handles signals itself.
+			} // The REPL handles signals itself, so it starts only after this callback returns.
 			if err != nil {
 				return err
 			}

@@ -75,8 +75,8 @@ func backupDestination(arg string) (store backup.Store, name string, err error) 
 	return nil, "", nil
 }
 
-// backupToStore backs up to a temporary file and uploads it. If name is empty, it generates
-// one.
+// backupToStore writes a backup to a temporary file and uploads it to store. If name is
+// empty, a name is generated.
 func backupToStore(ctx context.Context, c *client.Client, store backup.Store, name string, bar *tty.Bar) (info client.BackupInfo, location string, err error) {
 	if name != "" {
 		if err := requireAbsent(ctx, store, name); err != nil {
@@ -156,8 +156,9 @@ func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.B
 	return info, nil
 }
 
-// nameNew gives the file tmp the name path, unless path exists. A hard link never replaces
-// a file; on file systems without links, such as FAT, it checks first and then renames.
+// nameNew makes the file at tmp available at path, and fails if path exists. It uses a hard
+// link, which never replaces a file. On file systems without links, such as FAT, it checks
+// that path is absent and then renames tmp.
 func nameNew(tmp, path string, link func(from, to string) error) error {
 	err := link(tmp, path)
 	if err == nil || errors.Is(err, os.ErrExist) {

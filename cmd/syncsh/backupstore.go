@@ -42,7 +42,7 @@ func openURL(url string) (store backup.Store, name string, err error) {
 	return store, name, err
 }
 
-// storeError converts a store failure to a usage error, as for an unusable local file.
+// storeError converts a store failure to a usage error, to match local file errors.
 func storeError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return shell.ErrInterrupted
@@ -60,8 +60,8 @@ type foundBackup struct {
 // A backupChooser selects a backup among a store's files. It returns "" if there is none.
 type backupChooser func(store backup.Store, files []backup.File) (name string, err error)
 
-// findBackup resolves a directory of backups or an S3 prefix to one backup, and downloads
-// from S3 into one of tempDirs. Other paths are returned as they are.
+// findBackup selects one backup if arg is a directory of backups or an S3 prefix. A backup
+// in S3 is downloaded to one of tempDirs. Any other path is returned unchanged.
 func findBackup(ctx context.Context, arg string, tempDirs []string, choose backupChooser, bar *tty.Bar) (found foundBackup, err error) {
 	found = foundBackup{arg, arg, func() {}}
 	if !isURL(arg) {
@@ -194,8 +194,8 @@ func (f *scheduleFlags) add(fs *pflag.FlagSet) {
 	fs.IntVar(&f.schedule.Keep, "backup-keep", backup.DefaultKeep, "number of automatic backups to keep")
 }
 
-// check validates the flags without touching the destination: if that is unavailable, the
-// node still starts, and raises an alarm.
+// check validates the flags without accessing the destination. A node must start even if
+// the destination is unavailable; it then raises an alarm.
 func (f *scheduleFlags) check(fs *pflag.FlagSet) (err error) {
 	switch {
 	case f.to == "" && (fs.Changed("backup-to") || fs.Changed("backup-every") || fs.Changed("backup-keep")):

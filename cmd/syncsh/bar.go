@@ -17,9 +17,10 @@ func newBar(json bool) *tty.Bar {
 	return tty.NewBar(os.Stderr)
 }
 
-// barFS returns a file system that shows on bar roughly how much of path, a file or data
-// directory, has been read. logPasses and snapshotPasses are the number of times the caller
-// reads each log segment and snapshot. barFS returns nil if bar is nil.
+// barFS returns a file system that updates bar as files are read, or nil if bar is nil. The
+// progress is an estimate, based on the size of the file or data directory at path.
+// logPasses and snapshotPasses are the number of times the caller reads each log segment
+// and snapshot.
 func barFS(bar *tty.Bar, what, path string, logPasses, snapshotPasses uint64) persist.FS {
 	if bar == nil {
 		return nil

@@ -62,7 +62,7 @@ type blamed struct {
 	shell.LogCommand
 }
 
-// blame prints the last n calls up to index upTo that changed the path place.
+// blame prints the last n calls, up to index upTo, that changed the given state path.
 func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uint64, n int, asJSON bool) error {
 	o, err := shell.WatchPlace(place)
 	if err != nil {

@@ -66,11 +66,13 @@ Put -- before arguments that start with a dash.`,
 	return cmd
 }
 
-// prefetched returns the description of the objects that was received on connecting, which
-// saves a linearizable read. It returns nil if the call can't rely on that copy.
+// prefetched returns the object descriptions that the client received when it connected.
+// Using them saves a linearizable read. It returns nil if they are not reliable enough for
+// this call.
 //
-// A local method needs the current script. A follower's copy may be stale, so it is used
-// only for queries with string arguments, which no type annotation converts.
+// A local method needs the current script. Descriptions from a follower may be stale, so
+// they are used only for queries whose arguments are all strings: type annotations never
+// convert a string.
 func prefetched(ctx context.Context, c *client.Client, object, method string, args []lua.LValue) (*command.Description, error) {
 	d, fromLeader, err := c.Prefetched(ctx)
 	if client.CodeOf(err) == client.CodeTimeout { // after any other error, there is still time to request a description

@@ -71,7 +71,7 @@ func findingText(f luafsm.Finding) string {
 }
 
 // clientHint prints a hint for each rejected script that looks like a client script or a
-// spec. Errors from checking it as an object script would only confuse its author.
+// spec. It was checked as an object script, so the errors alone would be confusing.
 func clientHint(refused []command.Script) {
 	for _, s := range refused {
 		if !deploy.IsClient(s.Source) || lint.IsModule(s) {

@@ -39,7 +39,8 @@ and omitted if it does not respond within 0.5 s.`,
 	}
 }
 
-// completeWith connects to the cluster and calls names. Errors yield no completions.
+// completeWith connects to the cluster and calls the names function to get completions. On
+// error, there are none.
 func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Context, c *client.Client) []cobra.Completion) ([]cobra.Completion, cobra.ShellCompDirective) {
 	const nothing = cobra.ShellCompDirectiveNoFileComp
 	conf, err := f.config(cmd)
@@ -57,7 +58,7 @@ func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Co
 	return names(ctx, c), nothing
 }
 
-// completeCall completes an object and, if methods is set, its method.
+// completeCall completes an object name and, if the methods flag is true, a method name.
 func (f *clientFlags) completeCall(methods bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) > 1 || len(args) == 1 && !methods {

@@ -69,7 +69,8 @@ across a raise of an object's version.`,
 
 type deployFlags struct{ dryRun, diff, previous, json bool }
 
-// run deploys the scripts named by args. given holds their sources, except with --previous.
+// run deploys the scripts named by args. Their sources are in the given slice, unless
+// --previous is set.
 func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, given []command.Script) (err error) {
 	var deployed command.Description
 	var deployer deploy.Deployer = c
@@ -132,8 +133,8 @@ func unifiedDiff(deployed *command.Description, given []command.Script) string {
 	return string(all)
 }
 
-// printDryRun prints what a deploy would report. Warnings make it fail, so that a pipeline
-// can stop before the deploy.
+// printDryRun prints what a deploy would report. It fails if there are warnings, so that a
+// CI pipeline can stop before deploying.
 func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, out map[string]any) error {
 	report, err := deploy.DryRun(ctx, c, given)
 	if err != nil {

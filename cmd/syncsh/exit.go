@@ -26,9 +26,9 @@ func usage(format string, args ...any) error {
 	return &shell.UsageError{Text: fmt.Sprintf(format, args...)}
 }
 
-// failUnless returns the result of a command that has already printed its findings. It
-// returns err if that is not nil. Otherwise, if well is false, it returns an error that
-// makes the process exit with 1 and print nothing more.
+// failUnless returns the result of a command that has already printed its findings. A
+// non-nil err is returned unchanged. Otherwise, if the well argument is false, the returned
+// error makes the process exit silently with status 1.
 func failUnless(well bool, err error) error {
 	if err == nil && !well {
 		return &shell.ExitError{Code: exitFailed}

@@ -148,7 +148,7 @@ func checkHostPort(addr string) error {
 	return nil
 }
 
-// with connects, calls run and disconnects. A signal cancels run's context.
+// with connects, calls the run function and disconnects. A signal cancels the context.
 func (f *clientFlags) with(cmd *cobra.Command, run func(ctx context.Context, c *client.Client) error) error {
 	return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 		c, err := f.dial(ctx)
@@ -203,8 +203,8 @@ func hostName() string {
 	return host
 }
 
-// fromEnv sets each named flag that is not on the command line from its SYNCSH_*
-// environment variable. With no names, it does so for all flags.
+// fromEnv sets the named flags from their SYNCSH_* environment variables, unless they were
+// given on the command line. If names is empty, it applies to all flags.
 func fromEnv(fs *pflag.FlagSet, names ...string) error {
 	var err error
 	set := func(f *pflag.Flag) {
@@ -267,8 +267,8 @@ func startError(err error) error {
 	return err
 }
 
-// damageAdvice is the remedy for a corrupt data directory. It rules out restoring an older
-// copy, because the member would forget votes and entries that others rely on.
+// damageAdvice is the remedy for a corrupt data directory. It warns against restoring an
+// older copy, because the member would forget votes and entries that other members rely on.
 const damageAdvice = "this member can't continue: replace it with a new one that has an empty directory, " +
 	"or restore a copy of the directory made after it last stopped; if no other member has the data, see 'syncsh restore'"
 
@@ -290,8 +290,8 @@ func damageError(err error) error {
 // may take a moment to release the lock of a process that was just killed.
 const lockWaitMax = 2 * time.Second
 
-// startUnlocked retries start for up to patience while the data directory is locked. It
-// calls waits once, before the first retry.
+// startUnlocked calls start, and retries while the data directory is locked, until the
+// patience timeout expires. The waits callback runs once, before the first retry.
 func startUnlocked(ctx context.Context, patience time.Duration, start func() error, waits func(error)) error {
 	err := start()
 	if errors.Is(err, persist.ErrLocked) {

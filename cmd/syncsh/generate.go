@@ -89,8 +89,9 @@ value without one can have any type.` + fromFiles
 	return cmd
 }
 
-// describeFor fetches the description of the cluster's objects. Unless all is set, it lists
-// only enough instances for generate.Classes to decide whether each gets a class.
+// describeFor fetches the description of the cluster's objects. If the all argument is
+// false, it fetches only enough instances for generate.Classes to decide whether instances
+// get their own classes.
 func describeFor(ctx context.Context, c *client.Client, mode client.Mode, all bool) (command.Description, error) {
 	if all {
 		return c.Describe(ctx)
@@ -120,13 +121,13 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 	return catalog.Description, nil
 }
 
-// fromFiles ends the help text of every generator.
+// fromFiles is the last part of every generator's help text.
 const fromFiles = `
 
 If an argument ends in .lua, all are scripts, as for 'syncsh deploy', and no cluster is needed.`
 
-// generator returns a subcommand that prints the output of write. Its arguments name
-// objects or script files; without arguments, it covers all objects in the cluster.
+// generator returns a subcommand that prints the code produced by the write function. The
+// subcommand takes object names or script files; the default is all deployed objects.
 func generator(name string, write func([]command.Object, *signature.Signatures) ([]byte, error)) *cobra.Command {
 	var file string
 	output := func(d command.Description, names []string) (err error) {

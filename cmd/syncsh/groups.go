@@ -4,7 +4,8 @@ import "github.com/spf13/cobra"
 
 func init() { cobra.EnableCommandSorting = false }
 
-// addCommands adds every command to root, in the order of the help: grouped by task, most used first.
+// addCommands adds every command to root in the order that the help lists them: grouped by
+// task, with the most used first.
 func addCommands(root *cobra.Command) {
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})

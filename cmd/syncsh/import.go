@@ -90,7 +90,7 @@ is, and the error names the line and the --resume that continues.`,
 
 var formatOfExtension = map[string]string{".csv": transfer.CSV, ".tsv": transfer.CSV, ".jsonl": transfer.JSONLines, ".ndjson": transfer.JSONLines}
 
-// check validates the flags and completes the Options.
+// check validates the flags and fills in the remaining Options.
 func (o *importFlags) check(file string) (err error) {
 	for column, name := range o.Types {
 		if !slices.Contains(transfer.TypeNames, name) {
@@ -213,7 +213,7 @@ func newImportProgress(l *transfer.Loader, in *countedFile, json bool) *importPr
 }
 
 func (p *importProgress) show(quiet bool) {
-	if p.from.Line != 0 && p.loader.Applied > command.SessionWindow { // skip this advice for a short import
+	if p.from.Line != 0 && p.loader.Applied > command.SessionWindow { // a short import needs no advice on resuming
 		p.bar.Clear()
 		fmt.Fprintf(tty.Stderr, "syncsh: if this process is killed, --resume %v continues without repeating a row\n", p.from)
 		p.from.Line = 0

@@ -123,7 +123,7 @@ func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) 
 	return c, nil
 }
 
-// buffered calls print with standard output, which is buffered unless it is a terminal.
+// buffered passes standard output to the print function, buffered unless it is a terminal.
 func buffered(print func(io.Writer) error) error {
 	if tty.Is(os.Stdout) {
 		return print(tty.Stdout)
@@ -161,8 +161,8 @@ type hardStateView struct {
 	Term   uint64 `json:"term"`
 	Vote   string `json:"vote"` // empty for none
 	Commit uint64 `json:"commit"`
-	// AtLeast is set if this is the last readable hard state before corrupt data. Term and
-	// Commit are then lower bounds, and the actual vote may differ.
+	// AtLeast is set if corruption may hide a later hard state. Term and Commit are then
+	// lower bounds, and the actual vote may differ.
 	AtLeast bool `json:"at_least,omitempty"`
 }
 

@@ -98,7 +98,7 @@ func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	return t, writeLogins(append(logins, t))
 }
 
-// forgetLogin removes the login named who, or the most recent one if who is empty.
+// forgetLogin removes the named login, or the most recent login if the name is empty.
 func forgetLogin(_ context.Context, who string) (client.Target, error) {
 	logins, err := readLogins()
 	if err != nil {
@@ -176,8 +176,8 @@ func serves(l client.Target) func(addr string) bool {
 	}
 }
 
-// savedLogin fills in t's secret from a saved login. If an address of t lacks a port, the
-// saved addresses are used too.
+// savedLogin fills in t's secret from a saved login. If any address in t has no port, the
+// login's addresses are used too.
 func savedLogin(t client.Target) (client.Target, error) {
 	logins, err := readLogins()
 	if err != nil {
@@ -258,8 +258,8 @@ func writeLogins(logins []client.Target) error {
 	return nil
 }
 
-// replaceFile atomically replaces file with text, through a synced temporary file. The new
-// file has the owner and mode of like, or mode 0600 if like is nil.
+// replaceFile atomically replaces a file's contents, using a synced temporary file. The
+// owner and mode are copied from the like argument; if it is nil, the mode is 0600.
 func replaceFile(file, text string, like os.FileInfo) error {
 	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // created with mode 0600
 	if err != nil {

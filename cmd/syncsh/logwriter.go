@@ -16,14 +16,15 @@ const (
 )
 
 // logWriter prevents a slow log reader from blocking the node. A separate goroutine writes
-// the lines, which are dropped if the reader falls too far behind or has gone away.
+// the lines. Lines are dropped if the reader falls too far behind or exits.
 type logWriter struct {
 	lines   chan logLine
 	bytes   atomic.Int64 // total size of the queued lines
 	dropped atomic.Int64 // lines dropped since the last report
 }
 
-// A logLine is a line of text, or a marker from flush whose channel the writer closes.
+// A logLine is either a line of text or a flush marker. The writer closes a marker's
+// channel when it reaches the marker.
 type logLine struct {
 	text    []byte
 	reached chan struct{}
@@ -46,8 +47,8 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// copyTo writes the lines to out for the rest of the process. Once the reader has caught
-// up again, report receives the number of lines that it missed.
+// copyTo writes queued lines to out until the process exits. If lines were dropped, it
+// calls report with their count once the reader has caught up.
 func (w *logWriter) copyTo(out io.Writer, report func(dropped int64)) {
 	for line := range w.lines {
 		var err error
@@ -65,7 +66,7 @@ func (w *logWriter) copyTo(out io.Writer, report func(dropped int64)) {
 	}
 }
 
-// flush reports whether the queued lines were written within logFlushTimeout.
+// flush waits up to logFlushTimeout for the queue to drain, and reports whether it did.
 func (w *logWriter) flush() bool {
 	reached, timeout := make(chan struct{}), time.After(logFlushTimeout)
 	select {

@@ -42,7 +42,7 @@ reach the voters setting. Repeating a completed change succeeds.`,
 // idDigits is the number of hex digits in a member id.
 const idDigits = 16
 
-// memberChange returns a subcommand that applies do to one member.
+// memberChange returns a subcommand that calls the do function for one member.
 func memberChange(name, short, done string, do func(*client.Client, context.Context, string) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     name + " NAME|ID",
@@ -107,7 +107,7 @@ func replaced(ctx context.Context, c *client.Client, members []client.Member, na
 	if err != nil || voter.Role != "voter" || slices.ContainsFunc(members, remains) {
 		return voter, false
 	}
-	// The voter could still be the old member, if its replacement has not joined yet.
+	// The voter must be alive. A dead one could be the old member, not yet replaced.
 	s, err := c.Status(ctx)
 	return voter, err == nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == voter.ID && n.Alive })
 }
@@ -163,7 +163,7 @@ func newTransfer() *cobra.Command {
 	return cmd
 }
 
-// memberError rewrites a raft error, which contains only ids, to use the name of m.
+// memberError rewrites a raft error, replacing the member's id with its name.
 func memberError(err error, m client.Member) error {
 	var failed *client.Error
 	if !errors.As(err, &failed) || failed.Code != client.CodeBadArgument && failed.Code != client.CodeOverloaded {

@@ -19,12 +19,12 @@ import (
 const (
 	migrationPoll     = 100 * time.Millisecond
 	migrationProgress = time.Second // interval between progress lines
-	migrationsShown   = 5           // most migrations that `syncsh status` lists
+	migrationsShown   = 5           // maximum number listed by `syncsh status`
 	migrationsWait    = time.Second // timeout for listing them: status must work without a quorum
 )
 
-// awaitMigrations prints the progress of the stepwise migrations that a deploy has reported,
-// until they have finished or halted.
+// awaitMigrations waits for the stepwise migrations in a deploy report to finish or halt,
+// and prints their progress.
 func awaitMigrations(ctx context.Context, c *client.Client, report []string) error {
 	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
 		return nil
@@ -55,8 +55,9 @@ func awaitMigrations(ctx context.Context, c *client.Client, report []string) err
 	}
 }
 
-// writeMigrations lists the objects that are being migrated, and why any have halted, for
-// `syncsh status`. It writes nothing if it lacks the quorum or permission to read them.
+// writeMigrations writes the migrations section of `syncsh status`: the objects being
+// migrated, and the reason for any halt. It writes nothing if there is no quorum or the
+// user lacks permission.
 func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *client.Status) {
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {

@@ -115,7 +115,7 @@ Encrypts traffic and admits only members, administrators and users`)
 	return cmd
 }
 
-// flushLog writes the queued log lines and returns err, the node's exit error. If the
+// flushLog writes the queued log lines and returns err, the node's exit error. If the log
 // reader has stalled, printing err would block too, so a timer forces the process to exit.
 func (f *nodeFlags) flushLog(err error) error {
 	if f.conf.Logger != nil && !f.log.flush() {
@@ -154,8 +154,8 @@ func (f *nodeFlags) prepare() error {
 	return nil
 }
 
-// checkNumbers rejects values that are not positive. Zero selects the default in a
-// service.Config, but is an error as a flag.
+// checkNumbers rejects flag values that are not positive. Zero is rejected because
+// service.Config would treat it as the default.
 func (f *nodeFlags) checkNumbers() error {
 	switch {
 	case f.entriesGiven && f.conf.SnapshotEntries < 1:

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// keepOwner gives f the owner and group of like.
+// keepOwner copies the owner and group from the given FileInfo to f.
 func keepOwner(f *os.File, like os.FileInfo) error {
 	s, ok := like.Sys().(*syscall.Stat_t)
 	if !ok || int(s.Uid) == os.Getuid() && int(s.Gid) == os.Getgid() {

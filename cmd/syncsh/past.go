@@ -40,13 +40,13 @@ func addPastFlags(cmd *cobra.Command) *pastFlags {
 	return f
 }
 
-// asked is the history that a command queries, with its progress bar.
+// An asked value holds the history that a command queries, and the command's progress bar.
 type asked struct {
 	*past.Past
 	bar *tty.Bar
 }
 
-// with opens the history, calls run, and then prints any caveats about the result.
+// with opens the history, calls the run function, and prints any caveats about the result.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *asked) error) error {
 	if f.data == "" {
 		return usage("--data is required: specify a node's data directory")

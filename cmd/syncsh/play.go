@@ -73,8 +73,8 @@ host. Press Ctrl-C to stop.`,
 }
 
 // openBrowser opens address in a browser, if there is one, and returns a cleanup function.
-// The address contains a secret and process arguments are visible to all users, so the
-// browser is given a private file that redirects to it.
+// The address contains a secret, and all users can see process arguments. The browser is
+// therefore given a private file that redirects to the address.
 func openBrowser(address string) (clean func()) {
 	none := func() {}
 	opener := map[string][]string{"darwin": {"open"}, "windows": {"rundll32", "url.dll,FileProtocolHandler"}}[runtime.GOOS]

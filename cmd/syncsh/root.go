@@ -59,11 +59,11 @@ Exit codes:
 			var e *repl.Embedded
 			err = startUnlocked(cmd.Context(), lockWaitMax,
 				func() (err error) { e, err = repl.StartEmbedded(cmd.Context(), data, version); return err },
-				func(error) {}) // no message: the error suffices if the lock is never released
+				func(error) {}) // wait silently; a timeout is reported as an error
 			if err != nil {
 				return startError(damageError(err))
 			}
-			defer func() { err = cmp.Or(e.Close(), err) }() // if the node failed, that explains any other error
+			defer func() { err = cmp.Or(e.Close(), err) }() // a node failure takes precedence, as the likely cause
 			report, err := deployFirst(cmd.Context(), e.Client, given)
 			if err != nil {
 				return err
@@ -135,8 +135,8 @@ func usageArgs(cmd *cobra.Command) {
 	}
 }
 
-// noSuchCommand returns a usage error, with a suggestion, for an argument that is neither a
-// file nor a library script. It is probably a mistyped command.
+// noSuchCommand returns a usage error if an argument is neither a file nor a library
+// script. That is probably a mistyped command, so the error includes a suggestion.
 func noSuchCommand(cmd *cobra.Command, files []string) error {
 	for _, f := range files {
 		if _, err := os.Stat(f); err == nil || !errors.Is(err, os.ErrNotExist) {

@@ -29,7 +29,7 @@ script's return value is printed only with --json, as one JSON value.`,
 	}
 	f := addClientFlags(cmd)
 	cmd.ValidArgsFunction = completeScripts
-	cmd.Flags().SetInterspersed(false) // flags after FILE are the script's
+	cmd.Flags().SetInterspersed(false) // flags after FILE are passed to the script
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := os.ReadFile(args[0])
 		if err != nil {

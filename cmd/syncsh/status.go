@@ -140,7 +140,7 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 	var failed *client.Error
 	for {
 		s, err := f.statusOf(within)
-		// A deadline error must not overwrite the more useful earlier reason.
+		// On a timeout, keep the previous reason, which is more useful.
 		switch code := client.CodeOf(err); {
 		case err == nil && lacking(s, tolerates) == "":
 			return s, nil

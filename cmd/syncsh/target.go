@@ -20,7 +20,7 @@ type targetFlags struct {
 	connect []string
 	keyFile string
 	named   bool   // --connect or SYNCSH_CONNECT was set
-	login   string // the saved login in use, if named is false
+	login   string // the saved login in use, if neither was set
 }
 
 func (t *targetFlags) add(cmd *cobra.Command) {
@@ -47,7 +47,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 		return conf, usage("--connect must not contain a secret, because 'ps' shows it to all users on this host; "+
 			"put the connection string in SYNCSH_CONNECT, or save it with 'syncsh login' and use -c syncsh://%s@%s", to.User, strings.Join(to.Addrs, ","))
 	}
-	if t.keyFile == "" && to.User == "" { // --connect with a user overrides the variable, which may be set for a local node
+	if t.keyFile == "" && to.User == "" { // a user in --connect overrides SYNCSH_KEY_FILE, which may be meant for a local node
 		t.keyFile = os.Getenv("SYNCSH_KEY_FILE")
 	}
 	switch {
@@ -72,7 +72,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 	return conf, checkNodeAddrs(what, to.Addrs)
 }
 
-// checkNodeAddrs validates addrs. Errors begin with what, the source of the addresses.
+// checkNodeAddrs validates addrs. The what argument names their source, for error messages.
 func checkNodeAddrs(what string, addrs []string) error {
 	for _, a := range addrs {
 		if err := checkHostPort(a); err != nil {
@@ -85,8 +85,8 @@ func checkNodeAddrs(what string, addrs []string) error {
 	return nil
 }
 
-// explain adds a hint to a connection error if the address was a default or a saved login.
-// It converts a wrong cluster key to a usage error.
+// explain adds a hint to a connection error if the address came from the default or a saved
+// login. If the cluster key is wrong, it returns a usage error.
 func (t *targetFlags) explain(err error) error {
 	var failed *client.Error
 	switch known := errors.As(err, &failed); {

@@ -16,7 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// errTimersNotKept is returned under machine version 1, where "0 failed" would be misleading.
+// errTimersNotKept is returned at machine version 1, which does not record failed timers.
+// Reporting "0 failed" would be misleading.
 var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "this cluster does not keep failed timers; that " + deploy.NeedsUpgrade}
 
 func newTimers() *cobra.Command {

@@ -65,7 +65,7 @@ none of the object's state, watches or events.`,
 			return usage("%v", err)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			members, err := c.Members(ctx) // ask first: a failure after AddUser would lose the new secret
+			members, err := c.Members(ctx) // before AddUser, so that a failure can't lose the new secret
 			if err != nil {
 				return err
 			}
@@ -82,8 +82,9 @@ none of the object's state, watches or events.`,
 	return cmd
 }
 
-// addrsForOthers returns the addresses for a connection string: those given, then those of
-// the other voters. Loopback addresses are omitted unless there are no others.
+// addrsForOthers returns the addresses for a connection string: the given addresses,
+// followed by those of the other voters. Loopback addresses are omitted unless no other
+// address remains.
 func addrsForOthers(given []string, members []client.Member) []string {
 	all := slices.Clone(given)
 	for _, m := range members {

@@ -75,7 +75,7 @@ func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 	return v, nil
 }
 
-// verifyPath checks a file or a data directory, read through fs (nil for the operating system's).
+// verifyPath checks a file or a data directory. A nil fs means the OS file system.
 func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	if isFile(path) {
 		v, err = restore.VerifyFile(path, fs)

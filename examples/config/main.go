@@ -1,5 +1,6 @@
 // Command config shows how to reconfigure a running program. It watches the settings of the
-// config object and prints each change. If its node fails, the watch resumes on another.
+// "config" object and prints each change. If the connected node fails, the watch resumes on
+// another node.
 //
 //	go run ./examples/config -c 127.0.0.1:7400,127.0.0.1:7401
 package main
@@ -62,8 +63,8 @@ type settings struct {
 	out    io.Writer
 }
 
-// replace applies a complete value: the initial one, or a new one after a failover. Only
-// settings that differ from the current ones are set.
+// replace applies a complete set of settings, as received at startup or after a failover.
+// It skips the settings that have not changed.
 func (s settings) replace(picture any) {
 	now, _ := picture.(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {

@@ -70,13 +70,13 @@ type Rights []Grant
 type User struct {
 	Name   string
 	Public []byte // public key that verifies the user's signatures
-	Node   []byte // key with which nodes authenticate themselves to the user
+	Node   []byte // key that nodes use to authenticate to the user
 	Rights Rights
 }
 
 // Login returns the string that identifies u as the sender of a command: NAME:KEY, where
-// KEY is a prefix of the public key. KEY lets replicas reject a command that a lagging node
-// accepted with a secret that has since been replaced.
+// KEY is a prefix of the public key. A lagging node may still accept a secret that has been
+// replaced; KEY lets replicas reject the resulting command.
 func (u User) Login() string { return u.Name + ":" + string(u.appendKey(nil)) }
 
 func (u User) appendKey(b []byte) []byte {
@@ -172,7 +172,7 @@ type Need struct {
 	Object string // empty means all objects, unless Any is set
 	Method string // empty means the whole object
 	Any    bool   // a grant for any object is sufficient
-	Whole  bool   // with Any: a grant for individual methods is not sufficient
+	Whole  bool   // if Any is set, the grant must cover a whole object
 }
 
 // Allow reports whether r satisfies n.
@@ -199,7 +199,7 @@ func (r Rights) hasMethodOf(object string) bool {
 	})
 }
 
-// Denied returns the error message for a user whose permissions r don't satisfy n.
+// Denied returns the error message for a user whose permissions do not satisfy n.
 func (r Rights) Denied(user string, n Need) string {
 	switch methods := r.hasMethodOf(n.Object); {
 	case methods && n.Method != "":
@@ -223,7 +223,8 @@ func (r Rights) Denied(user string, n Need) string {
 }
 
 // OfCommand returns the permission that a command requires, given the fields after its
-// header. Unlisted kinds are denied to all users. It fails if the fields are malformed.
+// header. Command kinds that it does not list are denied to all users. It returns an error
+// if the fields are malformed.
 func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 	switch kind {
 	case command.Call:

@@ -11,7 +11,7 @@ import (
 const (
 	// listedMax limits the instances that a catalog prefetches for completion and hints.
 	listedMax = 1000
-	// rememberedMax limits the other cached instances. The cache is cleared when full.
+	// rememberedMax limits the instances cached on demand. The cache is cleared when full.
 	rememberedMax = 1 << 17
 )
 
@@ -77,9 +77,9 @@ func (c *Catalog) hasScript(name string) bool {
 	return slices.ContainsFunc(c.Scripts, func(s command.Script) bool { return s.Name == name })
 }
 
-// extend reads a catalog that includes c's scripts and those of the named objects. It is
-// needed because a user with limited permissions receives only the scripts of the objects
-// in each response.
+// extend reads a new catalog that contains both c's scripts and the named objects' scripts.
+// Both must be requested, because a user with limited permissions receives only the scripts
+// of the objects in the response.
 func (c *Catalog) extend(query QueryFunc, names []string) (*Catalog, error) {
 	next, err := ReadCatalog(query, names...)
 	if err != nil || next.Code != c.Code {
@@ -145,7 +145,7 @@ func (c *Catalog) Object(name string) (command.Object, bool) {
 	return *o, true
 }
 
-// About returns a description suitable for looking up name with FindObject or FindMethod.
+// About returns a description in which FindObject or FindMethod can look up the object.
 func (c *Catalog) About(name string) *command.Description {
 	c.mu.Lock()
 	defer c.mu.Unlock()

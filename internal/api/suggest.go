@@ -17,8 +17,8 @@ func Suggest(name string, candidates []string) string {
 	return fmt.Sprintf("; did you mean '%s'?", best)
 }
 
-// Closest returns the candidate that name is most likely a typo of, and their edit
-// distance. It returns "" if none is close.
+// Closest returns the candidate that the user most likely meant by name, and its edit
+// distance from name. It returns "" if no candidate is close.
 func Closest(name string, candidates []string) (string, int) {
 	best, bestAt := "", len([]rune(name))/2+1
 	sort.Strings(candidates)

@@ -29,8 +29,8 @@ type language struct {
 	modules string // names of the runtime's modules
 	join    func(modules string) string
 	export  string // format of the line that exports a runtime class under its public name
-	// reserved lists the words that can't name a class. Adding a word would rename existing
-	// users' classes, so the runtime avoids new global names where it can.
+	// reserved lists the words that can't be class names. Adding a word could rename a
+	// class in existing users' code, so the runtime avoids new global names where it can.
 	reserved string
 	keywords string // words that can't name a parameter or a method
 	dunder   bool   // names that start with two underscores are special
@@ -82,7 +82,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 	for i := 0; i < len(c.order); i++ { // writing a record may append to c.order
 		l.writeRecord(c, c.records[c.order[i]], c.types[c.order[i]].Fields)
 	}
-	for i, o := range objects { // async classes come last, so that they take no other class's name
+	for i, o := range objects { // name async classes last, so that other classes keep their names
 		if l.writeAsync != nil {
 			l.writeAsync(c, classes[i], o, c.methods(o, signatures))
 		}
@@ -115,7 +115,7 @@ func (c *client) class(name string) string {
 	return class
 }
 
-// named adjusts name if it is a keyword or otherwise special in the language.
+// named returns name, altered if it is a keyword or is otherwise special in the language.
 func (l *language) named(name string) string {
 	if slices.Contains(strings.Fields(l.keywords), name) {
 		return name + "_"
@@ -187,14 +187,14 @@ func (c *client) methods(o command.Object, signatures *signature.Signatures) []m
 	return list
 }
 
-// Aliases are expanded inline. These limit the depth and number of expansions in one type.
+// Limits on the depth and number of inline alias expansions in one type.
 const (
 	aliasDepthMax = 8
 	aliasesMax    = 1000
 )
 
-// enterAlias reports whether another alias may be expanded. If so, call leaveAlias
-// afterwards.
+// enterAlias reports whether another alias may be expanded. If it returns true, the caller
+// must call leaveAlias afterwards.
 func (c *client) enterAlias() bool {
 	if c.depth == 0 {
 		c.aliases = 0
@@ -277,7 +277,7 @@ func (c *client) orNil(f signature.Field) string {
 	return typ
 }
 
-// joined formats each element with write and joins the results with commas.
+// joined formats each element using the write function and joins the results with commas.
 func joined[T any](list []T, write func(T) string) string {
 	texts := make([]string, len(list))
 	for i, e := range list {
@@ -295,8 +295,8 @@ func quoted(text string) string {
 	return string(b)
 }
 
-// returns computes the "returns" argument of the generated call: 1 if the method has a
-// single result, and otherwise the minimum number of results.
+// returns computes the value of the generated call's "returns" argument. The value is 1 if
+// the method has a single result, and otherwise the minimum number of results.
 func (m method) returns() int {
 	n := len(m.results)
 	switch more := n > 0 && m.results[n-1].Name == "..."; {

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instancesMax is the maximum number of instances that get a class each. If there are more,
+// instancesMax limits the instances that get their own classes. With more instances,
 // programs are unlikely to refer to them by name, so only prototypes get classes.
 const instancesMax = 20
 

@@ -219,7 +219,7 @@ func (g *goFile) argument(name, typ string, f signature.Field) string {
 	return name
 }
 
-// durationName matches the names of numbers that are durations in seconds.
+// durationName matches names that suggest a duration in seconds.
 var durationName = regexp.MustCompile(`(^|_)(ttl|seconds|timeout|delay|patience|interval|duration)$`)
 
 // fieldType returns the Go type of a parameter, result or field: a pointer if it may be
@@ -311,7 +311,7 @@ func (g *goFile) structOf(fields []signature.Field) string {
 		if strings.TrimPrefix(typ, "*") == "time.Duration" {
 			tag += ",seconds"
 		}
-		if mayBeNil(f, g.types) && goNilable(typ) && typ != "any" { // nil means absent, not empty
+		if mayBeNil(f, g.types) && goNilable(typ) && typ != "any" { // encode a nil value as absent, not as empty
 			tag += ",omitempty"
 		}
 		if tag = "syncsh:" + strconv.Quote(tag); strconv.CanBackquote(tag) {

@@ -46,8 +46,8 @@ type operation struct {
 const methodsMax = 10_000
 
 // OpenAPI returns an OpenAPI 3.1 document, as JSON, with a POST /v1/call/OBJECT/METHOD for
-// each method. server is the base URL, and version the program's version. If there are too
-// many methods, instances are omitted.
+// each method. The server argument is the base URL, and version is the program's version.
+// If there are too many methods, instances are omitted.
 func OpenAPI(objects []command.Object, signatures *signature.Signatures, server, version string) ([]byte, error) {
 	types := signatures.Types
 	doc := document{
@@ -179,8 +179,8 @@ var session = operation{
 	},
 }
 
-// mirror is the operation that streams a whole object. Streams of its parts are not listed,
-// because an OpenAPI path can't have a variable number of segments.
+// mirror is the operation that streams a whole object. The routes that stream part of an
+// object are omitted, because an OpenAPI path can't have a variable number of segments.
 var mirror = operation{
 	ID:          "mirror",
 	Summary:     "Load an object's state and follow its changes",

@@ -15,8 +15,8 @@ func Python(objects []command.Object, signatures *signature.Signatures) []byte {
 	return python.write(objects, signatures)
 }
 
-// pyPragmas exclude the file from a project's linting and let it pass mypy --strict,
-// although typed methods return the result of an untyped call.
+// pyPragmas exclude the generated file from linting. They also let it pass mypy --strict,
+// even though its typed methods return the result of an untyped call.
 const pyPragmas = "# ruff: noqa\n# mypy: disable-error-code=\"no-any-return\"\n"
 
 var python = &language{
@@ -143,7 +143,7 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 
 var pyToken = regexp.MustCompile(`"(\\.|[^"\\])*"|\w+`)
 
-// pyQualified prefixes "builtins." to the types in typ that a method name shadows.
+// pyQualified adds the prefix "builtins." to each type in typ that is shadowed by a method.
 func pyQualified(typ string, hidden []string) string {
 	return pyToken.ReplaceAllStringFunc(typ, func(token string) string {
 		if slices.Contains(hidden, token) {

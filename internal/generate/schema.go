@@ -10,8 +10,8 @@ import (
 // Schema is a JSON Schema in the dialect of OpenAPI 3.1.
 type Schema map[string]any
 
-// components holds the built-in schemas, whose names no class or alias can have. Values
-// that JSON can't represent are objects with a single key.
+// components holds the built-in schemas. Their names can't collide with a class or alias. A
+// value that JSON can't represent is written as an object with a single key.
 var components = map[string]Schema{
 	"number": {"description": "A number. NaN and infinities are encoded as an object.", "anyOf": []Schema{
 		{"type": "number"}, special("$number", Schema{"enum": []string{"nan", "inf", "-inf"}}),
@@ -58,8 +58,9 @@ func SchemaOf(t signature.Type, types signature.Types) Schema {
 
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 
-// mapSchema returns the schema of a table with arbitrary keys. Such a table is an array if
-// its keys are 1..n, and a $map object if keys collide as strings, like 1 and "1".
+// mapSchema returns the schema of a table with arbitrary keys. Such a table is written as
+// an array if its keys are 1..n, and as a $map object if two keys have the same string
+// form, like 1 and "1".
 func mapSchema(t signature.Type, types signature.Types) Schema {
 	value := SchemaOf(t.Of[1], types)
 	switch types.Resolve(t.Of[0]).Kind {

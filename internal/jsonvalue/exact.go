@@ -14,8 +14,8 @@ var (
 	errEmpty = errors.New("an empty Map would come back as an object: send {}, or declare the parameter as table<integer, T>")
 )
 
-// CheckExact returns an error with advice if a value from Parse would differ after a
-// round trip through a Lua table and AppendExact.
+// CheckExact checks that v, a value from Parse, survives a round trip through a Lua table
+// and AppendExact unchanged. If it does not, the error suggests a fix.
 func CheckExact(v any, as Shape) error {
 	switch v := v.(type) {
 	case []byte:

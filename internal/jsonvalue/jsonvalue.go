@@ -75,7 +75,7 @@ func AppendAs(b, value []byte, as Shape) ([]byte, error) {
 	return b, r.End()
 }
 
-// AppendExact is AppendAs in the exact form: Parse reads it back as the same value.
+// AppendExact is like AppendAs but uses the exact form, which Parse reads back unchanged.
 func AppendExact(b, value []byte, as Shape) ([]byte, error) {
 	r := codec.NewReader(value)
 	b = appendValue(b, &r, 0, exactStyle, as)
@@ -96,8 +96,7 @@ func under(as Shape, key any) Shape {
 	return as.Under(key)
 }
 
-// ErrStrict is wrapped by the error that AppendStrict returns for a value without a plain
-// JSON form.
+// ErrStrict is wrapped by AppendStrict's error when a value has no plain JSON form.
 var ErrStrict = errors.New("can't be written as JSON")
 
 // AppendStrict is like Append, but fails if the value needs one of the $ forms.
@@ -215,8 +214,8 @@ func appendArray(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte
 	return appendElements(b, r, n, false, depth, s, as)
 }
 
-// appendElements writes n values as an array. If keys is set, the input has a key before
-// each value, which is skipped.
+// appendElements writes n values as an array. If the keys argument is true, each input
+// value is preceded by a key, and the keys are skipped.
 func appendElements(b []byte, r *codec.Reader, n int, keys bool, depth int, s style, as Shape) []byte {
 	each := under(as, nil)
 	b = append(b, '[')
@@ -272,8 +271,8 @@ func appendMap(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 	return append(b, '}')
 }
 
-// appendPairs writes n entries as a $map. If array is set, the input has no keys, and 1..n
-// are used.
+// appendPairs writes n entries as a $map. If the array argument is true, the input has no
+// keys, and the keys 1..n are written.
 func appendPairs(b []byte, r *codec.Reader, n int, array bool, depth int, s style, as Shape) []byte {
 	each := under(as, nil)
 	b = append(b, `{"$map":[`...)
@@ -351,9 +350,9 @@ var ErrTrailing = errors.New("unexpected data after the value")
 // can't represent exactly, and invalid Unicode.
 func Parse(text []byte) (any, error) { return parser{}.parse(text) }
 
-// ParseJavaScript is like Parse for a sender whose numbers are 64-bit floats.
-// JSON.stringify writes 2^60 as 1152921504606847000, which from any other sender is a
-// different integer.
+// ParseJavaScript is like Parse for a sender whose numbers are 64-bit floats. It accepts
+// rounded integers: JSON.stringify writes 2^60 as 1152921504606847000. From any other
+// sender, those digits would mean a different integer.
 func ParseJavaScript(text []byte) (any, error) { return parser{rounds: true}.parse(text) }
 
 type parser struct{ rounds bool }
@@ -455,7 +454,7 @@ func (p parser) plain(v any) (any, error) {
 	return v, nil
 }
 
-// form decodes a $ form. special reports whether key names one.
+// form decodes a $ form. The special result reports whether key is the name of a $ form.
 func (p parser) form(key string, inner any) (out any, special bool, err error) {
 	switch key {
 	case numberKey:

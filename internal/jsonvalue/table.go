@@ -24,9 +24,9 @@ const (
 	asPairs
 )
 
-// NewTable returns a Table for size entries, of which length are in the sequence part.
-// array is set if msgpack encodes it as an array. keys yields the encoded keys in canonical
-// order.
+// NewTable returns a Table with the given number of entries. The length argument is the
+// length of the sequence part, and array reports whether the table is a msgpack array. The
+// keys iterator yields the encoded keys in canonical order.
 func NewTable(size, length int, array bool, keys iter.Seq[[]byte], exact bool) *Table {
 	t := &Table{notation: asPairs}
 	if exact {

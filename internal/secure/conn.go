@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// FirstByte starts every TLS connection, which distinguishes it from a plaintext one.
+// FirstByte is the first byte of every TLS connection. It distinguishes TLS from plaintext.
 const FirstByte = 0x16
 
 // A Conn is a connection to an authenticated peer.
@@ -33,8 +33,8 @@ type Conn struct {
 	theirs   [][]byte
 }
 
-// Holds reports whether the peer authenticated with one of keys. It is always true for a
-// user's connection.
+// Holds reports whether the peer authenticated with one of the given keys. It always
+// returns true for a user's connection.
 func (c *Conn) Holds(keys Keys) bool {
 	return c.User != "" || keys.proven(c.what, c.exporter, c.theirs)
 }
@@ -59,8 +59,8 @@ const (
 // cluster. It does not close conn on failure.
 func Dial(conn net.Conn, c *Credentials) (*Conn, error) { return DialWith(conn, c, nil) }
 
-// DialWith is like Dial, but saves a round trip by sending the bytes in first together with
-// the proof. They must not be confidential, because the peer is not yet authenticated.
+// DialWith is like Dial, but saves a round trip by sending the connection's first bytes
+// with the proof. They must not be confidential: the peer is not yet authenticated.
 func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	t := tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, // peers authenticate with key proofs, not certificates; see the package comment
@@ -104,9 +104,9 @@ func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	return nil, ErrNotProven
 }
 
-// Greet performs a node's side of the TLS handshake. Clients that don't offer the syncsh
-// protocol, such as browsers, get the configuration returned by web, and isWeb is set. If
-// web is nil, they are rejected.
+// Greet performs a node's side of the TLS handshake. If the client does not offer the
+// syncsh protocol, as with a browser, Greet uses the configuration from the web callback
+// and sets isWeb. If the callback is nil, such clients are rejected.
 func Greet(conn net.Conn, web func(offered []string) *tls.Config) (t *tls.Conn, isWeb bool, err error) {
 	config := serverConfig()
 	if web != nil {
@@ -122,8 +122,9 @@ func Greet(conn net.Conn, web func(offered []string) *tls.Config) (t *tls.Conn, 
 	return t, isWeb, t.Handshake()
 }
 
-// Accept authenticates the dialer of conn, which may come from Greet. find looks up a
-// user's verifier; its error must be a Refusal. Accept does not close conn on failure.
+// Accept authenticates the dialer of conn, which may come from Greet. The find callback
+// looks up a user's verifier, and any error it returns must be a Refusal. Accept does not
+// close conn on failure.
 func Accept(conn net.Conn, keys Keys, find func(user string, check func(Verifier) bool) (Verifier, error)) (*Conn, error) {
 	t, greeted := conn.(*tls.Conn)
 	if !greeted {

@@ -26,7 +26,7 @@ const KeysMax = 4
 // A Key is one line of a cluster's key file. It grants member and administrator access.
 type Key [keyBytes]byte
 
-// Keys holds the keys in a key file. There is only one, except during key rotation.
+// Keys holds the keys in a key file. A file has one key, except during key rotation.
 type Keys []Key
 
 // NewKey returns a random key.

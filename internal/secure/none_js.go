@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// Code in a browser opens no connections, so these stubs save half a megabyte of
-// cryptography.
+// The browser build opens no connections. These stubs keep half a megabyte of cryptographic
+// code out of it.
 var errPage = errors.New("network connections are not available in the browser")
 
 // Key, Keys and Secret are empty placeholders.

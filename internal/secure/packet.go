@@ -28,7 +28,7 @@ type Packets struct {
 	open map[[saltBytes]byte]cipher.AEAD
 }
 
-// sealing is a salt and the cipher whose key is derived with it.
+// A sealing holds a salt and the cipher derived from that salt.
 type sealing struct {
 	salt [saltBytes]byte
 	cipher.AEAD
@@ -53,8 +53,8 @@ func (p *Packets) SetKeys(keys Keys) {
 	}
 }
 
-// Seal returns one encrypted copy of packet per key, so that a node with any of the keys
-// can decrypt one of them.
+// Seal returns one encrypted copy of packet per key, so that a node needs only one of the
+// keys to read the packet.
 func (p *Packets) Seal(packet []byte) [][]byte {
 	p.mu.Lock()
 	own := p.own

@@ -29,8 +29,8 @@ func Clean(text []byte) ([]byte, error) {
 	return bytes.TrimPrefix(text, []byte(bom)), nil
 }
 
-// NewReader is like Clean, for a stream. It waits for more than one byte only if the first
-// could begin a byte order mark or gzip header, so it does not stall interactive input.
+// NewReader is like Clean, for a stream. To avoid stalling interactive input, it waits for
+// further bytes only if the first byte could begin a byte order mark or gzip header.
 func NewReader(r io.Reader) (*bufio.Reader, error) {
 	in := bufio.NewReader(r)
 	start, err := in.Peek(1)
@@ -52,8 +52,8 @@ func NewReader(r io.Reader) (*bufio.Reader, error) {
 	return in, err
 }
 
-// sniff recognises UTF-16 and UTF-32 by their byte order mark or, without one, by
-// the zero bytes in a first character that is ASCII.
+// sniff recognises UTF-16 and UTF-32 by their byte order mark. If there is no mark, it
+// looks for the zero bytes that pad a leading ASCII character.
 func sniff(text []byte) error {
 	starts := func(s string) bool { return bytes.HasPrefix(text, []byte(s)) }
 	switch {

@@ -46,7 +46,7 @@ func parseName(file string) (Name, bool) {
 	return n, n.String() == file
 }
 
-// compare orders one cluster's backups by log index, which unlike a clock is never wrong.
+// compare orders one cluster's backups by log index, because clocks can be wrong.
 func compare(a, b Name) int { return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) }
 
 // scheduled returns a cluster's scheduled backups, oldest first.
@@ -60,8 +60,8 @@ func scheduled(files []File, cluster string) (names []Name) {
 	return names
 }
 
-// expired returns the files to delete after the backup named verified has been stored: the
-// cluster's oldest scheduled backups in excess of keep, and its interrupted uploads.
+// expired returns the files to delete once the verified backup has been stored: the
+// cluster's interrupted uploads, and its oldest scheduled backups beyond the keep limit.
 func expired(files []File, verified Name, keep int) (doomed []string) {
 	older := slices.DeleteFunc(scheduled(files, verified.Cluster), func(n Name) bool { return n.String() == verified.String() || n.Index > verified.Index })
 	for _, n := range older[:max(len(older)-(keep-1), 0)] {
@@ -76,9 +76,9 @@ func expired(files []File, verified Name, keep int) (doomed []string) {
 	return doomed
 }
 
-// Newest returns the name of the newest backup, or "", and the number of clusters that have
-// backups among files. Backups of different clusters are compared by time, and a .snap file
-// with a custom name by its modification time.
+// Newest returns the name of the newest backup in files, or "" if there is none. It also
+// returns the number of clusters that have backups. Backups of different clusters are
+// compared by time. For a .snap file with a custom name, the modification time is used.
 func Newest(files []File) (name string, clusters int) {
 	var candidates []File
 	for _, f := range files {
@@ -97,12 +97,13 @@ func Newest(files []File) (name string, clusters int) {
 	return newest.Name, len(latest)
 }
 
-// Rivals returns each cluster's last backup, newest first, or nil if newest is clearly the
-// one to restore.
+// Rivals returns each cluster's last backup, newest first. It returns nil if the backup
+// named by newest is clearly the right one to restore.
 //
-// It is clearly the one if its cluster could have been restored from all the others: its
-// backups begin after theirs end, at a higher index. That rules out a cluster that was
-// bootstrapped empty by mistake, or that ran alongside production as a drill.
+// The choice is clear if that backup's cluster could have been restored from each of the
+// other clusters: its backups begin after theirs end, and at a higher index. This rules out
+// a cluster that was bootstrapped empty by mistake, or that ran alongside production as a
+// drill.
 func Rivals(files []File, newest string) []Name {
 	chosen, ok := parseName(newest)
 	if !ok {
@@ -123,7 +124,7 @@ func Rivals(files []File, newest string) []Name {
 	return last
 }
 
-// lastOfEachCluster returns the backup with each cluster's highest index, newest first.
+// lastOfEachCluster returns each cluster's backup with the highest index, newest first.
 func lastOfEachCluster(files []File) []Name {
 	last := map[string]Name{}
 	for _, f := range files {

@@ -33,9 +33,9 @@ const (
 
 // A Schedule takes one backup per interval for the whole cluster.
 //
-// Every node with a destination runs one. They coordinate through their reported status and
-// through the store, not through the log, so backups don't change the state and work even
-// while writes are rejected. At worst, a race causes one extra backup.
+// Every node with a backup destination runs a Schedule. The nodes coordinate through their
+// reported status and the store, not through the log. Backups therefore don't change the
+// state, and work even while writes are rejected. At worst, a race causes one extra backup.
 type Schedule struct {
 	Store Store
 	Every time.Duration
@@ -121,8 +121,9 @@ func (s *Schedule) succeeded() {
 	s.node.BackupFailed(nil)
 }
 
-// checkedThisInterval reports whether a backup was taken or checked in now's interval.
-// Intervals are fixed, so the schedule neither drifts nor depends on a node's start time.
+// checkedThisInterval reports whether a backup was taken or checked in the current
+// interval. Interval boundaries are fixed, so the schedule neither drifts nor depends on a
+// node's start time.
 func (s *Schedule) checkedThisInterval(now time.Time) bool {
 	return time.UnixMilli(s.last.CheckedMs).Truncate(s.Every).Equal(now.Truncate(s.Every))
 }
@@ -131,8 +132,9 @@ func (s *Schedule) statusOf(n Name) client.BackupStatus {
 	return client.BackupStatus{Location: s.Store.Location(n.String()), Index: n.Index, TakenMs: n.Time.UnixMilli(), CheckedMs: n.Time.UnixMilli()}
 }
 
-// responsible picks the node that takes the backups: the leader if it has a destination,
-// or else the first node that has one and is up to date. Without a leader there is none.
+// responsible picks the node that takes the backups. That is the leader if it has a backup
+// destination, and otherwise the first up-to-date node with a destination. It returns nil
+// if there is no leader.
 func responsible(status *client.Status) (chosen *client.StatusNode) {
 	for i := range status.Nodes {
 		n := &status.Nodes[i]

@@ -22,7 +22,7 @@ import (
 
 // Store is a flat set of named files.
 type Store interface {
-	// List returns the files, in any order. A store that does not exist yet may be empty.
+	// List returns the files, in any order. A store not yet created may list as empty.
 	List(ctx context.Context) ([]File, error)
 	// Put stores a file atomically and durably.
 	Put(ctx context.Context, name string, content *io.SectionReader) error

@@ -13,12 +13,13 @@ const (
 	heapFloor = 64 << 20
 	// floorShare caps the floor at 1/floorShare of the available memory.
 	floorShare = 8
-	// runtimeFloor is the runtime's own floor, at a GOGC of 100; it scales with GOGC.
+	// runtimeFloor is the Go runtime's minimum heap size at GOGC=100. It scales with GOGC.
 	runtimeFloor = 4 << 20
 )
 
-// KeepHeapFloor adjusts GOGC after each collection, so that none starts below the floor.
-// A GOGC in the environment takes precedence. Only a main package should call it, once.
+// KeepHeapFloor adjusts GOGC after each collection, so that no collection starts while the
+// heap is below the floor. The GOGC environment variable takes precedence. It should be
+// called only once, from package main.
 func KeepHeapFloor() {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -38,7 +39,7 @@ func KeepHeapFloor() {
 	adjust(0)
 }
 
-// gcPercent returns the GOGC at which a heap with the given live size grows to floor.
+// gcPercent returns the GOGC value that lets the heap grow from its live size to floor.
 func gcPercent(live, floor int64) int {
 	const step = 50 // round, so that the value seldom changes
 	percent := min(100*floor/max(live, 1)-100, 100*floor/runtimeFloor)

@@ -36,14 +36,14 @@ const (
 	// may use. The rest covers fragmentation and allocations that overshoot the soft limit.
 	runtimePercent = 80
 	// mappedPercent replaces runtimePercent under an rlimit. It is lower because rlimits
-	// count address space, which the runtime normally never unmaps, even where it is too
-	// fragmented to reuse.
+	// count address space. The runtime normally never unmaps address space, even if it is
+	// too fragmented to reuse.
 	mappedPercent = 60
 )
 
 // SetLimit makes the garbage collector work harder as the process nears the available
-// memory. GOMEMLIMIT takes precedence. Only a main package should call it, first of all:
-// it may restart the process.
+// memory. GOMEMLIMIT takes precedence. SetLimit may restart the process, so it should be
+// called only at the very start of main.
 func SetLimit() {
 	mappable := smallest(fromRlimits)
 	if decommit() {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reservedStep is the unit to which the address space in use is rounded down, so that the
+// The address space in use is rounded down to a multiple of reservedStep, so that the
 // result is the same at every start.
 const reservedStep = 128 << 20
 
@@ -30,13 +30,13 @@ func fromRlimits() (uint64, error) {
 	return min(data.Cur, space.Cur-min(reserved, space.Cur)), nil
 }
 
-// decommitMax is the largest ulimit -d under which the runtime decommits. Each gap in the heap
-// then is a mapping of its own, and a larger heap could exceed the kernel's limit on mappings.
+// decommitMax is the largest ulimit -d for which decommit is enabled. Each gap in the heap
+// becomes a separate mapping, so a larger heap could exceed the kernel's mapping limit.
 const decommitMax = 1 << 30
 
-// decommit makes the runtime unmap the memory that it frees, which would otherwise count against a
-// small ulimit -d for ever, and reports whether it does. The runtime reads that setting only at
-// startup, so decommit executes the program again.
+// decommit makes the runtime unmap freed memory, and reports whether that is enabled. Freed
+// memory would otherwise count against a small ulimit -d forever. The runtime reads the
+// GODEBUG setting only at startup, so decommit re-executes the program.
 func decommit() bool {
 	var data unix.Rlimit
 	if limit, err := fromRlimits(); err != nil || unix.Getrlimit(unix.RLIMIT_DATA, &data) != nil || limit != data.Cur || limit > decommitMax {

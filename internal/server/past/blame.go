@@ -29,9 +29,9 @@ type Changed struct {
 	entry raft.Entry // log entry that contains the command
 }
 
-// Blame returns the last n commands up to index upTo that changed a path in an object's
-// state, newest first. It replays the intervals between snapshots in reverse order, so a
-// change that was later reverted is found too. If history runs out, it returns the changes
+// Blame returns the last n commands that changed a path in an object's state, newest first.
+// It searches back from index upTo and replays every interval between snapshots, so it also
+// finds changes that were later reverted. If the history ends first, it returns the changes
 // found so far and a *MissingError.
 func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo uint64, n int) ([]Changed, error) {
 	p.expect(upTo)
@@ -80,7 +80,7 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 }
 
 // startWhole is like start, but skips snapshots taken during a stepwise migration of the
-// object, because they lack the values from before it. It does not go back past a gap in
+// object, because they lack the pre-migration values. It does not search back past a gap in
 // the log.
 func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error) {
 	m, err := p.start(at)

@@ -22,7 +22,7 @@ type Node struct {
 	querier *luafsm.Querier
 }
 
-// NewNode returns a Node that serves, and retains, v.
+// NewNode returns a Node that serves queries from v. The Node keeps a reference to v.
 func NewNode(name string, v *luafsm.Version, print func(object, text string)) *Node {
 	q := luafsm.NewQuerier()
 	q.Clock, q.Print = v.Clock(), print

@@ -71,11 +71,11 @@ func Open(path string, f persist.FS) (*Past, error) {
 }
 
 // Last returns the last index in the log and the highest index known to be committed. The
-// latter may lag, because a node stores it with subsequent entries.
+// commit index may lag, because a node saves it only along with later entries.
 func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
 
-// start returns a state machine restored from the newest snapshot at or before index at, or
-// an empty one if there is none and the log starts at index 1.
+// start returns a state machine restored from the newest snapshot at or before the given
+// index. With no such snapshot, it returns an empty machine if the log starts at index 1.
 func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 	var first error
 	for _, s := range slices.Backward(p.files.Snapshots) {
@@ -116,7 +116,7 @@ func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {
 // nothing discards a result.
 func nothing(int, []byte) {}
 
-// play applies log entries to m up to the index to. If each is set, it is called after
+// play applies log entries to m up to the target index. The optional callback runs after
 // every entry. If the target index falls inside a batch, m can't be replayed any further.
 func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
 	if m.Index() >= to {
@@ -158,7 +158,7 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 	return missing("the log ends at index %d, before index %d", m.Index(), to)
 }
 
-// gap returns the error for missing indexes between last and e.
+// gap returns the error for a gap in the log between the given index and entry e.
 func (p *Past) gap(last raft.Index, e raft.Entry) error {
 	goesOn := ""
 	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
@@ -184,7 +184,7 @@ func (p *Past) played(n uint64) {
 
 func (p *Past) expect(n uint64) { p.done, p.total = 0, n }
 
-// cut returns a copy of the batch e without the commands after the index to.
+// cut returns a copy of batch e that ends at the given index.
 func cut(e raft.Entry, to raft.Index) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if err != nil {
@@ -278,7 +278,7 @@ func (p *Past) Check(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// compare adds a warning to Doubts if m's digest differs from want.
+// compare adds a warning to Doubts if m does not have the expected digest.
 func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
 	if got := m.Digest(); got != want {
 		p.Doubts = append(p.Doubts, fmt.Sprintf("replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
@@ -286,8 +286,8 @@ func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
 	}
 }
 
-// checked returns a callback for play that compares m with each snapshot that it reaches,
-// until the first mismatch.
+// checked returns a callback for play. The callback compares m with each snapshot that the
+// replay reaches, until the first mismatch.
 func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
 	from := m.Index()
 	return func(raft.Entry) error {
@@ -312,7 +312,7 @@ func clockOf(e raft.Entry) int64 {
 	return batch.Clock
 }
 
-// IndexAt returns the last log index at the given log clock time, in Unix milliseconds.
+// IndexAt returns the last log index as of ms, a log clock time in Unix milliseconds.
 // Timestamps never decrease, which allows a binary search over the segments.
 func (p *Past) IndexAt(ms int64) (uint64, error) {
 	starts := p.files.Starts()

@@ -21,7 +21,7 @@ type Rehearsal struct {
 	// migrated copy, and states were not compared.
 	Migrates bool
 	Untried  uint64    // calls skipped because the scripts could not run yet or an object was migrating
-	Report   []string  // report of deploying the scripts on the state at index To
+	Report   []string  // deploy report for the scripts at the end of the interval
 	Methods  []*Method // sorted by name
 }
 
@@ -38,7 +38,7 @@ type Method struct {
 	Name        string // object:method
 	Calls       uint64
 	Was, Now    uint64 // total steps with the old and the new scripts
-	Most        uint64 // most steps in one call with the new scripts
+	Most        uint64 // maximum steps per call with the new scripts
 	Differences []*Difference
 }
 
@@ -180,9 +180,9 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	return second, nil
 }
 
-// beside replays the log both on m and on a copy of m that has the scripts deployed. The
-// copy is made at the first index where the deploy succeeds, because early history may lack
-// the machine version or the objects that the scripts need.
+// beside replays the log both on m and on a copy of m with the new scripts deployed. Early
+// history may lack the machine version or the objects that the scripts need, so the copy is
+// made at the first index where the deploy succeeds.
 func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) error {
 	second, err := p.deployedCopy(ctx, m, scripts)
 	if err != nil {
@@ -231,9 +231,9 @@ func changesCode(e raft.Entry) bool {
 	return false
 }
 
-// redeployed returns a copy of e whose deploys use the new scripts instead of those with
-// the same names. It omits calls that a migration rejected, because their retries appear
-// later in the log.
+// redeployed returns a copy of e in which each deployed script is replaced by the new
+// script of the same name, if any. It omits calls that were rejected during a migration,
+// because their retries appear later in the log.
 func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
@@ -284,7 +284,8 @@ func methodOf(methods map[string]*Method, c command.Command) *Method {
 	return m
 }
 
-// add records one call's new and original outcomes. states enables comparing the state.
+// add records one call's new and original outcomes. If the states argument is true, it also
+// compares the resulting states.
 func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outcome, states bool) {
 	m.Calls++
 	m.Was += was.Steps
@@ -311,8 +312,8 @@ func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outc
 	m.Differences[i].Calls++
 }
 
-// differ compares two results, ignoring script line numbers in errors. text is the error
-// with numbers replaced by #, so that calls failing for the same reason are grouped.
+// differ compares two results, ignoring script line numbers in errors. The returned text is
+// the error message with numbers replaced by #, so that similar failures are grouped.
 func differ(now, was []byte) (kind Kind, text string) {
 	a, b := decode(now), decode(was)
 	switch {

@@ -10,9 +10,9 @@ import (
 	"syscall"
 )
 
-// keepOwner records the owner of dir, or of its nearest existing ancestor. When running as
-// root, the returned function transfers root's files in dir to that owner, so that the
-// service can still open them after a restore with sudo.
+// keepOwner records the owner of dir, or of its nearest existing ancestor. If the process
+// runs as root, the returned function gives that owner all root-owned files in dir. The
+// service can then still open them after a restore with sudo.
 func keepOwner(dir string) func() error {
 	path, _ := filepath.Abs(dir)
 	info, err := os.Stat(path)
@@ -28,8 +28,8 @@ func keepOwner(dir string) func() error {
 	}
 }
 
-// chownTree gives root's files in dir to owner. It does not follow links, because the owner
-// could have planted one that points outside dir.
+// chownTree changes the owner of the root-owned files in dir. It does not follow links,
+// because the new owner could have planted a link that points outside dir.
 func chownTree(dir string, owner *syscall.Stat_t) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

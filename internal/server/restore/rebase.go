@@ -9,13 +9,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A restored or recovered cluster must not reissue identifiers that the lost cluster issued
-// after the state was saved. Their number is unknown, so identifiers skip ahead by the
-// state's age times a rate that no cluster reaches. The skip grows with time, so a second
-// restore of the same backup starts above the first.
+// A restored or recovered cluster must not reuse identifiers that the lost cluster issued
+// after the state was saved. How many it issued is unknown, so identifiers skip ahead by
+// the state's age multiplied by a rate that no cluster can reach. The skip grows with time,
+// so a second restore of the same backup starts above the first.
 //
-// Lua prints only 14 digits of a number. The full rate would exceed that within months, so
-// a lower rate applies after a week.
+// Lua prints only 14 digits of a number. At the full rate, identifiers would exceed 14
+// digits within months, so a lower rate applies after a week.
 const (
 	skipPerMs     = 5_000
 	skipPerMsLate = 100
@@ -26,7 +26,7 @@ const (
 // skipEpoch is the assumed time of a state whose clock is unset or in the future.
 var skipEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// indexesToSkip returns how far to advance identifiers for a state saved at the time taken.
+// indexesToSkip returns how far to advance identifiers, given when the state was saved.
 func indexesToSkip(taken, now time.Time) uint64 {
 	if now = now.Add(skipClockSkew); taken.Before(skipEpoch) || !taken.Before(now) {
 		taken = skipEpoch

@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// clockAheadMin is how far a backup's log clock must be ahead of this host's to count as wrong.
+// A backup's log clock is considered wrong if it is at least clockAheadMin in the future.
 const clockAheadMin = 10 * time.Second
 
 // bundledTimes lists the paths where the bundled scripts store values of now(). A clock
@@ -27,7 +27,7 @@ var bundledTimes = map[string][]string{
 	"semaphore.lua":   {"rooms.*.holders.*.expires", "rooms.*.line.*.gone"},
 }
 
-// checkClock records whether the log clock is ahead of now, and resets it if requested.
+// checkClock records whether the log clock is in the future, and resets it if requested.
 func (r *rebase) checkClock(m *luafsm.Machine, now time.Time) {
 	ahead := time.UnixMilli(m.Clock()).Sub(now)
 	if ahead < clockAheadMin {

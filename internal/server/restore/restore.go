@@ -20,7 +20,7 @@ import (
 type Options struct {
 	AfterIndex  uint64     // the new log starts above this index
 	ForgetUsers bool       // leave out the users and their credentials
-	ResetClock  bool       // reset the log clock to this host's if it is ahead
+	ResetClock  bool       // if the log clock is ahead, reset it to this host's time
 	FS          persist.FS // nil means the OS file system
 }
 
@@ -33,7 +33,8 @@ type Result struct {
 	Digest    string     // digest of the old state, after ForgetUsers
 	NextIndex raft.Index // first index of the new log
 
-	// ClockAhead is how far the old log clock was ahead of this host's; 0 if negligible.
+	// ClockAhead is how far the old log clock was ahead of this host's clock, or 0 if the
+	// difference is negligible.
 	ClockAhead time.Duration
 	ClockReset bool
 }
@@ -48,9 +49,9 @@ func Backup(file, dir, name, addr string, o Options) (Result, error) {
 	return r.result, cmp.Or(err, restoreOwner())
 }
 
-// Recover turns the node of a data directory into the only voter of a new cluster, and returns
-// the subdirectory that keeps the old files. old is the inspected directory, or nil to resume
-// an interrupted recovery.
+// Recover makes the node in dir the only voter of a new cluster. It returns the
+// subdirectory that holds the old files. The old argument is the result of inspecting dir,
+// or nil to resume an interrupted recovery.
 func Recover(dir string, old *persist.Contents, o Options) (replaced string, err error) {
 	var self raft.Member
 	if old != nil {

@@ -53,8 +53,8 @@ func DamageOf(err error) Damage {
 	return damage
 }
 
-// VerifyFile checks a snapshot or backup, read through fs (nil for the operating system's).
-// Corruption goes into the report; an error means that the file could not be checked.
+// VerifyFile checks a snapshot or backup. A nil fs means the OS file system. Corruption is
+// recorded in the report; an error means that the file could not be checked.
 func VerifyFile(path string, fs persist.FS) (*Report, error) {
 	r := &Report{Path: path, Snapshots: []State{}, Damage: []Damage{}}
 	meta, err := persist.CheckSnapshotFile(path, fs)
@@ -68,8 +68,8 @@ func VerifyFile(path string, fs persist.FS) (*Report, error) {
 	return r, nil
 }
 
-// VerifyDir checks a data directory that was inspected with the option Deep: it loads every
-// snapshot, and passes every log entry to decode.
+// VerifyDir checks a data directory, which must have been inspected with the Deep option.
+// It loads every snapshot and calls decode for every log entry.
 func VerifyDir(path string, c *persist.Contents, decode func(raft.Entry) error) (*Report, error) {
 	r := &Report{Path: path, Segments: len(c.Segments), Entries: len(c.Entries), Notes: c.Notes, Snapshots: []State{}, Damage: []Damage{}}
 	if t := c.Torn; t != nil {

@@ -36,7 +36,8 @@ type Config struct {
 	Backups backup.Schedule
 }
 
-// defaultName prefers the stored name: in a container the host name changes with every run.
+// defaultName returns the node's default name. It prefers the name in the data directory,
+// because a container's host name changes with every run.
 func (c *Config) defaultName() string {
 	if c.Data != "" {
 		if id, _ := persist.ReadIdentity(c.Data); id.Name != "" { // an error here is reported when the node starts
@@ -108,7 +109,8 @@ func (s *Service) run() {
 	}
 }
 
-// dial returns a client that reaches this node in-process, and other nodes as a member.
+// dial returns a client that connects to this node in-process, and to other nodes with
+// member credentials.
 func (s *Service) dial(ctx context.Context, name string) (*client.Client, error) {
 	return client.Dial(ctx, client.Config{Addrs: []string{cmp.Or(s.node.Addr(), s.node.Name())}, Name: name, Dial: s.node.DialMember})
 }
@@ -157,7 +159,8 @@ func (s *Service) waitsFor() string {
 	return "the cluster is not ready"
 }
 
-// Ready is closed when the node first serves clients, with its scripts deployed or an alarm raised.
+// Ready returns a channel that is closed when the node is ready to serve clients: either
+// its startup scripts are deployed or it has raised an alarm.
 func (s *Service) Ready() <-chan struct{} { return s.ready }
 
 // Node returns the member that the service runs.
@@ -170,7 +173,7 @@ func (s *Service) Shutdown(ctx context.Context) error {
 	return s.Err()
 }
 
-// Done is closed when the node has stopped: after Shutdown, or by itself.
+// Done returns a channel that is closed when the node stops, with or without Shutdown.
 func (s *Service) Done() <-chan struct{} { return s.done }
 
 // Err returns the error that stopped the node, or nil if it is running or shut down

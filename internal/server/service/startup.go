@@ -14,8 +14,9 @@ import (
 // deployRetry is the pause after a failed attempt, and between checks for a corrected script.
 const deployRetry = time.Second
 
-// runStartup deploys the startup scripts once the node has joined a cluster. Until then the
-// node is not ready. A failure raises an alarm instead: the node can serve all other objects.
+// runStartup deploys the startup scripts once the node has joined a cluster, and then marks
+// the node ready. If the deploy fails, it raises an alarm but still marks the node ready,
+// because the node can serve all other objects.
 func (s *Service) runStartup(ctx context.Context) {
 	c, err := s.deploy(ctx)
 	var before *client.Description
@@ -57,7 +58,7 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 		switch client.CodeOf(err).Retry() {
 		case command.Never:
 			return c, err
-		case command.Anywhere: // the cause, such as a full disk, may last; serve reads in the meantime
+		case command.Anywhere: // the cause may persist (a full disk, say), so serve reads meanwhile
 			s.node.StartupFailed(err)
 			s.markReady()
 		}
@@ -67,9 +68,9 @@ func (s *Service) deploy(ctx context.Context) (*client.Client, error) {
 	}
 }
 
-// offer makes one deploy attempt. At machine version 1 the attempt blocks until every
-// member runs a newer build. The node is then marked ready early, because waiting would
-// stall a rolling upgrade.
+// offer makes one deploy attempt. At machine version 1, the attempt blocks until every
+// member runs a newer build. In that case the node is marked ready early, because waiting
+// would stall a rolling upgrade.
 func (s *Service) offer(ctx context.Context, c *client.Client) error {
 	old := func() bool {
 		status, err := c.NodeStatus(ctx)

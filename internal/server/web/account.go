@@ -103,8 +103,7 @@ func (s *Server) forget(a *account) {
 	}
 }
 
-// memberClient returns a client that authenticates as a member, and so can query the status
-// of every node.
+// memberClient returns a client with member credentials, for querying every node's status.
 func (s *Server) memberClient() (*client.Client, error) {
 	return s.asMember(&s.members, "http status", s.node.DialMember)
 }

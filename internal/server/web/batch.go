@@ -17,13 +17,13 @@ const (
 	// length of a batch with an idempotency key, because a session allows only this many
 	// unacknowledged calls.
 	linesMax = command.SessionWindow
-	// bulkLines is the number of lines from which a batch uses the account's bulk client.
+	// A batch with at least bulkLines lines uses the account's bulk client.
 	bulkLines = 16
 	// aheadBytesMax limits the responses buffered while an earlier line is still running.
-	// No new line starts while it is exceeded.
+	// No new line starts while the buffer is over the limit.
 	aheadBytesMax = 16 << 20
-	// flushAfter is how long finished lines wait for the rest of the batch before they are
-	// flushed, with "Prefer: order=any".
+	// flushAfter is the longest that finished lines wait for the rest of the batch before
+	// they are flushed. It applies to requests with "Prefer: order=any".
 	flushAfter = 20 * time.Millisecond
 )
 
@@ -37,7 +37,7 @@ type line struct {
 	n    int    // position in the batch, from 0
 }
 
-// postCalls handles POST /v1/calls. The body has one call per line, and the response one
+// postCalls handles POST /v1/calls. The request has one call per line. The response has one
 // result per line, by default in the same order.
 func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	body, release, err := s.bodies.read(w, r)
@@ -85,7 +85,7 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o
 
 type batch struct {
 	request context.Context // cancelled when the client disconnects
-	ctx     context.Context // like request, plus the request's timeout
+	ctx     context.Context // the request context, with the request's timeout added
 
 	a     *account
 	via   *client.Client // nil means the account's shared client
@@ -154,8 +154,8 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// write appends the response for l to out. The response includes its position unless it
-// directly follows the previous one.
+// write appends the response for l to the output buffer. A response that is out of order
+// includes its line's position.
 func (b *batch) write(out []byte, l *line) []byte {
 	b.note(l)
 	if l.err == nil && !b.a.server.answers.room(len(l.res.Values)) {
@@ -190,8 +190,9 @@ func (b *batch) note(l *line) {
 	}
 }
 
-// refresh fetches an object's description, at most once per batch. Only the first fetch
-// uses the batch's read mode. It brings the node up to date, so later ones are stale reads.
+// refresh fetches an object's description, at most once per batch. Only the batch's first
+// fetch uses the requested read mode. That fetch brings the node up to date, so later
+// fetches can use stale reads.
 func (b *batch) refresh(object string) (*description, error) {
 	if d := b.refreshed[object]; d != nil || b.refreshErr != nil {
 		return d, b.refreshErr
@@ -239,7 +240,7 @@ func (b *batch) start(l *line) {
 	b.a.run(b.request, l.job, end)
 }
 
-// jobOf returns the job for a line, which is a call,
+// jobOf returns the job for a line. A line is either a call or a command such as
 // {"create":"hits","prototype":"counter"} or {"drop":"hits"}.
 func (b *batch) jobOf(line any) (*job, error) {
 	fields, isObject := line.(map[string]any)

@@ -17,21 +17,21 @@ const (
 	// bodyBytesMax is the maximum size of a request body. It matches the native protocol's
 	// frame limit.
 	bodyBytesMax = 64 << 20
-	// ownBytesMax limits the total size of request bodies, and separately of responses, on
-	// a server without a node.
+	// ownBytesMax is the memory budget of a server without a node. It applies separately to
+	// request bodies and to responses.
 	ownBytesMax = 256 << 20
 	// valueBytes is the approximate memory overhead of one parsed JSON value.
 	valueBytes = 64
-	// chunkBytes is the initial size of a body's buffer, which is not charged to the memory
-	// budget. The buffer then grows by doubling.
+	// chunkBytes is the initial size of a body's buffer. This much is not charged to the
+	// memory budget. The buffer then grows by doubling.
 	chunkBytes = 16 << 10
 	// sendBytes is how much of a response the client must read within each writeTimeout.
 	sendBytes = 64 << 10
 	// largeBytes is the size above which a response is dropped if the memory budget is
 	// full.
 	largeBytes = 64 << 10
-	// arrivingTimeout is the time within which the received part of a request body must
-	// double in size, so that a slow sender can't hold memory indefinitely.
+	// A request body must double in size within each arrivingTimeout while it is being
+	// received, so that a slow sender can't hold memory indefinitely.
 	arrivingTimeout = time.Minute
 )
 
@@ -110,8 +110,8 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 	}
 }
 
-// parse parses JSON. Short input can contain many values, so their memory is charged to the
-// budget until release is called.
+// parse parses JSON. Even a short input can contain many values, so the parsed values are
+// charged to the memory budget until release is called.
 func (b *bodies) parse(text []byte, o *options) (v any, release func(), err error) {
 	held, quoted := int64(0), false
 	for i := 0; i < len(text); i++ {
@@ -164,7 +164,7 @@ func (a *answers) send(w http.ResponseWriter, b []byte) error {
 	return send(w, b)
 }
 
-// sendNow is like send but also flushes, for when the rest of the response may be delayed.
+// sendNow is like send but also flushes. Use it if the rest of the response may be delayed.
 func (a *answers) sendNow(w http.ResponseWriter, b []byte) error {
 	control := http.NewResponseController(w)
 	err := a.send(w, b)

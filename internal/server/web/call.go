@@ -119,8 +119,9 @@ type job struct {
 	object, method string
 }
 
-// run executes a job and calls done, which must not block. It retries while there is no
-// leader, but reports overload immediately. Cancelling ctx stops a query but not a call.
+// run executes a job and passes the result to the done callback, which must not block. It
+// retries while there is no leader, but reports overload immediately. Cancelling ctx stops
+// a query but not a call.
 func (a *account) run(ctx context.Context, j *job, done func(client.Result, error)) {
 	cmp.Or(j.via, a.client).DoContext(ctx, j.op, j.mode, time.Until(j.by), j.payload, func(res client.Result, err error) {
 		code := client.CodeOf(err)
@@ -142,8 +143,8 @@ func (a *account) run(ctx context.Context, j *job, done func(client.Result, erro
 // milliseconds; further calls are rejected immediately instead of queued.
 const callsMax = 4 * linesMax
 
-// admit reserves capacity for n calls until leave is called. If no other calls are in
-// flight, it admits any number.
+// admit reserves capacity for n calls until the returned function is called. If no other
+// calls are in flight, it succeeds for any n.
 func (s *Server) admit(n int) (leave func(), err error) {
 	if all := s.calls.Add(int64(n)); all > callsMax && all > int64(n) {
 		s.calls.Add(-int64(n))
@@ -268,7 +269,7 @@ func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account, o 
 	return s.writeResult(w, res, j)
 }
 
-// returned holds the declared types of a method's results.
+// A returned value holds the declared types of a method's results.
 type returned struct {
 	fields []signature.Field
 	types  signature.Types

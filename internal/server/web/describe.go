@@ -14,15 +14,15 @@ import (
 // describedMax limits the descriptions cached per account. The cache is cleared when full.
 const describedMax = 1 << 17
 
-// deployed is an account's cache of descriptions for one set of deployed scripts.
+// A deployed value caches an account's object descriptions for one set of deployed scripts.
 type deployed struct {
 	catalog    *api.Catalog
 	signatures *signature.Signatures
 	described  map[string]*description // existing objects only; guarded by account.mu
 }
 
-// A description holds one object's methods and signatures. When they change, it is replaced
-// rather than modified.
+// A description holds one object's methods and signatures. When they change, the
+// description is replaced rather than modified.
 type description struct {
 	*command.Description // includes the object, if it exists
 	object               command.Object
@@ -46,7 +46,7 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 		if d := known.described[object]; d != nil {
 			return d, nil
 		}
-		if _, listed := known.catalog.Object(object); !listed { // the caller retries with fresh set, so an empty description is enough
+		if _, listed := known.catalog.Object(object); !listed { // on a miss, the caller retries without the cache
 			return &description{Description: new(command.Description), signatures: known.signatures}, nil
 		}
 		return known.describe(object), nil
@@ -77,8 +77,8 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 	return d, nil
 }
 
-// describe returns the cached description of an object, unless the catalog has learned that
-// it was dropped or has another prototype.
+// describe returns the cached description of an object. The cached entry is not used if the
+// catalog shows that the object was dropped or now has a different prototype.
 func (k *deployed) describe(name string) *description {
 	about := k.catalog.About(name)
 	object, exists := about.Object(name)

@@ -201,7 +201,7 @@ func (m *metrics) process() {
 	if dir, err := os.Open("/proc/self/fd"); err == nil {
 		defer dir.Close()
 		if names, err := dir.Readdirnames(-1); err == nil {
-			m.gauge("process_open_fds", "Number of open file descriptors.", float64(len(names)-1)) // excluding dir itself
+			m.gauge("process_open_fds", "Number of open file descriptors.", float64(len(names)-1)) // don't count the descriptor used for this listing
 		}
 	}
 }

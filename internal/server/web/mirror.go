@@ -15,8 +15,8 @@ import (
 // heartbeatMin is the shortest progress interval that a mirror may request.
 const heartbeatMin = 100 * time.Millisecond
 
-// mirror is the extra state of a stream that keeps a client's local copy of a value
-// current.
+// A mirror is a stream that keeps a client's local copy of a value up to date. This struct
+// holds the state that a plain watch does not need.
 type mirror struct {
 	cluster string // cluster that the client's value came from; empty if unknown
 	stream  string // identifies the current watch in postSync
@@ -68,7 +68,8 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, _ 
 	return nil
 }
 
-// syncWith routes the mirror's sync requests to sync until stop is called.
+// syncWith registers a handler for the mirror's sync requests. The returned function
+// unregisters it.
 func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	if st.mirror == nil {
 		return func() {}
@@ -79,9 +80,9 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	return func() { streams.Delete(name) }
 }
 
-// loadMirror sends a mirror's initial value. It fails if the value is older than the
-// client's copy: the read is linearizable, so the cluster must have been restored or
-// replaced.
+// loadMirror sends a mirror's initial value. It fails if that value is older than the
+// client's copy. The read is linearizable, so an older value means that the cluster was
+// restored or replaced.
 func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
 	m, cluster := st.mirror, ""
 	if n := st.a.server.node; n != nil {
@@ -102,8 +103,8 @@ func (st *stream) progress(u *node.Update) []byte {
 	return fmt.Appendf(nil, `{"kind":"progress","index":%d,"elapsed":%d}`, u.Index, st.mirror.elapsed)
 }
 
-// id returns the id of a message that ends at log index or event number n. For a mirror it
-// also records n as reached.
+// id returns the id of a message that ends at n, a log index or event number. For a mirror,
+// it also records that the stream has reached n.
 func (st *stream) id(n uint64) string {
 	if st.mirror == nil {
 		return strconv.FormatUint(n, 10)

@@ -172,7 +172,7 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account, o
 	if err != nil {
 		return err
 	}
-	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // fetched as a member, so hide what the user may not read
+	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // the status was fetched with member credentials, so filter it for the user
 		status.State, status.UpgradeHeldBy = wire.VisibleUsage(status.State, rights.Reads), nil
 	}
 	return s.writeJSON(w, http.StatusOK, status)

@@ -19,7 +19,7 @@ import (
 // after the command-line flags.
 type options struct {
 	mode    client.Mode // consistency of reads
-	read    string      // raw read parameter; valid only for queries
+	read    string      // raw value of the "read" parameter; valid only for queries
 	timeout time.Duration
 	key     *key // idempotency key, or nil
 	queries bool // only queries are allowed
@@ -34,7 +34,7 @@ type options struct {
 const timeoutMax = time.Hour
 
 // optionsOf parses a request's query parameters, such as ?read=bounded&timeout=2s, and its
-// Prefer and Idempotency-Key headers. others lists additional parameters to accept.
+// Prefer and Idempotency-Key headers. The variadic arguments name extra valid parameters.
 func optionsOf(r *http.Request, others ...string) (*options, error) {
 	o := &options{timeout: client.DefaultTimeout, heartbeat: pulse}
 	o.prefer(r.Header.Values("Prefer"))
@@ -43,8 +43,8 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 		return nil, badArgument("malformed query string: %v", err)
 	}
 	// TypeScript clients from release 0.1 send large integers such as 2^60 with
-	// JavaScript's rounded digits. They don't identify themselves, so they are recognised
-	// by how they spell their timeout.
+	// JavaScript's rounded digits. These clients don't identify themselves, so they are
+	// recognised by the exact text of their timeout parameter.
 	o.rounds = !o.exact && q.Get("timeout") == "3000ms" && (r.URL.Path == "/v1/calls" || strings.HasPrefix(r.URL.Path, "/v1/watch/"))
 	read, within := q.Get("read"), time.Second
 	for name, given := range q {
@@ -92,8 +92,8 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	return o, err
 }
 
-// prefer reads "Prefer: values=exact, heartbeat=1" (RFC 7240). Generated clients use the
-// header because an older node ignores it, whereas it rejects an unknown option.
+// prefer parses headers such as "Prefer: values=exact, heartbeat=1" (RFC 7240). Generated
+// clients use it because older nodes ignore headers but reject unknown query parameters.
 func (o *options) prefer(headers []string) {
 	for preference := range strings.SplitSeq(strings.Join(headers, ","), ",") {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(preference), "="); name {
@@ -147,8 +147,8 @@ func parseKey(text string) (*key, error) {
 	return k, nil
 }
 
-// stamp adds k's session to the command of j, with k's sequence number plus n. It does
-// nothing for a nil key or a query.
+// stamp sets the session and sequence number of j's command. The sequence number is
+// k.serial+n. It does nothing if k is nil or j is a query.
 func (k *key) stamp(j *job, n int) {
 	if k != nil && j.op != wire.OpQuery {
 		j.payload = command.AppendIn(nil, j.payload, k.session, k.serial+uint64(n), k.serial-1)

@@ -8,15 +8,17 @@ import (
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// Calls are prepared with a cached description, which a deploy through any node may have
-// outdated. Each use of it is therefore checked:
+// Calls are prepared from a cached description, which a deploy through any node can make
+// stale. Each use of the description is therefore checked:
 //
-//   - A method's existence and kind: the state machine rejects the call without effect, and it
-//     is prepared again with a fresh description.
-//   - The parameters of a query: the description is compared afterwards, at the query's index.
-//   - The parameter names of a replicated call can't be checked afterwards, so named arguments
-//     cost a read first.
-//   - The annotations of results: if they could matter, they are looked up at the call's index.
+//   - If a method is gone or its kind has changed, the state machine rejects the call
+//     without effect. The call is then prepared again from a fresh description.
+//   - A query's parameters are checked afterwards, against the description at the query's
+//     index.
+//   - A replicated call's parameter names can't be checked afterwards, so a call with named
+//     arguments reads the description first.
+//   - Result annotations are looked up at the call's index if they could affect the
+//     response.
 
 // maybeOutdated reports whether an outdated description could have caused an error.
 func maybeOutdated(err error) bool {
@@ -24,8 +26,8 @@ func maybeOutdated(err error) bool {
 	return code == client.CodeNotFound || code == client.CodeBadArgument || code == client.CodeDenied
 }
 
-// describeAt returns a description that is current as of index or later, falling back to d
-// on errors. The local replica is usually recent enough, which avoids a quorum read.
+// describeAt returns a description that is at least as recent as index, or d if the lookup
+// fails. The local replica is usually recent enough, so a quorum read is rarely needed.
 func (a *account) describeAt(ctx context.Context, d *description, index uint64) *description {
 	for _, mode := range []client.Mode{client.Stale, client.Linearizable} {
 		if d.confirmed.Load() >= index {
@@ -45,7 +47,7 @@ func (d *description) confirm(index uint64) {
 	}
 }
 
-// reshape updates the annotations of a job's results if they affect how res is written.
+// reshape refreshes j's result annotations if they could affect the JSON encoding of res.
 func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
 	if j.d == nil {
 		return

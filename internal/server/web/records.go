@@ -57,9 +57,8 @@ func elements(array []byte) [][]byte {
 	return codec.List(&r, (*codec.Reader).Raw)
 }
 
-// text returns the comma-separated records for an event or for one call's changes. The
-// result is cached in u, which is safe because all streams that share an update watch the
-// same path.
+// text returns the comma-separated records for an event or for one call's changes. It
+// caches the result in u, which is safe because only streams on the same path share u.
 func (st *stream) text(u *node.Update) ([]byte, error) {
 	encoding := 0
 	if st.o.exact {

@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// relay is the counterpart of follow for a server without a node. It watches through the
+// relay is like stream.follow, for a server without a node. It watches through the
 // account's client, which handles failover.
 func (st *stream) relay(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
@@ -101,7 +101,7 @@ func updateOf(e client.WatchEvent) *node.Update {
 }
 
 // encoded returns values as a msgpack array. It cannot fail, because the client has just
-// decoded them. The header of a one-element array is one byte, which callers may strip.
+// decoded the values. For a single value, callers may strip the one-byte array header.
 func encoded(values ...any) []byte {
 	b, _ := client.EncodeArgs(values...)
 	return b

@@ -50,7 +50,8 @@ type Server struct {
 	ctx   context.Context
 	stop  context.CancelFunc
 
-	// node is nil for a server from OfClient, where all requests act as the client's user.
+	// node is nil if the server was created by OfClient. All requests then run as that
+	// client's user.
 	node *node.Node
 
 	members *client.Client // queries all nodes; see memberClient
@@ -106,7 +107,7 @@ func (s *Server) Serve(l net.Listener) error {
 // Close closes all connections and the clients that the server opened.
 func (s *Server) Close() {
 	s.http.Close()
-	s.stop() // close first, so that no client mistakes a partial batch for a complete response
+	s.stop() // after closing the connections, so that a cancelled batch can't look complete
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, a := range s.users {
@@ -188,8 +189,8 @@ func (s *Server) routes() http.Handler {
 // written a response.
 type handler func(w http.ResponseWriter, r *http.Request, a *account, o *options) error
 
-// asUser wraps serve with authentication, the connection limit, option parsing and error
-// reporting. others lists the query parameters that serve accepts besides the common ones.
+// asUser wraps a handler with authentication, the connection limit, option parsing and
+// error reporting. The variadic arguments name the handler's own query parameters.
 func (s *Server) asUser(serve handler, others ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a, err := s.account(r)
@@ -213,21 +214,21 @@ func (s *Server) asUser(serve handler, others ...string) http.Handler {
 
 var errNoRoom = &client.Error{Code: client.CodeOverloaded, Message: "the node has too many connections"}
 
-// surplus reports whether a request came on a connection beyond the node's limit.
+// surplus reports whether r's connection exceeds the node's connection limit.
 func surplus(r *http.Request) bool {
 	conn, _ := r.Context().Value(connKey{}).(*node.WebConn)
 	return conn != nil && conn.Surplus
 }
 
-// getsIn reports whether a request is served even on a connection beyond the node's limit.
-// Monitoring requests are, and so are an administrator's requests other than streams.
+// getsIn reports whether r is exempt from the node's connection limit. Monitoring requests
+// are exempt, as are an administrator's requests other than streams.
 func (a *account) getsIn(r *http.Request) bool {
 	return slices.Contains([]string{"/metrics", "/v1/status", "/v1/members"}, r.URL.Path) ||
 		a.user.Rights.Allow(access.Need{Right: access.Admin}) && !isStream(r)
 }
 
-// guarded wraps next with protection against cross-site requests and DNS rebinding, and
-// rejects unclean paths.
+// guarded wraps a handler with protection against cross-site requests and DNS rebinding. It
+// also rejects paths that are not in canonical form.
 func (s *Server) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -300,7 +301,7 @@ func (s *Server) account(r *http.Request) (*account, error) {
 	return s.use(user)
 }
 
-// loginsMax limits the cache of verified credentials, which saves a check per request.
+// loginsMax limits the cache that saves verifying credentials on every request.
 const loginsMax = 10_000
 
 func (s *Server) login(r *http.Request) (access.User, error) {

@@ -5,7 +5,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// declared is a jsonvalue.Shape backed by a type annotation.
+// A declared value implements jsonvalue.Shape using a type annotation.
 type declared struct {
 	signature.Type
 	types signature.Types

@@ -62,7 +62,7 @@ func isString(v any) bool {
 	return false
 }
 
-// ambiguous reports whether the value of a path segment depends on the annotations.
+// ambiguous reports whether the meaning of a path segment depends on the parameter's type.
 func ambiguous(segment string) bool {
 	return !strings.HasPrefix(segment, `"`) && json.Valid([]byte(segment))
 }
@@ -85,7 +85,8 @@ func appendValue(b, value []byte, as jsonvalue.Shape, exact bool) ([]byte, error
 	return jsonvalue.AppendAs(b, value, as)
 }
 
-// problemOf returns the problem for err, with its value in the form that the request uses.
+// problemOf converts err to a problem. The error's value is encoded in the JSON form that
+// the request selected.
 func (o *options) problemOf(err error) *problem {
 	p := problemOf(err)
 	if e := (*client.Error)(nil); o.exact && errors.As(err, &e) && e.Value != nil {

@@ -22,12 +22,12 @@ const (
 	pulse = 15 * time.Second
 	// reconnectAfter sets a browser's reconnection delay, in milliseconds.
 	reconnectAfter = "retry: 1000\n"
-	// progressEvery is the default interval at which a topic's cursor and a mirror advance.
+	// progressEvery is the default progress interval for topic watches and mirrors.
 	progressEvery = time.Second
-	// Messages are paced so that an idle node sends updates immediately and a busy one
-	// batches them. Each message advances a virtual clock, shared by all streams, by
-	// messageCost. When that clock is more than burst ahead of real time, the stream pauses
-	// for up to gatherMax.
+	// Messages are paced so that an idle node sends updates immediately and a busy node
+	// batches them. All streams share a virtual clock, and each message advances it by
+	// messageCost. When the clock's lead over real time exceeds the burst allowance, the
+	// stream pauses for up to gatherMax.
 	messageCost = 50 * time.Microsecond
 	burst       = 20 * time.Millisecond
 	gatherMax   = 100 * time.Millisecond
@@ -57,8 +57,8 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o 
 	return st.serve(r.Context())
 }
 
-// comeBack responds to a browser's EventSource with an empty stream instead of a 503,
-// because it reconnects only after a 200. It reports whether it responded.
+// comeBack sends an empty stream instead of a 503 to a browser's EventSource, which
+// reconnects only after a 200. It reports whether it wrote a response.
 //
 // The stream must not end with a blank line, or the browser would forget its last event id.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
@@ -128,8 +128,9 @@ func (st *stream) setTopic(topic, from, last string) (err error) {
 	return nil
 }
 
-// serve streams until the client leaves or this node can't continue. It returns an error only
-// if nothing was sent; otherwise the client sees the stream end, and reconnects.
+// serve streams updates until the client disconnects or this node can't continue. It
+// returns an error only if nothing was sent. Otherwise it ends the stream, and the client
+// reconnects.
 func (st *stream) serve(ctx context.Context) (err error) {
 	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
 		return badArgument("object or topic name exceeds the limit of %d bytes", wire.NameBytesMax)
@@ -148,7 +149,7 @@ func (st *stream) serve(ctx context.Context) (err error) {
 	return nil
 }
 
-// errMoreEvents makes follow restart a watch to fetch the next batch of retained events.
+// errMoreEvents tells stream.follow to restart the watch and fetch more retained events.
 var errMoreEvents = errors.New("more events to replay")
 
 // follow streams from the local node, restarting the watch whenever it can be resumed.
@@ -285,7 +286,7 @@ func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 	case err != nil:
 	case st.spec.Topic != "" && seq > st.spec.After:
 		err = st.advance(seq)
-	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // allow for send being called only once a second
+	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // add slack, because send is called only once a second
 		err = st.flush([]byte(":\n\n"))
 	}
 	return bytes, err
@@ -311,7 +312,7 @@ func (st *stream) message(id string, pieces ...[]byte) error {
 
 var errStreamOver = errors.New("stream closed")
 
-// write writes part of a message. The client must read each sendBytes within writeTimeout.
+// write writes part of a message. The client must read at least sendBytes per writeTimeout.
 func (st *stream) write(text []byte) error {
 	if !st.begun {
 		h := st.w.Header()

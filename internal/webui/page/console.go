@@ -49,7 +49,7 @@ type Console struct {
 	status  *client.Status
 	view    *top.View
 	objects *client.Description
-	known   uint64 // log index at which objects was read
+	known   uint64 // log index at which the objects were read
 }
 
 type tab struct {
@@ -93,7 +93,7 @@ type call struct {
 	P99    *float64 `json:"p99"`
 }
 
-// Ask implements Asked.
+// Ask implements the Asked interface.
 func (c *Console) Ask(ctx context.Context, request []byte) []byte {
 	var r play.Request
 	var a consoleAnswer
@@ -167,7 +167,7 @@ func (c *Console) open() int {
 	return c.last
 }
 
-// look fills a with the cluster's status, refreshing it at most once per lookEvery.
+// look adds the cluster's status to the answer, fetching it at most once per lookEvery.
 func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -64,7 +64,7 @@ type Asked interface {
 	Ask(ctx context.Context, request []byte) []byte
 }
 
-// Handler serves the page. API requests must send secret as their Basic auth password.
+// Handler serves the page. API requests must send the secret as their Basic auth password.
 func Handler(kind Kind, a Asked, secret string) http.Handler {
 	html, policy := HTML(kind)
 	mux := http.NewServeMux()

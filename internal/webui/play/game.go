@@ -52,12 +52,12 @@ type game struct {
 	// Only the owning goroutine may access the remaining fields.
 	until    time.Duration // virtual time at which to stop
 	deadline time.Time     // real time at which to stop
-	moved    func()        // called when the simulation reaches until or deadline; nil while paused
+	moved    func()        // called when either limit is reached; nil while paused
 	messages []lab.Message
 	described
 }
 
-// described caches the objects' description as of an applied index.
+// A described value caches the description of the objects as of an applied index.
 type described struct {
 	at     raft.Index
 	result command.Result
@@ -106,8 +106,8 @@ type world struct{ *game }
 
 func (w world) After(d time.Duration, f func()) (stop func()) { return w.World.After(d, f).Stop }
 
-// Step advances the simulation. Once the requested time is reached, it waits for the next
-// function from orders and runs it.
+// Step advances the simulation. Once it reaches the requested time, Step waits for a
+// function on the orders channel and runs it.
 func (w world) Step() bool {
 	g := w.game
 	if g.moved != nil {
@@ -124,7 +124,7 @@ func (w world) Step() bool {
 	case <-g.ctx.Done():
 		return false
 	}
-	return true // let the session react to the order before time advances
+	return true // let the session react before time advances
 }
 
 // do runs f on the owning goroutine and waits for it to return.
@@ -133,7 +133,7 @@ func (g *game) do(ctx context.Context, f func()) error {
 	return g.wait(ctx, done, func() { f(); close(done) })
 }
 
-// wait runs begin on the owning goroutine and waits until done is closed.
+// wait calls begin on the owning goroutine and blocks until the done channel is closed.
 func (g *game) wait(ctx context.Context, done <-chan struct{}, begin func()) error {
 	select {
 	case g.orders <- begin:
@@ -152,7 +152,7 @@ func (g *game) wait(ctx context.Context, done <-chan struct{}, begin func()) err
 	}
 }
 
-// move advances virtual time, then calls picture on the owning goroutine.
+// move advances virtual time, then runs the picture callback on the owning goroutine.
 func (g *game) move(ctx context.Context, by time.Duration, picture func()) error {
 	done := make(chan struct{})
 	return g.wait(ctx, done, func() {

@@ -112,7 +112,7 @@ type Play struct {
 	memo     luafsm.Memo
 	lastSent struct{ log, objects []byte }
 
-	known   *command.Description // the description that objects was built from
+	known   *command.Description // the description from which the object list was built
 	objects []Object
 }
 
@@ -230,7 +230,7 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 
 func ms(d time.Duration) float64 { return math.Round(float64(d)/1e4) / 100 }
 
-// picture fills a with the cluster's current state. It must run on the owning goroutine.
+// picture adds the cluster's state to the answer. It must run on the game's goroutine.
 func (p *Play) picture(a *Answer) {
 	g := p.game
 	nodes := g.Look()

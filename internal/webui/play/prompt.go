@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// inputInstructions is the instruction budget of one input and the timers that it
-	// starts. It lasts about a second.
+	// inputInstructions is the instruction budget for one input and the timers that it
+	// starts. It allows about a second of execution.
 	inputInstructions = 10_000_000
 	// inputBytesMax limits the size of an input, and inputsMax the number of queued inputs.
 	inputBytesMax = 64 << 10
@@ -88,7 +88,7 @@ func NewPrompt(c Cluster, conf shell.Config, world shell.World) *Prompt {
 	return p
 }
 
-// restrict removes all globals that are not in allowed.
+// restrict removes every global that is not in the allowed list.
 func restrict(l *lua.LState) {
 	var names []lua.LValue
 	l.G.Global.ForEach(func(k, _ lua.LValue) {
@@ -168,8 +168,8 @@ func (p *Prompt) Interrupt() {
 	p.ended.Go(func() { p.session.StopTimers(p.ctx) }) // fails only after Close
 }
 
-// Abandon is like Interrupt for a page that has gone away, and also drops queued input. It
-// leaves an explanatory line in case the page was only suspended.
+// Abandon is like Interrupt, but also drops queued input. It is called when a page stops
+// polling. It outputs an explanation, in case the page was only suspended.
 func (p *Prompt) Abandon() {
 	p.mu.Lock()
 	for len(p.inputs) > 0 {
@@ -255,7 +255,7 @@ func (p *Prompt) Deploy(name, source string) {
 			p.add(LineRefused, shell.ErrorText(err, false)+shell.DeployPlace(err))
 			return
 		}
-		p.session.Refresh(p.ctx) // on failure, the next call that needs it retries
+		p.session.Refresh(p.ctx) // on failure, a later call refreshes the objects again
 		p.add(LineDeployed, strings.Join(report, "\n"))
 	})
 }

@@ -84,9 +84,10 @@ func (p profile) endpoint(service string) string {
 
 func regionFromEnv() string { return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")) }
 
-// bucketRegion returns the configured region, or "" to have it looked up. Where the global
-// endpoint supports it, a lookup is safer than the profile's region: unlike the AWS CLI,
-// minio-go does not follow a redirect to the bucket's actual region.
+// bucketRegion returns the configured region, or "" to make minio-go look it up. A lookup
+// is preferred to the profile's region wherever the global endpoint supports one. The
+// profile's region may be wrong for the bucket, and unlike the AWS CLI, minio-go does not
+// follow the resulting redirect.
 func (p profile) bucketRegion() string {
 	if r := p["region"]; p.endpoint("s3") != "" || strings.HasPrefix(r, "cn-") || strings.Count(r, "-") > 2 { // as in us-gov-west-1
 		return cmp.Or(regionFromEnv(), r)
@@ -137,9 +138,9 @@ func newTransport(secure bool, bundle string) (*http.Transport, error) {
 
 func isTrue(variable string) bool { return strings.EqualFold(os.Getenv(variable), "true") }
 
-// findCredentials picks the one source that the configuration names, so that its errors are
-// reported: a chain would hide them and send anonymous requests. Errors are left to the first
-// request, so that a node starts regardless and raises an alarm.
+// findCredentials returns the single credential source that the configuration selects. A
+// provider chain would hide that source's errors and send anonymous requests. Errors are
+// deferred to the first request, so that the node still starts and raises an alarm.
 func (c sharedConfig) findCredentials(name string) credentials.Provider {
 	p, named := c.profile(name), os.Getenv("AWS_PROFILE") != ""
 	platformRole := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != ""
@@ -162,8 +163,8 @@ func (p profile) hasCredentials() bool {
 	return cmp.Or(p["role_arn"], p["aws_access_key_id"], p["credential_process"], p["sso_session"], p["sso_start_url"]) != ""
 }
 
-// credentialsOf returns a profile's credentials, following source_profile. selected is the
-// profile that the user chose, and via lists the profiles already visited.
+// credentialsOf returns a profile's credentials, following source_profile. The selected
+// argument is the profile that the user chose, and via lists the profiles already visited.
 func (c sharedConfig) credentialsOf(name string, selected profile, via []string) credentials.Provider {
 	p := c.profile(name)
 	switch {
@@ -191,7 +192,7 @@ func (c sharedConfig) credentialsOf(name string, selected profile, via []string)
 	return role
 }
 
-// assumedRole gets a role's credentials from STS, with source credentials that may expire too.
+// assumedRole gets a role's credentials from STS. Its source credentials may also expire.
 type assumedRole struct {
 	credentials.STSAssumeRole
 	source *credentials.Credentials

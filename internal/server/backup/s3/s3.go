@@ -48,11 +48,12 @@ func Open(location string) (*Store, error) {
 	return &Store{client, bucket, prefix}, err
 }
 
-// List implements backup.Store. It does not descend into longer prefixes.
+// List implements backup.Store. It does not list nested prefixes.
 func (s *Store) List(ctx context.Context) ([]backup.File, error) {
 	for attempt := 1; ; attempt++ {
 		files, err := s.list(ctx)
-		// A bare network error comes from the body of a response, which minio-go does not retry.
+		// An unwrapped network error means that reading the response body failed. minio-go
+		// does not retry in that case.
 		if _, broken := err.(*net.OpError); !broken || attempt == attempts {
 			return files, err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// idleTimeout is how long a transfer may make no progress, as in the AWS CLI. Tests shorten it.
+// idleTimeout is how long a transfer may stall. It matches the AWS CLI; tests shorten it.
 var idleTimeout = time.Minute
 
 // limitIdleTime makes every request of a transport fail once it stalls, in either direction.

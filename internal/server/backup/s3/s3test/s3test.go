@@ -23,9 +23,9 @@ const Bucket = "backups"
 
 const accessKey, secretKey, region = "test", "test-secret", "us-east-1"
 
-// Start runs a server until the test ends, or skips the test if weed is not installed. It
-// returns environment variables, as NAME=VALUE, with an explicit endpoint and credentials:
-// a client that has them contacts nothing else.
+// Start runs a server until the test ends, or skips the test if the weed binary is not
+// installed. It returns NAME=VALUE environment variables that set the endpoint and
+// credentials explicitly, so that a client contacts no other host.
 func Start(t testing.TB) (env []string) {
 	t.Helper()
 	if _, err := exec.LookPath("weed"); err != nil {
