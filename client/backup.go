@@ -12,7 +12,7 @@ import (
 const (
 	// dumpTimeout limits how long a node may take to write the snapshot for a backup.
 	dumpTimeout = 10 * time.Minute
-	// backupTries limits how often a backup is attempted if nodes keep failing.
+	// backupTries limits the number of attempts at a backup when nodes fail.
 	backupTries = 5
 )
 
@@ -30,19 +30,19 @@ type BackupInfo struct {
 	Node  string   // name of the node that took the snapshot
 }
 
-// Backup makes the connected node take a snapshot, while it keeps serving, and copies the
-// file to f. docs/FORMATS.md describes the format. The snapshot includes every call
-// acknowledged before Backup was called or, if Config.Mode is Stale, whatever the node has
-// applied. If the node fails, the backup restarts on another one. The caller should verify
-// the checksum once f is on disk.
+// Backup asks the connected node to take a snapshot, and copies the snapshot file to f. The
+// node keeps serving meanwhile. docs/FORMATS.md describes the file's format. The snapshot
+// includes every call acknowledged before Backup was called. If Config.Mode is Stale, it
+// includes only the calls that the node has applied. If the node fails, the backup restarts
+// on another node. The caller should verify the checksum once f is on disk.
 //
-// If progress is not nil, it is called with the bytes received and the total. Both are 0
-// while the node is taking the snapshot.
+// If progress is not nil, it is called with the number of bytes received and the total
+// size. Both are 0 while the node is taking the snapshot.
 func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, total uint64)) (BackupInfo, error) {
 	if progress == nil {
 		progress = func(uint64, uint64) {}
 	}
-	if c.cfg.Mode != Stale { // a quick read first, so that a leaderless cluster fails within the ordinary timeout
+	if c.cfg.Mode != Stale { // do a quick read first, so that Backup fails within Config.Timeout if there is no leader
 		if _, err := c.Exec(ctx, wire.OpQuery, Linearizable, command.AppendSettings(nil)); err != nil {
 			return BackupInfo{}, err
 		}

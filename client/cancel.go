@@ -8,9 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// cancelEvery is how often pending queries are checked for a cancelled context. The check
-// must repeat, because a node ignores the cancellation of a query that is queued or has
-// just begun.
+// cancelEvery is how often the client checks its pending queries for a cancelled context. A
+// node ignores the cancellation of a query that is queued or has just begun, so the client
+// must repeat the cancellation.
 const cancelEvery = 250 * time.Millisecond
 
 // DoContext is like Do, but the node aborts a long query when ctx is done. The done
@@ -21,7 +21,7 @@ func (c *Client) DoContext(ctx context.Context, op Op, mode Mode, timeout time.D
 
 func (r *request) cancellable() bool { return r.left != nil && r.op == wire.OpQuery }
 
-// cancelIfLeft asks the node to abort the query in a slot if its context is done.
+// cancelIfLeft asks the node to abort the query in a slot if the query's context is done.
 func (k *conn) cancelIfLeft(slot int) {
 	select {
 	case <-k.slots[slot].left:

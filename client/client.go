@@ -36,7 +36,7 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
-// jitter varies a delay by up to 50% either way, so that clients don't retry in step.
+// jitter varies a delay by up to 50% either way, so that clients don't all retry at once.
 func jitter(pause time.Duration) time.Duration { return pause/2 + rand.N(pause) }
 
 const (
@@ -50,14 +50,14 @@ const (
 	Lease Mode = wire.Lease
 )
 
-// Bounded returns a mode for reads that are stale by at most the duration within, measured
-// on the node's monotonic clock when it receives them. Such a read fails if no leader
-// confirms the bound before the timeout.
+// Bounded returns a mode for reads with bounded staleness. Such a read sees a state that is
+// out of date by no more than the given duration, measured on the node's monotonic clock
+// when the read arrives. The read fails if no leader confirms this before the timeout.
 func Bounded(within time.Duration) Mode { return wire.Bounded(within) }
 
 // Config configures a Client.
 type Config struct {
-	Addrs   []string      // host:port of one or more nodes; the first is preferred if it is nearby, else the nearest
+	Addrs   []string      // host:port of one or more nodes; the client uses the first if it is nearby, otherwise the nearest
 	Timeout time.Duration // timeout of a call, unless the context's deadline is earlier; default: DefaultTimeout
 	Mode    Mode          // consistency of Query, Get and Describe; default: Linearizable
 	Name    string        // identifies the client in the nodes' logs
@@ -68,9 +68,9 @@ type Config struct {
 	User, Secret string
 	KeyFile      string
 
-	// OneShot suits a client that connects for one call over a slow link. It saves the
-	// commit that opens the session, and fetches the description while it connects: see
-	// Client.Prefetched.
+	// OneShot reduces latency for a client that makes a single call over a slow link. The
+	// client opens its session in the same commit as the call, and fetches the description
+	// of the objects while it connects; see Client.Prefetched.
 	OneShot bool
 
 	// Dial opens a connection. If it is nil, the client uses TCP.
@@ -88,7 +88,7 @@ type Client struct {
 	cancel  context.CancelFunc
 	kicked  chan struct{}  // wakes the keep goroutine
 	running sync.WaitGroup // counts all of the client's goroutines
-	written atomic.Uint64  // highest log index of a completed call, for mirrors; written under mu
+	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
 
 	mu           sync.Mutex
 	addrs        []string // addresses to dial, the configured ones first
@@ -110,22 +110,22 @@ type Client struct {
 	free         []*request
 	open         int   // number of requests in flight or waiting
 	openBytes    int   // total size of their payloads
-	nextDeadline int64 // lower bound on the deadlines of open requests
+	nextDeadline int64 // no open request has an earlier deadline
 	closed       bool
 
 	span       time.Duration // round-trip time from the current node to the farthest member
-	nearerAt   int64         // time of the next seekNearer, or 0 if none is scheduled
+	nearerAt   int64         // when to call seekNearer next, or 0 if no call is scheduled
 	nearerWait time.Duration
 
 	prefetch  *prefetch // set by Dial only
-	atLeader  bool      // the current node was the leader in its latest status
-	seenIndex uint64    // a node's applied index, if the cluster allows client-chosen session ids; else 0
-	chosen    bool      // the client has used up its one self-chosen session id
+	atLeader  bool      // the current node's latest status says that it is the leader
+	seenIndex uint64    // an index that a node has applied; 0 unless the cluster lets clients choose session ids
+	chosen    bool      // the client has already chosen a session id, which it does only once
 }
 
-// Dial connects to the first node that responds. If none does, it returns an *Error that
-// lists the addresses, with CodeDenied if the client was refused and CodeNoLeader
-// otherwise.
+// Dial connects to the first node that responds. If it cannot connect to any node, it
+// returns an *Error that lists the addresses. The error's code is CodeDenied if the client
+// was refused, and CodeNoLeader otherwise.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 || len(cfg.Addrs) > addrsMax {
 		return nil, badArgument("got %d addresses, expected 1 to %d", len(cfg.Addrs), addrsMax)
@@ -189,7 +189,7 @@ func (c *Client) Close() error {
 	}
 	c.mu.Unlock()
 	c.running.Wait()
-	for { // a callback may complete further requests
+	for { // repeat, because a callback may add to c.ended
 		c.mu.Lock()
 		ended := c.ended
 		c.ended = nil
@@ -224,8 +224,8 @@ func (c *Client) connected() (name, addr string) {
 	return c.cur.node.NodeName, c.cur.addr
 }
 
-// Exec sends a request and waits for its result. A request that fails without effect is
-// retried, on another node if that may help, until ctx is done or Config.Timeout expires.
+// Exec sends a request and waits for its result. If the request fails with no effect, Exec
+// retries until ctx is done or Config.Timeout expires, switching nodes if that may help.
 func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Result, error) {
 	if op == wire.OpQuery && mode == Stale && ctx.Err() == nil {
 		if res, ok := c.readLocal(payload); ok {
@@ -265,7 +265,7 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		}
 		res, err := c.once(ctx, r, left)
 		if question := (&request{op: op}).repeatable(); question && tried && left < time.Second && CodeOf(err) == CodeTimeout {
-			return command.Result{}, last // this attempt was too short for its timeout to mean anything
+			return command.Result{}, last // this attempt had too little time, so the previous error is more informative
 		}
 		tried = true
 		if err == nil || !c.tryAgain(err, generation) {
@@ -275,8 +275,9 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		pause := jitter(backoff.Next())
 		need := pause
 		if CodeOf(err) == CodeOverloaded {
-			// Allow for a retry to queue as long as this attempt did. If it timed out, a
-			// definite failure would become an unknown outcome.
+			// Retry only if there is time to wait in the node's queue as long as this
+			// attempt did. A retry that timed out would turn a definite failure into an
+			// unknown outcome.
 			need += left - time.Until(end)
 		}
 		if time.Until(end) <= need || !c.pause(ctx, pause) {
@@ -336,7 +337,7 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	c.do(r, timeout)
 	select {
 	case o := <-ch:
-		c.mailboxes.Put(w) // reuse it only now; after ctx is done, an outcome may still arrive
+		c.mailboxes.Put(w) // the mailbox is reusable only here; if ctx ends first, an outcome may still arrive in it
 		return o.result, o.err
 	case <-ctx.Done():
 	}
@@ -377,8 +378,8 @@ func (c *Client) Get(ctx context.Context, object string, path ...any) (any, erro
 }
 
 // GetWithIndex is like Get but also returns the log index of the state that it read. A
-// topic watch that resumes From that index yields exactly the events that the value doesn't
-// reflect.
+// topic watch that resumes with WatchOptions.From set to that index yields exactly the
+// events emitted after the value was read.
 func (c *Client) GetWithIndex(ctx context.Context, object string, path ...any) (value any, index uint64, err error) {
 	return c.Reading(c.cfg.Mode).GetWithIndex(ctx, object, path...)
 }
@@ -442,9 +443,9 @@ func (c *Client) Describe(ctx context.Context) (Description, error) {
 }
 
 // DescribeSince is like Describe, but returns nil if the description has not changed since
-// log index known.
+// the given log index.
 func (c *Client) DescribeSince(ctx context.Context, mode Mode, known uint64) (d *Description, index uint64, err error) {
-	// Prefer Catalog: Describe repeats a prototype's methods for every instance.
+	// Prefer a Catalog query: Describe repeats a prototype's methods for every instance.
 	res, err := c.Exec(ctx, wire.OpQuery, mode, command.AppendCatalogQuery(nil, command.CatalogQuery{Since: known, Others: command.AllObjects}))
 	old := command.Unsupported(err)
 	if old {

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// batchMax is the most responses that are read before their callbacks run.
+	// batchMax is the maximum number of responses to read before running their callbacks.
 	batchMax = 256
 	// outBytesKept is the size of the largest write buffer that a connection reuses.
 	outBytesKept = 1 << 20
-	// writeBytesMax limits a single write, so that a long upload shows progress.
+	// writeBytesMax limits a single write, so that a long upload's progress is visible.
 	writeBytesMax = 256 << 10
 )
 
@@ -34,7 +34,7 @@ type conn struct {
 	local  wire.Local // nil unless the node is in this process
 	node   wire.Welcome
 	since  int64        // when this became the client's current connection
-	heard  atomic.Int64 // when data last arrived, or the connection stopped being idle
+	heard  atomic.Int64 // when data last arrived, or when a request was sent on the idle connection
 	// quietMax is the read timeout, or 0 for none. Only the frame reader uses it.
 	quietMax time.Duration
 	// connectTime is the time from the start of the dial until the Welcome frame.
@@ -50,8 +50,8 @@ type conn struct {
 	out, idle []byte
 	queued    uint64 // total bytes ever appended to out
 	written   uint64 // total bytes written to the socket
-	answered  uint64 // highest request.end among the requests that got a response
-	sentAhead int    // number of upcoming requests that were already sent with the hello
+	answered  uint64 // highest value of the end field among the requests that got a response
+	sentAhead int    // number of requests that were sent with the hello and must not be sent again
 	asked     int64  // when the last liveness probe was sent; see silent
 	corked    bool   // the reader is running callbacks, and will flush their requests afterwards
 	retired   bool   // replaced by another connection; close once idle
@@ -106,8 +106,8 @@ func (k *conn) send(r *request) {
 	}
 }
 
-// flush sends the queued requests. An in-process connection bypasses the writer goroutine,
-// unless that is busy or the node's buffer is full.
+// flush sends the queued requests. On an in-process connection it writes them directly,
+// unless the writer goroutine is busy or the node's buffer is full.
 func (k *conn) flush() {
 	if n := len(k.out); k.local != nil && k.written+uint64(n) == k.queued && k.local.WriteNow(k.out) == n {
 		k.out, k.written = k.out[:0], k.queued
@@ -123,7 +123,7 @@ func (k *conn) wakeWriter() {
 	}
 }
 
-// fail closes the connection, which makes the reader settle the open requests.
+// fail closes the connection. The reader goroutine then calls settle for the open requests.
 func (k *conn) fail(err error) {
 	if k.err == nil {
 		k.err = err
@@ -171,8 +171,8 @@ func (k *conn) write() {
 	}
 }
 
-// upload writes b. A node that keeps accepting a long upload counts as alive, although it
-// can't respond to later requests yet.
+// upload writes b to the socket. While the node keeps accepting the bytes of a long upload,
+// it is considered alive, even though it can't respond to later requests yet.
 func (k *conn) upload(b []byte) (written int, err error) {
 	for {
 		n, err := k.nc.Write(b[written:min(written+writeBytesMax, len(b))])
@@ -227,8 +227,8 @@ func (k *conn) run() {
 	k.settle()
 }
 
-// read waits for a response and then takes all that are buffered. It suspends flushing
-// (corked), so that requests made by the callbacks are sent in one write.
+// read waits for one response and then reads all other buffered responses. It sets k.corked
+// to suspend flushing, so that the requests made by the callbacks are sent in one write.
 func (k *conn) read(batch []finished) ([]finished, error) {
 	frame, err := k.frames.Next()
 	if err != nil {
@@ -294,9 +294,8 @@ func (k *conn) answer(batch []finished, frame []byte) ([]finished, error) {
 	return append(batch, f), nil
 }
 
-// settle disposes of the open requests of a failed connection. A request moves to the next
-// connection if it was never sent, is idempotent or belongs to a session. Otherwise it
-// fails.
+// settle handles the open requests of a failed connection. A request moves to the next
+// connection if it was never sent, is idempotent or belongs to a session. The rest fail.
 func (k *conn) settle() {
 	c := k.c
 	c.mu.Lock()

@@ -17,9 +17,9 @@ import (
 const (
 	// connectTimeout limits one dial, so that an unreachable node causes little delay.
 	connectTimeout = 3 * time.Second
-	// headStart is how long the first address is dialed alone before the others are dialed
-	// too. A node in the same region connects within that time; otherwise the fastest node
-	// wins.
+	// headStart is how long the client waits for the first address before it also dials the
+	// others. A node in the same region connects within that time. After that, the client
+	// uses whichever node connects first.
 	headStart = 50 * time.Millisecond
 	// The delay between reconnection attempts doubles from reconnectMin up to reconnectMax.
 	// It is reset once a connection has stayed up.
@@ -32,12 +32,12 @@ const (
 // A refusal is the error from a node that rejected the connection.
 type refusal struct {
 	message string
-	whole   bool // authentication failed: the message applies to the whole cluster and needs no prefix
+	whole   bool // authentication failed, so the message applies to every node and is shown without an address
 }
 
 func (r *refusal) Error() string { return r.message }
 
-// openConn dials a node and performs the handshake. ahead is sent with the hello.
+// openConn dials a node and performs the handshake. The ahead bytes follow the hello.
 func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -95,8 +95,8 @@ func (c *Client) greet(nc net.Conn, addr string) (*conn, error) {
 	return k, nil
 }
 
-// checkCluster rejects a node whose cluster differs from the one the client first connected
-// to, which can happen when an address is reused.
+// checkCluster rejects a node that belongs to a different cluster than the one the client
+// first connected to. This can happen when an address is reused.
 func (c *Client) checkCluster(w wire.Welcome) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,9 +112,9 @@ type dialed struct {
 	err  error
 }
 
-// connect dials each address once and returns the first connection that succeeds. It dials
-// them in order, but once a dial has been pending for headStart, it dials all the rest in
-// parallel.
+// connect dials each address at most once and returns the first connection that succeeds.
+// It tries the addresses in order, but if a dial takes longer than headStart, it dials all
+// the remaining addresses in parallel.
 func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -343,7 +343,7 @@ func (c *Client) endWaiting(why *Error) {
 	}
 }
 
-// candidates returns all addresses but the current one, starting after the one used last.
+// candidates returns all addresses except the current one, starting after the last used.
 func (c *Client) candidates() []string {
 	i := 0
 	if c.cur != nil {
@@ -395,8 +395,8 @@ func (c *Client) learned(s *NodeStatus) {
 	c.addrs = addrs
 }
 
-// roundTrip returns an upper estimate of the round-trip time through the current node to
-// the farthest member. The caller holds c.mu.
+// roundTrip returns a conservative estimate of the round-trip time from the client to the
+// farthest member, by way of the current node. The caller holds c.mu.
 func (c *Client) roundTrip() time.Duration {
 	if c.cur == nil {
 		return c.span
@@ -404,8 +404,8 @@ func (c *Client) roundTrip() time.Duration {
 	return c.span + c.cur.connectTime/2 // connecting takes two or three round trips
 }
 
-// elsewhere requests a switch to another node, unless c.generation shows that the client
-// has switched already.
+// elsewhere requests a switch to another node. It does nothing if generation differs from
+// c.generation, because the client has then switched already.
 func (c *Client) elsewhere(generation uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 
 // Job is a job that Consume has reserved.
 type Job struct {
-	Value   any // convert it with Scan
+	Value   any // use Scan to convert it to another type
 	ID      int64
 	Tries   int   // number of deliveries, including this one
 	Receipt int64 // increases with each delivery, so it can serve as a fencing token
@@ -23,11 +23,11 @@ func (j Job) Scan(dst any) error { return Scan([]any{j.Value}, dst) }
 // ConsumeOptions configure Consume.
 type ConsumeOptions struct {
 	TTL   time.Duration // time until a dead consumer's job is redelivered; default: 30 s
-	Delay time.Duration // time until a failed job is redelivered, unless the queue's backoff is longer; default: 1 s
+	Delay time.Duration // time until a failed job is redelivered; a longer backoff set on the queue takes precedence; default: 1 s
 }
 
-// RetryAfter wraps the error of a failed job, so that Consume waits for delay instead of
-// ConsumeOptions.Delay before the job is delivered again. The job fails even if err is nil.
+// RetryAfter wraps the error of a failed job to set its redelivery delay, overriding
+// ConsumeOptions.Delay. The job fails even if err is nil.
 func RetryAfter(delay time.Duration, err error) error { return &retryAfter{delay, err} }
 
 type retryAfter struct {
@@ -45,16 +45,17 @@ const (
 	delayMax = 24 * time.Hour
 )
 
-// Consume passes the jobs of a queue to work, one at a time, and waits while the queue is
-// empty. object is the bundled object "queue" or "pqueue", or an instance of one.
+// Consume calls work for each job of a queue, one job at a time, and waits while the queue
+// is empty. The object argument names the bundled object "queue" or "pqueue", or an
+// instance of either.
 //
-// A job is acknowledged if work returns nil, and redelivered if it returns an error. The
-// job's reservation is renewed while work runs; if renewal fails, work's context is
-// cancelled with the cause ErrLost and the job is redelivered.
+// A job is acknowledged if work returns nil, and redelivered if work returns an error. The
+// job's reservation is renewed while work runs. If renewal fails, the context passed to
+// work is cancelled with the cause ErrLost, and the job is redelivered.
 //
-// Once it has reached the cluster, Consume keeps retrying through outages. It returns
-// context.Cause(ctx), or an error that a retry can't fix. If it has reserved a job but not
-// started it, it releases the job without counting a delivery.
+// Once Consume has reached the cluster, it keeps retrying through outages. It returns
+// context.Cause(ctx), or an error that a retry can't fix. Before returning, it releases any
+// job that it has reserved but not started. This does not count as a delivery of the job.
 func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, work func(ctx context.Context, job Job) error) error {
 	q := &consumer{lease: lease{c: c, ttl: cmp.Or(o.TTL, 30*time.Second)}, object: object, delay: cmp.Or(o.Delay, time.Second)}
 	ready := waiter{
@@ -76,13 +77,14 @@ type consumer struct {
 	object string
 	delay  time.Duration
 	job    *Job   // the job that is reserved but not yet started, if any
-	key    string // idempotency key for reserve_once; set while a job may be reserved under it
-	plain  bool   // the queue predates reserve_once, or the user may not call it
+	key    string // idempotency key for the reserve_once method; set while a job may be reserved with this key
+	plain  bool   // the queue has no reserve_once method, or the user may not call it
 }
 
 // next blocks until it has reserved a job, and stores it in q.job.
 func (q *consumer) next(ctx context.Context, ready *waiter) error {
-	// Don't abandon a reservation in flight: only its response says which job to release.
+	// Let a reservation request finish even if ctx is done, because only its response
+	// identifies the job to release.
 	late, cancel := q.linger(ctx)
 	defer cancel()
 	idle := false
@@ -133,7 +135,7 @@ func (q *consumer) reserve(ctx context.Context) error {
 				continue
 			}
 		}
-		if CodeOf(err) != CodeHappened { // after CodeHappened the result is lost, so request it again
+		if CodeOf(err) != CodeHappened { // CodeHappened means that the result was lost, so the request is repeated
 			return err
 		}
 	}
@@ -142,7 +144,7 @@ func (q *consumer) reserve(ctx context.Context) error {
 // unavailable reports whether err means that a method is missing or forbidden.
 func unavailable(err error) bool { return CodeOf(err) == CodeNotFound || CodeOf(err) == CodeDenied }
 
-// giveBack releases a job that was never started. If that fails, the reservation expires.
+// giveBack releases a job that was never started. On failure, the reservation expires.
 func (q *consumer) giveBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, min(q.ttl, q.c.cfg.Timeout))
 	defer cancel()
@@ -154,7 +156,7 @@ func (q *consumer) giveBack(ctx context.Context) {
 	}
 	if _, err := q.c.Call(ctx, q.object, "release", q.job.Receipt); unavailable(err) {
 		q.c.Call(ctx, q.object, "fail", q.job.Receipt)
-		q.c.Call(ctx, q.object, "revive", q.job.ID) // fail may have used up the job's last delivery
+		q.c.Call(ctx, q.object, "revive", q.job.ID) // the "fail" call may have used up the job's last allowed delivery
 	}
 }
 

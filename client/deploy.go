@@ -14,11 +14,12 @@ import (
 // ErrConflict is wrapped by DeployOver's error if a script has changed since it was read.
 var ErrConflict = errors.New("a script was changed by another deploy")
 
-// DeployOver is like Deploy, but requires that each script in read is still deployed with
-// that source. An empty source requires that the script is not deployed. The check and the
-// deploy are atomic, except on a cluster below machine version 3.
+// DeployOver is like Deploy, but succeeds only if the deployed scripts are unchanged. The
+// read argument lists the scripts as the caller last saw them; an empty source means that
+// the script must not be deployed. The check and the deploy are atomic, except on a cluster
+// below machine version 3.
 func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report []string, index uint64, err error) {
-	// The linearizable read also makes the node catch up, so its status below is current.
+	// The linearizable read also makes the node catch up before its status is read below.
 	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
 	if err != nil {
 		return nil, 0, err
@@ -53,7 +54,7 @@ type Deployment struct {
 }
 
 // Deployments lists the last deploy of each script. Deploys made before machine version 3
-// are not recorded. It requires permission to read all objects.
+// are not recorded. The caller needs permission to read all objects.
 func (c *Client) Deployments(ctx context.Context, withPrevious bool) ([]Deployment, error) {
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendDeploymentsQuery(nil, withPrevious))
 	if command.Unsupported(err) && CodeOf(err) != CodeDenied { // the node predates this query

@@ -26,9 +26,9 @@ const (
 	CodeClosed      Code = command.CodeClosed      // the node or the client is closed; nothing happened
 	CodeSession     Code = command.CodeSession     // the client's sessions keep expiring; nothing happened
 	CodeHappened    Code = command.CodeHappened    // the call ran, but its response was lost and its result was too large to keep
-	CodeForgotten   Code = command.CodeForgotten   // with manual sequence numbers: the caller has already acknowledged this call
-	CodeMismatch    Code = command.CodeMismatch    // with manual sequence numbers: the number was used for a different call; nothing happened
-	CodeStale       Code = command.CodeStale       // a Mirror is not known to be current; it recovers by itself
+	CodeForgotten   Code = command.CodeForgotten   // the caller has already acknowledged this call; only for callers that assign sequence numbers
+	CodeMismatch    Code = command.CodeMismatch    // the caller assigned this sequence number to a different call; nothing happened
+	CodeStale       Code = command.CodeStale       // a Mirror may be out of date; it recovers automatically
 )
 
 // CodeOf returns the Code of the *Error in err's chain. It returns CodeOK if err is nil,
@@ -43,8 +43,8 @@ func CodeOf(err error) Code {
 	return CodeBadArgument
 }
 
-// withCause makes the error of an interrupted operation wrap context.Canceled or
-// context.DeadlineExceeded. The caller sets expired if the operation timed out.
+// withCause attaches context.Canceled or context.DeadlineExceeded to the error of an
+// interrupted operation. The caller sets expired if the operation timed out.
 func withCause(ctx context.Context, err error, expired bool) error {
 	e, ok := err.(*Error)
 	if !ok || e.Code.Retry() == command.Never || ctx.Err() == nil && !expired {

@@ -10,10 +10,11 @@ import (
 	"time"
 )
 
-// ErrLocked is wrapped by Hold's error if another owner held the lock for the whole wait.
+// ErrLocked is wrapped in the error that Hold returns if the wait ends while another owner
+// still holds the lock.
 var ErrLocked = errors.New("locked")
 
-// NoWait is the HoldOptions.Wait that makes Hold fail immediately if the lock is taken.
+// NoWait is a value for HoldOptions.Wait that makes Hold fail at once if the lock is taken.
 const NoWait time.Duration = -1
 
 // HoldOptions configure Hold. The zero value waits in line until the context ends.
@@ -23,13 +24,14 @@ type HoldOptions struct {
 	Wait  time.Duration // how long to wait in line; 0 means no limit
 }
 
-// Hold acquires the lock called name, calls work, and releases the lock. object is the
-// bundled object "lock" or an instance of it.
+// Hold acquires the named lock, calls work, and releases the lock. The object argument
+// names the bundled object "lock" or an instance of it.
 //
-// The lock is renewed in the background until work returns. If renewal fails, work's
-// context is cancelled with the cause ErrLost before the cluster can grant the lock to
-// anyone else, and Hold's error wraps ErrLost. A paused process may notice too late, so
-// pass the fencing token to the resource that the lock protects.
+// The lock is renewed in the background until work returns. If renewal fails, the context
+// passed to work is cancelled with the cause ErrLost, and Hold returns an error that wraps
+// ErrLost. The cancellation happens before the cluster can grant the lock to anyone else. A
+// paused process may notice it too late, so pass the fencing token to the resource that the
+// lock protects.
 func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, work func(ctx context.Context, token int64) error) (err error) {
 	o.TTL = cmp.Or(o.TTL, 10*time.Second)
 	if o.TTL < time.Millisecond {
@@ -48,7 +50,7 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 	defer func() {
 		switch taken := c.release(ctx, object, name, o, token); {
 		case !lost && !taken:
-		case errors.Is(err, ErrLost): // work has returned the cause of its context
+		case errors.Is(err, ErrLost): // the error from work already wraps ErrLost
 			err = fmt.Errorf("lock %s: %w", name, err)
 		default:
 			err = errors.Join(fmt.Errorf("lock %s: %w", name, ErrLost), err)
@@ -61,8 +63,8 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 	return err
 }
 
-// acquire obtains the lock and returns its fencing token. On failure it releases the lock,
-// in case it was granted, and leaves the queue of waiters.
+// acquire obtains the lock and returns its fencing token. On failure it removes the owner
+// from the queue of waiters, and releases the lock in case it was granted after all.
 func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o HoldOptions) (token int64, err error) {
 	patience := max(o.TTL, 5*time.Second) // how long the lock object keeps our place in its queue
 	method, args := "acquire", []any{name, o.Owner, o.TTL.Seconds(), patience.Seconds()}
@@ -102,7 +104,7 @@ func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o H
 	return token, err
 }
 
-// release releases the lock, and reports whether it had already been lost. If no node
+// release releases the lock, and reports whether the owner had already lost it. If no node
 // responds, the lock is left to expire.
 func (c *Client) release(ctx context.Context, object, name string, o HoldOptions, token any) (taken bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.TTL)

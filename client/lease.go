@@ -12,24 +12,25 @@ import (
 // ErrLost is the cancellation cause when a lock or job reservation was not renewed in time.
 var ErrLost = errors.New("the lease could not be renewed in time")
 
-// slowMax is how many consecutive slow responses make lease.obtain give up.
+// slowMax is the number of consecutive slow responses after which lease.obtain gives up.
 const slowMax = 3
 
 // A lease is a lock or a job reservation. docs/GUARANTEES.md has the rules.
 type lease struct {
 	c   *Client
 	ttl time.Duration
-	// sent is when the last request that confirmed the lease was sent. The cluster starts
-	// the TTL later than that, so the holder always considers the lease expired first.
+	// sent is the send time of the last request that confirmed the lease. The cluster
+	// starts counting the TTL after that time, so the holder always considers the lease
+	// expired before the cluster does.
 	sent time.Time
 }
 
-// expires returns when the holder stops trusting the lease. A tenth of the TTL is a safety
-// margin, which allows for a fast log clock and for the time to notify the holder.
+// expires returns when the holder must consider the lease lost. This is a tenth of the TTL
+// early, because the log clock may run fast and notifying the holder takes time.
 func (l *lease) expires() time.Time { return l.sent.Add(l.ttl - l.ttl/10) }
 
-// obtain calls request, which acquires or renews the lease. If a grant takes more than half
-// the TTL to arrive, it repeats the request. It reports whether it got a grant in time.
+// obtain calls request to acquire or renew the lease, and reports whether it was granted in
+// time. If a grant takes more than half the TTL to arrive, obtain calls request again.
 func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	for range slowMax {
 		l.sent = time.Now()
@@ -43,11 +44,12 @@ func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	return false, nil
 }
 
-// keep runs work and meanwhile renews the lease by sending call. A renewal has succeeded if
-// its result equals kept.
+// keep runs work while it renews the lease in the background. The call argument is the
+// encoded renewal, and kept is the result of a successful renewal.
 //
-// If the lease is lost, both of work's contexts are cancelled, and held has the cause
-// ErrLost. Cancelling ctx cancels only held; renewal continues until work has returned.
+// work receives two contexts, held and valid. If the lease is lost, both are cancelled, and
+// the cause of the first is ErrLost. Cancelling ctx cancels only the first; renewal
+// continues until work returns.
 func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held, valid context.Context)) (lost bool) {
 	held, lose := context.WithCancelCause(ctx)
 	valid, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -62,11 +64,12 @@ func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held,
 	defer lose(nil)
 	defer end()
 	work(held, valid)
-	return // lost is final once running.Wait has returned
+	return // the renewal goroutine may still set lost before the deferred Wait returns
 }
 
-// renew renews the lease until ctx is done, and reports whether it was lost first. If an
-// attempt gets no response, the next one starts anyway and the client switches nodes.
+// renew keeps renewing the lease until ctx is done or the lease is lost, and reports
+// whether the lease was lost. If an attempt gets no response, the client switches nodes and
+// the next attempt starts on schedule.
 func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte, kept any) (lost bool) {
 	type response struct {
 		sent   time.Time
@@ -78,7 +81,7 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 	defer due.Stop()
 	defer doom.Stop()
 	var unanswered time.Time // when the latest attempt was sent, while it is in flight
-	var generation uint64    // connection generation of that attempt
+	var generation uint64    // value of Client.generation when the latest attempt was sent
 	for time.Now().Before(l.expires()) {
 		select {
 		case <-ctx.Done():
@@ -138,12 +141,12 @@ func (c *Client) outage(err error) bool {
 // mayHaveHappened reports whether a call that returned err may have had an effect.
 func mayHaveHappened(err error) bool { return CodeOf(err).Outcome() != command.Nothing }
 
-// waiter repeats an attempt whenever a watch suggests that it may succeed.
+// A waiter repeats an operation whenever a watch reports a change that may let it succeed.
 type waiter struct {
 	c         *Client
 	watch     WatchOptions
 	promising func(value any) bool
-	interval  time.Duration // polling interval while the watch is quiet
+	interval  time.Duration // how often to poll while the watch reports nothing
 	connected bool          // a node has responded before, so keep retrying through outages
 }
 

@@ -22,8 +22,8 @@ type Target struct {
 	Secret string   // the user's secret; empty if it is stored elsewhere
 }
 
-// ParseTarget parses host:port,host:port or syncsh://USER:SECRET@host:port,host:port. Its
-// errors never include the secret.
+// ParseTarget parses a connection string of the form "host:port,host:port" or
+// "syncsh://USER:SECRET@host:port,host:port". Its errors never include the secret.
 func ParseTarget(text string) (t Target, err error) {
 	rest, full := strings.CutPrefix(strings.TrimSpace(text), scheme)
 	who, addrs, some := strings.Cut(rest, "@")

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Migrations lists the stepwise migrations that have not finished. Deploy returns as soon as
-// they have begun.
+// Migrations lists the stepwise migrations that have not finished. Deploy starts such
+// migrations but does not wait for them.
 func (c *Client) Migrations(ctx context.Context) (MigrationList, error) {
 	return execOne(ctx, c, wire.OpQuery, Linearizable, command.AppendListMigrations(nil), command.DecodeMigrationList)
 }

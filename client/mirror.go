@@ -12,15 +12,16 @@ import (
 // DefaultMaxStaleness is the default for MirrorOptions.MaxStaleness.
 const DefaultMaxStaleness = 10 * time.Second
 
-// pendingMax bounds the changes that a mirror buffers until its next read.
+// pendingMax limits the number of changes that a mirror buffers between reads.
 const pendingMax = 4096
 
 // MirrorOptions select what to mirror: an object's state, or a path in it.
 type MirrorOptions struct {
 	Object string
 	Path   []any
-	// MaxStaleness is the Age beyond which reads fail with CodeStale. It must be at least
-	// 500 ms. Zero means DefaultMaxStaleness, and a negative value means no limit.
+	// MaxStaleness limits [Mirror.Age]. While the mirror is older than this, reads fail
+	// with CodeStale. The value must be at least 500 ms. Zero means DefaultMaxStaleness,
+	// and a negative value means no limit.
 	MaxStaleness time.Duration
 }
 
@@ -46,13 +47,13 @@ type Mirror struct {
 
 	mu      sync.Mutex
 	tree    tree
-	pending []Change // changes of whole calls, deferred to the next read so that each table is copied once
+	pending []Change // changes made by complete calls; applied at the next read, so that each table is copied only once
 	index   uint64
 	current time.Time // when the mirror was last known to be current; zero until loaded
 	outage  error
 	err     error
-	// changed is closed and cleared at the next change. So is advanced, which in addition
-	// is closed at the next progress report.
+	// Both channels are closed and set to nil at the next change. The advanced channel is
+	// also closed at the next progress report.
 	changed, advanced chan struct{}
 }
 
@@ -130,7 +131,7 @@ func (m *Mirror) apply() {
 	m.pending = nil
 }
 
-// wait releases mu until the mirror advances or ctx ends.
+// wait unlocks mu, blocks until the mirror advances or ctx is done, and locks mu again.
 func (m *Mirror) wait(ctx context.Context) {
 	advanced := listen(&m.advanced)
 	m.mu.Unlock()
@@ -155,8 +156,9 @@ func notify(event *chan struct{}) {
 	}
 }
 
-// Get returns the value at a path relative to the mirrored one, or nil if there is none. A
-// returned table must be copied when it next changes, so read large tables key by key.
+// Get returns the value at a path relative to the mirrored path, or nil if there is none.
+// After Get returns a table, the mirror has to copy that table before changing it, so it is
+// cheaper to read a large table key by key.
 func (m *Mirror) Get(ctx context.Context, path ...any) (any, error) {
 	value, _, err := m.GetWithIndex(ctx, path...)
 	return value, err
@@ -203,7 +205,7 @@ func (m *Mirror) Age() time.Duration {
 }
 
 // Changed returns a channel that is closed when the value next changes or is reloaded, or
-// when the mirror stops. To avoid missing a change, call it before reading.
+// when the mirror stops. To avoid missing a change, call Changed before reading the value.
 func (m *Mirror) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -213,7 +215,7 @@ func (m *Mirror) Changed() <-chan struct{} {
 	return listen(&m.changed)
 }
 
-// Close stops the mirror and releases its copy. Closing the Client does that too.
+// Close stops the mirror and releases its data. Closing a Client closes all its mirrors.
 func (m *Mirror) Close() {
 	m.cancel()
 	<-m.done

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// While its node is distant, a client periodically redials the configured addresses.
-// Otherwise, having left a nearby node during an election, for example, it would never
-// return.
+// A client that is connected to a distant node periodically redials the configured
+// addresses to look for a nearer one. Without this, a client that left a nearby node, for
+// example during an election, would never return to it.
 const (
 	// The interval between searches doubles from nearerMin up to nearerMax.
 	nearerMin = 5 * time.Second
@@ -24,9 +24,9 @@ func (c *Client) planNearer(k *conn) {
 	}
 }
 
-// seekNearer dials the configured addresses in the background, and switches to a node that
-// has a leader and connects in less than half the time of the current one. The caller holds
-// c.mu.
+// seekNearer dials the configured addresses in the background. It switches to a node if
+// that node has a leader and connecting to it takes less than half as long as connecting to
+// the current node did. The caller holds c.mu.
 func (c *Client) seekNearer() {
 	cur := c.cur
 	addrs := slices.DeleteFunc(slices.Clone(c.cfg.Addrs), func(a string) bool { return cur != nil && a == cur.addr })

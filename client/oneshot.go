@@ -8,9 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A client that makes a single call spends most of its time on setup. With Config.OneShot
-// the hello, the status and the description share one round trip, and the session is opened
-// by the same commit as the call.
+// A client that makes a single call spends most of its time on setup. With Config.OneShot,
+// the client sends the hello and requests the status and the description in one round trip.
+// It also opens the session in the same commit as the call.
 
 // chosenSessionsSince is the first machine version that lets a client choose a session id.
 const chosenSessionsSince = 2
@@ -48,10 +48,10 @@ func (c *Client) startPrefetch(k *conn) {
 	}}, c.cfg.Timeout)
 }
 
-// Prefetched returns the description that a client with Config.OneShot requested while it
-// connected. It is a stale read: unless it comes from the leader, it may miss a recent
-// deploy. It lists at most 100 instances, and fails against nodes older than wire protocol
-// 5.
+// Prefetched returns the description that the client requested while connecting, if
+// Config.OneShot is set. The description comes from a stale read, so it may miss a recent
+// deploy unless fromLeader is true. It lists at most 100 instances. Prefetched fails if the
+// node is older than wire protocol 5.
 func (c *Client) Prefetched(ctx context.Context) (d Description, fromLeader bool, err error) {
 	p := c.prefetch
 	if p == nil {
@@ -74,8 +74,8 @@ func (c *Client) Prefetched(ctx context.Context) (d Description, fromLeader bool
 	return catalog.Description, c.atLeader, nil
 }
 
-// chooseSession starts a session with an id of the client's choice, if the cluster allows
-// that. Calls need not wait for it to open: see confirm.
+// chooseSession starts a session with an id that the client chooses, if the cluster allows
+// that. Calls can be sent before such a session is open; see confirm.
 func (c *Client) chooseSession() bool {
 	if !c.cfg.OneShot || c.chosen || c.seenIndex == 0 {
 		return false
@@ -85,8 +85,9 @@ func (c *Client) chooseSession() bool {
 	return true
 }
 
-// confirm sends the command that opens a session with a client-chosen id. The command is
-// sent before every call until it has succeeded; the cluster never opens a session twice.
+// confirm sends the command that opens a session with a client-chosen id. The client sends
+// this command before every call until the command succeeds. Repeating it is safe, because
+// the cluster never opens a session twice.
 func (c *Client) confirm(k *conn, s *session) {
 	open := command.AppendOpenChosen(nil, s.id, s.unconfirmed)
 	c.start(k, request{op: wire.OpPropose, payload: open, opens: true, done: func(_ command.Result, err error) {

@@ -14,8 +14,9 @@ func isOutsider(s *NodeStatus) bool {
 	return s.Cluster != "" && (s.Role == "joining" || s.Role == "removed")
 }
 
-// membersBeside returns the member list of the most up-to-date node that responds, plus the
-// outsider itself (see isOutsider). If no member responds, it uses the outsider's own list.
+// membersBeside returns the members of the cluster, plus outsider, which is a joining or
+// removed node. It takes the member list from the most up-to-date member that responds, or
+// from outsider if none does.
 func (c *Client) membersBeside(ctx context.Context, outsider *NodeStatus) []Member {
 	c.mu.Lock()
 	addrs, network := c.addrs, statusRoundTrips*c.roundTrip()

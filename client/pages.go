@@ -10,8 +10,8 @@ import (
 // presizeMax limits the capacity that is allocated for entries that have not arrived yet.
 const presizeMax = 1 << 20
 
-// readPages decodes a paginated value into the same types as DecodeValues. page is the
-// first page, and next returns the following ones.
+// readPages decodes a paginated value into the same types as DecodeValues. It starts with
+// the given page and calls next for each further page.
 func readPages(page []byte, next func() ([]byte, error), depth int) (any, error) {
 	var table any
 	for {
@@ -26,7 +26,7 @@ func readPages(page []byte, next func() ([]byte, error), depth int) (any, error)
 			switch {
 			case p.Array:
 				table = make([]any, 0, size)
-			case len(p.Entries) > 0 && !isString(p.Entries[0].Key): // string keys sort last, so the first key decides
+			case len(p.Entries) > 0 && !isString(p.Entries[0].Key): // string keys sort last, so if the first key is a string, all keys are
 				table = make(map[any]any, size)
 			default:
 				table = make(map[string]any, size)

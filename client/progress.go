@@ -16,12 +16,12 @@ type Progress struct {
 	Current time.Time
 }
 
-// clockDrift is the maximum assumed ratio of this host's clock rate to the node's.
+// clockDrift assumes that this host's clock runs at most 1% faster than the node's.
 const clockDrift = 1.01
 
 // progress handles a Progress frame. The frame may have waited in a buffer, so its arrival
-// time is not used. Instead, w.current starts when the request is sent and advances by the
-// elapsed time that the node reports.
+// time says nothing about how current the watch is. Instead, w.current is set when the
+// watch request is sent, and progress adds the elapsed time that the node reports.
 func (w *watch) progress(frame []byte) error {
 	p, err := wire.DecodeProgress(frame)
 	if err != nil {
@@ -44,10 +44,10 @@ func (w *watch) progress(frame []byte) error {
 	return nil
 }
 
-// noteResponse records whether the response to the watch request was slow. A delay in
-// sending the request makes all later progress reports look older than they are, so
-// watch.progress then resubscribes, with backoff. If the response was quick, late reports
-// only indicate a backlog, which clears by itself.
+// noteResponse records whether the response to the watch request was slow. If so, the
+// request may have been delayed, which makes every later progress report look older than it
+// is. watch.progress corrects this by resubscribing, with backoff. If the response was
+// quick, a late report only indicates a backlog, which clears by itself.
 func (w *watch) noteResponse() {
 	if w.slow = w.o.OnProgress != nil && w.late(); !w.slow {
 		w.repeatAfter = 0

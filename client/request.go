@@ -15,8 +15,8 @@ const (
 	payloadBytesMax = 64 << 20
 	// openBytesMax limits the total payload of open requests, which the client buffers.
 	openBytesMax = 256 << 20
-	// graceMax is how long the client waits beyond a request's timeout for the node's own
-	// CodeTimeout response, which is more informative.
+	// graceMax is how long the client keeps waiting after a request's timeout. This gives
+	// the node's own CodeTimeout response, which is more informative, time to arrive.
 	graceMax = 200 * time.Millisecond
 	// A connection with an overdue request is closed after silenceMax without data.
 	silenceMax = 3 * time.Second
@@ -35,8 +35,8 @@ type request struct {
 	done    func(command.Result, error)
 	left    <-chan struct{} // closed when the caller stops waiting; may be nil
 
-	// renews marks a lease renewal. A renewal is idempotent, so it is sent outside the
-	// session, where it would have to wait for earlier calls.
+	// renews marks a lease renewal. A renewal is idempotent, so it needs no session. In a
+	// session it might have to wait for earlier calls.
 	renews bool
 
 	opens bool          // the request opens a session
@@ -45,7 +45,7 @@ type request struct {
 	// tryEnd is when the current attempt times out, or when the backoff ends.
 	tryEnd int64
 	// State of a session call; see session.go.
-	sess    *session // nil until the request joins a session, if it ever does
+	sess    *session // nil unless the request has joined a session
 	serial  uint64
 	kind    command.Kind
 	backoff Backoff
@@ -53,8 +53,8 @@ type request struct {
 	renewed bool // the call has already been moved out of an expired session
 }
 
-// abandoned occupies the slot of a request that ended before its response arrived, so that
-// the id is not reused.
+// abandoned is a placeholder for a request that ended before its response arrived. It
+// occupies the request's slot, so that the request id is not reused.
 var abandoned = new(request)
 
 // repeatable reports whether r is idempotent, and so can be resent even if it may have run.
@@ -62,7 +62,7 @@ func (r *request) repeatable() bool {
 	return r.opens || r.renews || r.op == wire.OpQuery || r.op == wire.OpStatus || r.op == wire.OpCheck
 }
 
-// finished is the outcome of a request whose callback has yet to run.
+// finished holds the outcome of a request until the request's callback runs.
 type finished struct {
 	done   func(command.Result, error)
 	result command.Result
@@ -122,8 +122,8 @@ func (c *Client) do(r request, timeout time.Duration) {
 	c.start(c.cur, r, timeout)
 }
 
-// start opens a request on k or, if k is nil, on the next connection. This method and those
-// below require the caller to hold c.mu.
+// start sends a new request on k or, if k is nil, on the next connection. This method and
+// those below require the caller to hold c.mu.
 func (c *Client) start(k *conn, want request, timeout time.Duration) {
 	r := c.newRequest()
 	*r = want
@@ -152,7 +152,7 @@ func millis(d time.Duration) uint32 {
 	return uint32(min(max((d+time.Millisecond-1).Milliseconds(), 1), math.MaxUint32))
 }
 
-// wakeAt makes the keep goroutine check deadlines no later than at.
+// wakeAt makes the keep goroutine check deadlines no later than the given time.
 func (c *Client) wakeAt(at int64) {
 	if at < c.nextDeadline {
 		c.nextDeadline = at
@@ -186,7 +186,7 @@ func (c *Client) end(r *request, err error) finished {
 	return f
 }
 
-// endLater has the keep goroutine call done, so that Do never calls it directly.
+// endLater schedules done to run on the keep goroutine, so that Do never calls it directly.
 func (c *Client) endLater(done func(command.Result, error), err error) {
 	f := finished{done: done, err: err}
 	if c.closed { // the keep goroutine has exited
@@ -271,8 +271,8 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 			long, r.tryEnd = true, min(now+int64(tryMin), r.deadline)
 		}
 		if r.tryEnd <= now && r.end > k.answered && now-k.heard.Load() < int64(tryMin) && k.answered > 0 {
-			// Responses to earlier requests are still arriving: the request is waiting its
-			// turn on a slow link, and a retry would only add to the queue.
+			// Responses to earlier requests are still arriving, so this request is only
+			// queued behind them on a slow link. A retry would make that queue longer.
 			r.tryEnd = min(now+int64(tryMin), r.deadline)
 		}
 		if r.tryEnd > now {
@@ -297,9 +297,9 @@ func (c *Client) expireOn(k *conn, now int64) (next int64) {
 	return next
 }
 
-// silent reports whether a status probe has gone unanswered for silenceMax, and sends a
-// probe if none is outstanding. A healthy node responds quickly, as it waits at most for
-// its disk.
+// silent reports whether a status probe has gone unanswered for silenceMax. If no probe is
+// outstanding, it sends one. A healthy node responds quickly, because a status request
+// waits for nothing except possibly the node's disk.
 func (k *conn) silent(now int64) bool {
 	if k.asked > k.heard.Load() {
 		return now-k.asked >= int64(silenceMax)

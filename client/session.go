@@ -11,8 +11,8 @@ import (
 
 const (
 	// Each attempt at a retryable request gets a third of the timeout, which leaves time to
-	// try another node. It gets at least tryMin plus the network time, estimated as
-	// tryRoundTrips round trips plus the transfer of the payload at 1 MB/s.
+	// try another node. However, an attempt gets at least tryMin plus an allowance for the
+	// network: tryRoundTrips round trips, and the time to send the payload at 1 MB/s.
 	tryPart       = 3
 	tryMin        = time.Second
 	tryRoundTrips = 3
@@ -27,9 +27,9 @@ type session struct {
 	// unconfirmed is a log index that was applied before the client chose the session's id.
 	// It is 0 once the session is known to be open, or if the cluster assigned the id.
 	unconfirmed uint64
-	// floor is the sequence number up to which all calls have ended. It is sent with every
-	// call, so that the cluster discards those calls' results and never runs any that were
-	// abandoned.
+	// floor is the sequence number up to which all calls have ended. Every call carries it.
+	// The cluster discards results up to floor, and never runs an abandoned call in that
+	// range.
 	floor uint64
 	// ended is a bitmap of the calls above floor that have ended, indexed by sequence
 	// number modulo command.SessionWindow.
@@ -51,8 +51,8 @@ func (s *session) over(serial uint64) {
 	}
 }
 
-// forSession reports whether r belongs in a session. If so, it strips the command's header,
-// since each attempt is sent with a new one.
+// forSession reports whether r should be sent in a session. If so, it strips the header
+// from r's command, because each attempt is sent with a new header.
 func (r *request) forSession() bool {
 	if r.renews || r.op != wire.OpPropose && r.op != wire.OpDeploy {
 		return false
@@ -65,7 +65,8 @@ func (r *request) forSession() bool {
 	return true
 }
 
-// enter adds a request to the session and sends it as soon as the window has room.
+// enter adds a request to the session. The request is sent as soon as its sequence number
+// fits within command.SessionWindow.
 func (c *Client) enter(r *request) {
 	switch s := c.sess; {
 	case c.closed:
@@ -90,7 +91,7 @@ func (c *Client) give(s *session, r *request) {
 	c.again(r)
 }
 
-// admit sends as many waiting calls as fit in the window.
+// admit sends as many waiting calls as command.SessionWindow allows.
 func (c *Client) admit(s *session) {
 	for len(s.waiting) > 0 && s.room() {
 		r := s.waiting[0]
@@ -161,7 +162,8 @@ func (c *Client) beginTry(r *request) time.Duration {
 }
 
 // unsettled handles a response that may leave the outcome of a session call unknown. It
-// reports whether the call will be retried. If not, it may rewrite res for the caller.
+// reports whether the call will be retried. If the call is not retried and its outcome
+// remains unknown, unsettled changes res to say so.
 func (k *conn) unsettled(r *request, res *command.Result) bool {
 	c := k.c
 	if res.Code == CodeSession {
@@ -208,7 +210,7 @@ func (c *Client) sessionLost(r *request, res *command.Result) bool {
 	return again
 }
 
-// retry schedules another attempt after a backoff. It returns false if out of time.
+// retry schedules another attempt after a backoff. It returns false if no time is left.
 func (c *Client) retry(r *request) bool {
 	now := c.now()
 	at := now + int64(jitter(r.backoff.Next()))

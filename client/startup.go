@@ -12,10 +12,11 @@ import (
 // upgradePoll is how often DeployAtStart checks whether the machine version was raised.
 const upgradePoll = time.Second
 
-// DeployAtStart deploys the scripts that a program ships with, and is safe to call on every
+// DeployAtStart deploys the scripts that a program ships with. It is safe to call on every
 // start: it deploys new and edited scripts, and skips any that a later deploy has replaced.
-// name identifies the program across restarts, like a node's name. report receives each
-// line of the deploy's report; lines about skipped scripts begin with "warning: ".
+// The name argument identifies the program across restarts, like a node's name. The report
+// function is called with each line of the deploy's report; lines about skipped scripts
+// begin with "warning: ".
 //
 // A cluster at machine version 1 can't distinguish an edited script from a replaced one. In
 // that case DeployAtStart deploys only the missing scripts, and then waits until the
@@ -31,7 +32,7 @@ func (c *Client) DeployAtStart(ctx context.Context, name string, scripts []Scrip
 	if err := offer(); CodeOf(err) != CodeBadArgument {
 		return err
 	}
-	// The linearizable read also makes the node catch up, so its status below is current.
+	// The linearizable read also makes the node catch up before its status is read below.
 	deployed, _, err := c.DescribeSince(ctx, Linearizable, 0)
 	if err == nil && !c.upgraded(ctx) {
 		if err = c.deployLacking(ctx, deployed, scripts, report); err != nil {

@@ -17,7 +17,8 @@ import (
 const (
 	// statusTimeout is how long a member has to respond to a status request.
 	statusTimeout = 1500 * time.Millisecond
-	// statusTimeout is extended by a round trip each for TCP, TLS, hello and request.
+	// statusRoundTrips is the number of round trips added to statusTimeout: one each for
+	// TCP, TLS, the hello and the request.
 	statusRoundTrips = 4
 	// statusAtOnce limits the number of concurrent status requests.
 	statusAtOnce = 32
@@ -28,7 +29,7 @@ const (
 
 // Status is an overview of the cluster, as printed by `syncsh status --json`.
 type Status struct {
-	Healthy   bool         `json:"healthy"` // whether Health is Healthy
+	Healthy   bool         `json:"healthy"` // true if the Health field equals the constant Healthy
 	Cluster   string       `json:"cluster"`
 	Leader    string       `json:"leader"` // the leader's name; empty if no leader responds
 	Term      uint64       `json:"term"`
@@ -39,7 +40,7 @@ type Status struct {
 	Health    Health       `json:"health"`
 	Why       string       `json:"why,omitempty"` // why the cluster is not healthy
 
-	Backup *BackupStatus `json:"backup,omitempty"` // newest backup known to any member; nil if none has a schedule
+	Backup *BackupStatus `json:"backup,omitempty"` // newest backup known to any member; nil if no member has a backup schedule
 	State  *Usage        `json:"state,omitempty"`  // from the most up-to-date node; nil if none reports it
 
 	Machine int `json:"machine_version,omitempty"` // machine version in effect
@@ -55,8 +56,8 @@ type Health string
 
 const (
 	Healthy   Health = "healthy"
-	Degraded  Health = "degraded"  // serving, but a member is missing, lagging or has an alarm
-	Unhealthy Health = "unhealthy" // refusing calls, or the voters' states have diverged
+	Degraded  Health = "degraded"  // the cluster is serving, but a member is missing, is lagging or has an alarm
+	Unhealthy Health = "unhealthy" // the cluster is refusing calls, or the voters' states have diverged
 )
 
 // StatusIndex holds the highest log indexes that any member reports.
@@ -188,7 +189,7 @@ func (c *Client) status(ctx context.Context, ask uint64) (*Status, error) {
 	return aggregate(first, c.askAll(ctx, own, ask)), nil
 }
 
-// askAll returns the status of each member in first.Members, or nil if it is down.
+// askAll returns a status for each member in first.Members, or nil for one that is down.
 func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed {
 	c.mu.Lock()
 	network := statusRoundTrips * c.roundTrip()
@@ -214,7 +215,7 @@ func (c *Client) askAll(ctx context.Context, first *timed, ask uint64) []*timed 
 }
 
 // askMember returns a member's status, or nil if the member is unreachable both directly
-// and through the connected node. first is the status of the connected node.
+// and through the connected node. The caller passes the connected node's status as first.
 func (c *Client) askMember(ctx context.Context, first *NodeStatus, m Member, ask uint64) *timed {
 	check := func(s *timed, err error) *timed {
 		if err != nil || s.ID != m.ID || s.Cluster != first.Cluster { // another node may have taken over the address
@@ -289,8 +290,8 @@ func (k *conn) status(ctx context.Context, ask []byte) (*timed, error) {
 	return &timed{NodeStatus: s, asked: asked, answered: answered}, nil
 }
 
-// aggregate combines the members' statuses, where answers[i] is that of first.Members[i].
-// The leader is taken from the node with the highest term.
+// aggregate combines the members' statuses. answers[i] is the status of first.Members[i].
+// The node with the highest term determines which member is reported as the leader.
 func aggregate(first *NodeStatus, answers []*timed) *Status {
 	newest := first
 	for _, a := range answers {
@@ -338,9 +339,9 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	return s
 }
 
-// judge sets the cluster's health; all CLI commands share this verdict. alone means that
-// the leader has no quorum, and dataLost that a quorum has lost its data directories. waits
-// explains why there is no cluster yet.
+// judge sets the cluster's health, which all CLI commands report. The alone flag is set if
+// the leader has no quorum, and dataLost is set if a quorum of voters have lost their data
+// directories. If there is no cluster yet, the waits argument says why.
 func (s *Status) judge(alone, dataLost bool, waits string) {
 	var worst, bad []string
 	switch {

@@ -18,7 +18,7 @@ type field struct {
 	name      string
 	index     []int
 	omitEmpty bool
-	seconds   bool // a time.Duration that scripts see in seconds
+	seconds   bool // the field is a time.Duration that is encoded in seconds
 }
 
 var (
@@ -26,7 +26,7 @@ var (
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// fieldsOf returns the fields of a struct type, sorted by name as a table's keys are.
+// fieldsOf returns the fields of a struct type, sorted by name like the keys of a table.
 func fieldsOf(t reflect.Type) []field {
 	if known, ok := fieldCache.Load(t); ok {
 		return known.([]field)
@@ -41,8 +41,8 @@ func fieldsOf(t reflect.Type) []field {
 	return fields
 }
 
-// appendFields appends the fields of t, flattening untagged embedded structs. outer lists
-// the structs being visited, since a struct may embed a pointer to itself.
+// appendFields appends the fields of t, flattening untagged embedded structs. The outer
+// argument lists the enclosing structs, to detect one that embeds a pointer to itself.
 func appendFields(fields []field, t reflect.Type, path []int, outer []reflect.Type) []field {
 	for i := range t.NumField() {
 		f, index := t.Field(i), append(slices.Clip(path), i)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// tree is a decoded value that can be updated by path. Tables are modified in place, but
-// copied first if get may have returned them.
+// A tree is a decoded value that can be updated by path. A table is modified in place
+// unless the get method may have returned it, in which case it is copied first.
 type tree struct {
 	root any
 	own  owned
 }
 
-// owned records which tables have never been returned to a reader, and so may be modified
-// in place. It is non-nil for such a table, and has an entry for each such table nested in
-// it.
+// owned records which tables may be modified in place because they have never been returned
+// to a reader. It mirrors the nesting of the tables: each such table has a non-nil map,
+// with an entry for each nested table that may also be modified.
 type owned map[any]owned
 
 func (t *tree) get(path []any) any {
@@ -131,7 +131,7 @@ func simplest(t map[any]any) any {
 	return named
 }
 
-// asIndex returns a key as a position in a list, or -1.
+// asIndex converts a key to a position in a list. It returns -1 if that is not possible.
 func asIndex(key any) int {
 	if i, ok := key.(int64); ok && int64(int(i)) == i {
 		return int(i)
@@ -139,7 +139,7 @@ func asIndex(key any) int {
 	return -1
 }
 
-// decodedKeys converts keys to the types used in decoded tables, such as int to int64.
+// decodedKeys converts keys to the types used in decoded tables, so int becomes int64.
 func decodedKeys(path []any) ([]any, error) {
 	if !slices.ContainsFunc(path, func(k any) bool { _, ok := k.(string); return !ok }) {
 		return path, nil

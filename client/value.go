@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// valueDepthMax limits the nesting of arguments, which also stops cyclic maps and slices.
-// The state machine's own limit is lower than the codec's.
+// valueDepthMax limits the nesting of arguments, which also stops the encoding of a cyclic
+// map or slice. The state machine enforces a stricter limit than the codec.
 const valueDepthMax = 128
 
 // EncodeArgs encodes arguments as Call does: an array of values.
@@ -180,7 +180,7 @@ func appendMap(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	b = codec.AppendMapLen(b, len(pairs))
 	for i, p := range pairs {
 		if i > 0 && compareKeys(p, pairs[i-1]) == 0 {
-			return nil, fmt.Errorf("map contains the key %x twice", p.key) // such as int 1 and float64 1
+			return nil, fmt.Errorf("map contains the key %x twice", p.key) // for example, the keys int(1) and float64(1)
 		}
 		b = append(b, p.whole...)
 	}

@@ -26,36 +26,39 @@ type WatchOptions struct {
 	Path   []any // keys below the object's state; empty for the whole state
 
 	Topic string // watch the events of this topic instead of an object
-	// Resume makes a topic watch start with the events after log index From, which the
-	// cluster must still retain. For a path, Resume only checks that From is not ahead of
-	// the log, because the initial value already includes all earlier changes.
+	// If Resume is set, a topic watch starts with the events after the log index in From.
+	// The cluster must still have those events. For a path watch, Resume only checks that
+	// From is not beyond the end of the log, because the initial value already includes all
+	// earlier changes.
 	Resume bool
 	From   uint64
 	// AfterEvent, if not 0, starts the watch after the event with this Seq. It is more
 	// precise than From, since one call can emit several events at the same index.
 	AfterEvent uint64
 
-	// OnStart, if set, is called once when the watch has started. The watch yields
-	// everything after index. For a topic, seq is the sequence number of the last event up
-	// to that index.
+	// OnStart, if set, is called once when the watch has started. The watch yields every
+	// update after the given index. For a topic, seq is the sequence number of the last
+	// event at or before that index.
 	OnStart func(index, seq uint64)
-	// Timeout is how long the watch may lack a usable node. It defaults to Config.Timeout.
+	// Timeout is how long the watch waits for a usable node. It defaults to Config.Timeout.
 	Timeout time.Duration
-	// OnOutage, if set, is called once per outage when Timeout expires; a watch that has
-	// already started then keeps retrying. If OnOutage is nil, the watch fails instead.
+	// OnOutage, if set, is called once per outage, when no node has been usable for the
+	// duration of Timeout. A watch that has already started then keeps retrying. If
+	// OnOutage is nil, the watch fails instead.
 	OnOutage func(why error)
 
 	// The remaining options are the building blocks of a [Mirror]. They require a node
 	// newer than release 0.2; with an older one, OnProgress is never called and
 	// UntilDropped fails.
 
-	// OnProgress, if set, is called between events: once the watch has begun, then at every
-	// Heartbeat (default 1s, at least 100ms) while the node is current, and when Sync requests it.
+	// OnProgress, if set, receives progress reports between events. It is called when the
+	// watch begins, once per Heartbeat while the node is up to date, and when a report is
+	// requested through Sync. Heartbeat defaults to 1s and is at least 100ms.
 	OnProgress func(Progress)
 	Heartbeat  time.Duration
 	Sync       *WatchSync
-	// UntilDropped ends the watch with CodeNotFound when the object is dropped, or if it
-	// was dropped after a nonzero From.
+	// UntilDropped ends the watch with CodeNotFound when the object is dropped. If From is
+	// not 0, a drop at any time after that index also ends the watch.
 	UntilDropped bool
 }
 
@@ -64,12 +67,12 @@ type WatchKind uint8
 
 // Kinds of a WatchEvent.
 const (
-	WatchValue   WatchKind = iota + 1 // the whole Value at Index, replacing all earlier updates; "picture" in JSON
+	WatchValue   WatchKind = iota + 1 // the whole Value at Index, which replaces all earlier updates; the kind is named "picture" in JSON
 	WatchChanged                      // the Changes that one call made at Index
 	WatchEmitted                      // an Event of the topic
-	// WatchLagged means that the watch fell behind and the node skipped changes from Index
-	// on. For a path, the whole value follows. For a topic nothing is lost: the skipped
-	// events follow.
+	// WatchLagged means that the watch fell behind and the node skipped the changes
+	// starting at Index. A path watch then yields the whole value again. A topic watch then
+	// yields the skipped events, so none are lost.
 	WatchLagged
 )
 
@@ -149,8 +152,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 	}
 }
 
-// watch runs a watch until it fails. If start is not nil, it is the position of a topic
-// watch that has already started.
+// watch runs a watch until it fails. If start is not nil, a topic watch resumes there.
 func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yield func(WatchEvent) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -178,8 +180,8 @@ type watch struct {
 	again bool      // reconnect to the same node first
 	seen  uint64    // highest index that has been yielded
 	live  time.Time // when the node started streaming frames
-	// current is when the watch was last known to be up to date. elapsed is the time from
-	// the last request until then, as measured by the node.
+	// current is when the watch was last known to be up to date. elapsed is the time
+	// between the latest watch request and that moment, as measured by the node.
 	current time.Time
 	elapsed time.Duration
 	since   time.Time // when the watch started or last heard from a node
@@ -204,10 +206,10 @@ func (w *watch) prepare() error {
 	w.mode, w.since = w.c.cfg.Mode, time.Now()
 	w.spec = wire.Watch{Object: o.Object, Topic: o.Topic, MustExist: true}
 	w.spec.Paged, w.spec.UntilDropped = o.Topic == "", o.UntilDropped
-	if o.OnProgress != nil || o.Topic != "" { // progress reports advance the resume position of a quiet topic, so it does not expire
+	if o.OnProgress != nil || o.Topic != "" { // progress reports advance an idle topic's resume position, which would otherwise expire
 		w.spec.HeartbeatMs = uint64(millis(cmp.Or(max(o.Heartbeat, 0), time.Second)))
 	}
-	if o.OnProgress != nil { // the first progress report relies on this read being current
+	if o.OnProgress != nil { // the first progress report is valid only if the initial read is up to date
 		w.mode = Linearizable
 	}
 	if o.Topic != "" {
@@ -249,15 +251,14 @@ func (w *watch) run(ctx context.Context) error {
 				w.o.OnOutage(err)
 			}
 		}
-		// Reconnect immediately if the lost watch had been up for a while. Otherwise back
-		// off, so that a node that accepts watches and then ends them does not cause a busy
-		// loop.
+		// Reconnect immediately if the watch ran for a while. Otherwise back off, so that a
+		// node that accepts watches and then ends them does not cause a busy loop.
 		if first || w.live.After(live) && w.since.Sub(w.live) > reconnectMax {
 			backoff = Backoff{}
 			continue
 		}
 		pause := jitter(backoff.Next())
-		if !w.blind { // don't delay the report of the outage
+		if !w.blind { // wake up in time to report the outage
 			pause = min(pause, w.o.Timeout-time.Since(w.since))
 		}
 		if !w.c.pause(ctx, pause) {
@@ -266,8 +267,8 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// final reports whether every node would return the same error, so that retrying is
-// pointless. One node refusing the connection is not final.
+// final reports whether every node would return err, which makes retrying pointless. A
+// refused connection is not final, because another node may accept it.
 func (w *watch) final(err error) bool {
 	e := (*Error)(nil)
 	w.c.mu.Lock()
@@ -322,7 +323,7 @@ func (w *watch) connect(ctx context.Context) (*conn, error) {
 	return k, err
 }
 
-// ask sends the watch request and handles the response. live reports whether frames follow.
+// ask sends the watch request, handles the response, and reports whether updates follow.
 func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	timeout := max(w.o.Timeout/tryPart, tryMin) // leave time to try another node
 	k.quietMax = timeout + graceMax

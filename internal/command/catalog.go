@@ -9,12 +9,12 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// CatalogQuery requests a Description whose size grows with the number of prototypes but
-// not of instances. The result lists the scripts, the objects that they define, the objects
-// in Names, and at most Others further objects.
+// CatalogQuery requests a Description whose size does not depend on the number of
+// instances. The result lists the scripts, the objects that the scripts define, and the
+// objects in Names. The Others field limits how many further objects it lists.
 type CatalogQuery struct {
-	// Since, unless 0, makes the result empty if nothing was deployed, created or dropped
-	// after that index.
+	// If Since is not 0, the result is empty unless something was deployed, created or
+	// dropped after that log index.
 	Since uint64
 	// Code is the CatalogResult.Code of an earlier query. If the scripts have not changed
 	// since, the description contains only the objects in Names.
@@ -33,7 +33,7 @@ func AppendCatalogQuery(b []byte, q CatalogQuery) []byte {
 	return appendStrings(b, q.Names)
 }
 
-// DecodeCatalogQuery reads the fields after the kind of a Catalog query.
+// DecodeCatalogQuery reads the fields of a Catalog query that follow its kind.
 func DecodeCatalogQuery(d *codec.Decoder) (CatalogQuery, error) {
 	r := d.Reader()
 	q := CatalogQuery{Since: r.Uint(), Code: r.Uint(), Others: int(r.UintIn("others", 0, AllObjects))}
@@ -78,7 +78,7 @@ func (d *Description) prototypes() map[string]Object {
 	return found
 }
 
-// DecodeCatalogResult decodes a non-empty result. Instances alias prototypes' Methods.
+// DecodeCatalogResult decodes a non-empty result. Instances share a prototype's Methods.
 func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	r := codec.NewReader(values)
 	r.Array(4)
@@ -100,7 +100,7 @@ func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	return c, r.End()
 }
 
-// Instance describes an object that is created with the methods of o.
+// Instance returns the description of a new object that has o as its prototype.
 func (o Object) Instance(name string) Object {
 	if o.Prototype == "" {
 		o.Prototype = o.Name
@@ -109,8 +109,9 @@ func (o Object) Instance(name string) Object {
 	return o
 }
 
-// Unsupported reports whether err may mean that the node does not know the query kind. For
-// a logged-in user that error is CodeDenied, which is indistinguishable from a real denial.
+// Unsupported reports whether err may mean that the node does not know the query kind. A
+// node rejects an unknown kind from a logged-in user with CodeDenied, so Unsupported also
+// returns true for a real denial.
 func Unsupported(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && (e.Code == CodeDenied || e.Code == CodeBadArgument && strings.Contains(e.Message, "query kind"))

@@ -23,7 +23,7 @@ const (
 	CodeForgotten   Code = 13 // the result of this session call has been discarded
 	CodeMismatch    Code = 14 // the session has used this sequence number for a different request
 
-	// CodeStale is raised by a client's mirror that is not known to be current. No node sends it.
+	// CodeStale is returned by a client's mirror that may be out of date. No node sends it.
 	CodeStale Code = 255
 )
 
@@ -41,7 +41,7 @@ type Retry uint8
 
 const (
 	Never     Retry = iota
-	Anywhere        // retry later; other nodes would reach the same leader
+	Anywhere        // retry later; switching nodes won't help, because all of them use the same leader
 	Elsewhere       // retry on another node
 )
 

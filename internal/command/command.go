@@ -52,7 +52,7 @@ func (k Kind) Deploys() bool { return k == Deploy || k == Startup || k == Replac
 const Warning = "warning: "
 
 // Since returns the first machine version that supports k. Earlier versions cannot decode
-// the command, so a leader must not propose it to them.
+// the command, so a leader must not propose it while one of them is in effect.
 func (k Kind) Since() int {
 	switch {
 	case k == Replace:
@@ -87,15 +87,15 @@ const (
 	Deployments QueryKind = 15 // [15, with previous sources]: the last deploy of each script (see Deployment)
 )
 
-// Head is the header of a command. It is encoded as [kind, session, serial, ...], with
-// Acked after serial if the command belongs to a session. A command without Acked is not
-// deduplicated, but scripts still see its Session as caller().
+// Head is the header of a command. It is encoded as [kind, session, serial, ...]. If the
+// command belongs to a session, Acked follows serial. Otherwise the command is not
+// deduplicated, but caller() in a script still returns its Session field.
 type Head struct {
 	Kind    Kind
 	Session uint64
 	Serial  uint64
-	// In is set if the command belongs to a session, and so runs once no matter how often
-	// it appears in the log.
+	// The In field is set if the command belongs to a session. Such a command runs only
+	// once, no matter how often it appears in the log.
 	In bool
 	// Acked is the sequence number up to which the client has received or abandoned all
 	// responses. The state machine discards those results.
@@ -103,8 +103,7 @@ type Head struct {
 }
 
 // SessionWindow limits how far a call's sequence number may be ahead of the session's
-// oldest unacknowledged call. The state machine rejects calls beyond that, so clients queue
-// them.
+// oldest unacknowledged call. The state machine rejects later calls, so clients queue them.
 const SessionWindow = 1024
 
 // Script is one file of a deploy. Name is the script's name without a path.
@@ -118,7 +117,7 @@ func appendHead(b []byte, n int, h Head) []byte {
 }
 
 // AppendCall appends a Call command. args is an encoded msgpack array, or nil for no
-// arguments. A caller that appends the array itself passes an empty, non-nil args.
+// arguments. If args is empty but not nil, the caller must append the array itself.
 func AppendCall(b []byte, session, serial uint64, object, method string, args []byte) []byte {
 	b = appendHead(b, 6, Head{Kind: Call, Session: session, Serial: serial})
 	b = codec.AppendString(b, object)
@@ -194,12 +193,12 @@ func (h Head) CanBeIn() bool { return !h.In && h.Session == 0 && h.Kind != Tick 
 // HeadBytesMax is the maximum number of bytes that AppendHeadIn appends.
 const HeadBytesMax = 1 + 1 + 3*9
 
-// AppendHeadIn appends a session command's header, to precede the fields from Split.
+// AppendHeadIn appends a session command's header. The fields from Split must follow it.
 func AppendHeadIn(b []byte, kind Kind, session, serial, acked uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, lengths[kind]+1), uint64(kind), session, serial, acked)
 }
 
-// AppendIn appends an encoded command with a session header; see Head.CanBeIn.
+// AppendIn appends cmd with its header replaced by a session header; see Head.CanBeIn.
 func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
 	h, fields, err := Split(cmd)
 	if err != nil || h.In {
@@ -254,7 +253,7 @@ func DecodeQueryKind(d *codec.Decoder) (QueryKind, error) {
 	return QueryKind(k), nil
 }
 
-// AppendQuery appends a call to a query method. args is as for AppendCall.
+// AppendQuery appends a call to a query method. args has the same meaning as in AppendCall.
 func AppendQuery(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Query, object, method, args)
 }
@@ -265,8 +264,8 @@ func appendQuestion(b []byte, kind QueryKind, object, method string, args []byte
 	return appendArgs(b, args)
 }
 
-// AppendGet appends a read of a path; keys is an encoded msgpack array of keys,
-// nil for the object itself.
+// AppendGet appends a query for the value at a path. keys is the path as an encoded msgpack
+// array, or nil for the object's whole state.
 func AppendGet(b []byte, object string, keys []byte) []byte {
 	b = codec.AppendArrayLen(b, 3)
 	b = codec.AppendUint(b, uint64(Get))
@@ -317,7 +316,7 @@ const (
 
 // BatchHead supplies the time and the random seed for the commands of a batch.
 type BatchHead struct {
-	Clock int64  // the leader's clock in Unix milliseconds; the log clock is the highest seen so far
+	Clock int64  // the leader's clock in Unix milliseconds; the log clock is the highest Clock in the log so far
 	Seed  uint64 // chosen at random by the leader
 	Count int    // number of commands; equals the entry's Span
 }
@@ -353,8 +352,8 @@ func DecodeBatchHead(d *codec.Decoder) (BatchHead, error) {
 }
 
 // Upgrade raises the machine version, and is encoded as [8, version]. The leader proposes
-// it only once every member supports that version, because any other member would have to
-// stop. DecodeHead rejects this kind, so clients cannot send it.
+// it only once every member supports that version, because a member that does not would
+// have to stop. DecodeHead rejects this kind, so clients cannot send it.
 const Upgrade Kind = 8
 
 func AppendUpgrade(b []byte, version int) []byte {
@@ -370,10 +369,11 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 	return version, r.End() == nil
 }
 
-// By wraps a command with the login of the user who sent it, and is encoded as [10, login,
-// command binary]. The leader adds the wrapper, using the login that the user's node put in
-// the request. DecodeHead rejects this kind, so a client cannot impersonate another user.
-// An unwrapped command comes from a member or a holder of the cluster key.
+// A By command wraps another command with the login of the user who sent it. It is encoded
+// as [10, login, command binary]. The node that authenticated the user puts the login in
+// the request, and the leader adds the wrapper. DecodeHead rejects this kind, so a client
+// cannot impersonate another user. A command without a wrapper comes from a member or a
+// holder of the cluster key.
 const By Kind = 10
 
 // UserOf returns the user name in a login created by access.User.Login.

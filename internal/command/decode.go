@@ -58,8 +58,8 @@ func Decode(b []byte) (Command, error) {
 // timerIDMax is the largest integer that a Lua number holds exactly.
 const timerIDMax = 1<<53 - 1
 
-// DecodeFields decodes the rest of a command after DecodeHead. The state machine puts the
-// errors into replicated results, so their text must not change.
+// DecodeFields decodes the rest of a command after DecodeHead. Its errors become part of
+// replicated results, so their text must not change.
 func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 	c, r := Command{Head: h}, d.Reader()
 	switch h.Kind {
@@ -102,7 +102,7 @@ type Batch struct {
 	err error
 }
 
-// ReadBatch decodes the batch header of a log entry that covers span indexes.
+// ReadBatch decodes the batch header of a log entry. span is the entry's number of indexes.
 func ReadBatch(data []byte, span uint32) (*Batch, error) {
 	b := &Batch{d: codec.NewDecoder(data)}
 	b.BatchHead, b.err = DecodeBatchHead(&b.d)

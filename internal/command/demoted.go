@@ -2,9 +2,9 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// Demoted records that the autopilot demoted a voter that was down, or clears that record.
-// It is encoded as [14, member id, 1 or 0]. Only a leader proposes it: DecodeHead rejects
-// this kind, so clients cannot send it.
+// A Demoted command records that the autopilot demoted a voter because the voter was down,
+// or it clears such a record. It is encoded as [14, member id, 1 or 0]. Only a leader
+// proposes it: DecodeHead rejects this kind, so clients cannot send it.
 const Demoted Kind = 14
 
 func AppendDemoted(b []byte, member uint64, demoted bool) []byte {

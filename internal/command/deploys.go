@@ -14,8 +14,9 @@ func (s Script) Hash() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// AppendReplace appends a deploy that applies only if each script in read is still deployed
-// with the given source. An empty source requires that the script is not deployed.
+// AppendReplace appends a deploy that applies only if the deployed scripts are unchanged.
+// The read argument lists the scripts as the caller last saw them; an empty source means
+// that the script must not be deployed.
 func AppendReplace(b []byte, read, scripts []Script) []byte {
 	hashes := make([]Script, len(read))
 	for i, s := range read {
@@ -24,10 +25,10 @@ func AppendReplace(b []byte, read, scripts []Script) []byte {
 	return appendScripts(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), hashes)
 }
 
-// Conflict is the suffix of the error message of a Replace whose condition fails.
+// Conflict is the suffix of the error message when a Replace finds a changed script.
 const Conflict = " was changed by another deploy since it was read; nothing was deployed"
 
-// Markers of the lines in a deploy's report that describe a removal.
+// These strings identify the lines in a deploy's report that describe a removal.
 const (
 	RemovesMethods = "removes methods "
 	RemovesObject  = "not defined any more, its state is kept"

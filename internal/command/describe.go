@@ -142,9 +142,9 @@ func DecodeScripts(d *codec.Decoder) ([]Script, error) {
 	return scripts, r.Err()
 }
 
-// scriptsMax limits the number of scripts before they are decoded, because an empty script
-// takes three bytes on the wire but ten times as many in memory. The state machine enforces
-// a separate limit.
+// scriptsMax limits the number of scripts in a command, and is checked before they are
+// decoded. It bounds memory, because an empty script takes three bytes on the wire but ten
+// times as many once decoded. The state machine enforces a separate limit.
 const scriptsMax = 10_000
 
 func readScript(r *codec.Reader) Script {

@@ -7,14 +7,14 @@ func AppendExplain(b []byte, object, method string, args []byte) []byte {
 	return appendQuestion(b, Explain, object, method, args)
 }
 
-// AppendExplainAs is AppendExplain for a call by the named user.
+// AppendExplainAs is like AppendExplain, but explains a call made by the named user.
 func AppendExplainAs(b []byte, user, object, method string, args []byte) []byte {
 	b = codec.AppendUint(codec.AppendArrayLen(b, queryLengths[ExplainAs]), uint64(ExplainAs))
 	return appendArgs(codec.AppendString(codec.AppendString(codec.AppendString(b, user), object), method), args)
 }
 
-// AppendKeys appends a query for the string keys that start with prefix in the table at a
-// path. keys is the path, encoded as for AppendGet.
+// AppendKeys appends a query that lists the string keys of a table that start with prefix.
+// The keys argument is the table's path, encoded as for AppendGet.
 func AppendKeys(b []byte, object string, keys []byte, prefix string) []byte {
 	b = codec.AppendArrayLen(b, 4)
 	b = codec.AppendUint(b, uint64(Keys))
@@ -39,22 +39,22 @@ type Explanation struct {
 	Prints    []string
 }
 
-// Charge is the amount used of a budget, and its limit.
+// A Charge says how much of a budget was used, and what the budget's limit is.
 type Charge struct{ Used, Most uint64 }
 
-// Changed is a state path whose value the call would change.
+// Changed describes a state path whose value the call would change.
 type Changed struct {
 	Path     []byte // msgpack array of keys, the object's name first
 	Old, New Seen
 }
 
-// Seen is the value at a path before or after the explained call.
+// Seen holds the value at a path, either before or after the explained call.
 type Seen struct {
 	Value    []byte // msgpack; nil if there is no value
 	TooLarge bool   // the value was omitted because of its size
 }
 
-// Emitted is an event that the call would emit.
+// Emitted describes an event that the call would emit.
 type Emitted struct {
 	Object, Topic string
 	Values        []byte // msgpack array
@@ -93,7 +93,7 @@ func AppendExplanation(b []byte, e *Explanation) []byte {
 	return appendStrings(codec.AppendUint(b, e.Cancelled), e.Prints)
 }
 
-// appendSeen appends [value], [] if there is no value, or false if it is too large.
+// appendSeen encodes s as [value], as [] if there is no value, or as false if too large.
 func appendSeen(b []byte, s Seen) []byte {
 	switch {
 	case s.TooLarge:

@@ -2,7 +2,7 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// InSteps ends the line of a deploy's report that announces a stepwise migration.
+// InSteps is the suffix of the line in a deploy report that announces a stepwise migration.
 const InSteps = "migrating in steps"
 
 // AppendListMigrations appends a query whose result has one value, a MigrationList.
@@ -10,8 +10,8 @@ func AppendListMigrations(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(ListMigrations))
 }
 
-// MigrationList counts the objects whose stepwise migration has not finished, and lists some:
-// the failed ones first, then the others in the order in which they run.
+// MigrationList counts the objects whose stepwise migration has not finished, and lists
+// some of them. Failed migrations come first, followed by the others in execution order.
 type MigrationList struct {
 	Pending, Failed uint64
 	Migrations      []Migration

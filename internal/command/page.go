@@ -34,19 +34,20 @@ func (p Path) Append(b []byte) []byte {
 type PageQuery struct {
 	Object string
 	Path   Path
-	// If Cursor is not 0, the node retains the state version that it read until the last
-	// page. The client picks the number, which is valid only on its connection.
+	// If Cursor is not 0, the node retains the version of the state that it read until it
+	// has returned the last page. The client chooses the cursor number, which is valid only
+	// on that client's connection.
 	Cursor uint64
-	// Index is the log index of the state that the first page read, or 0 for the latest.
+	// Index is the log index at which the first page was read, or 0 for the latest state.
 	Index uint64
 	Order Order
 	Key   []byte // encoded key to start at; nil for the first entry
-	After bool   // Key itself is skipped; InPairsOrder always skips it
-	// A page ends after Entries entries, or as soon as its size exceeds Bytes.
+	After bool   // skip the entry at Key; InPairsOrder always skips it
+	// Entries and Bytes end the page once it has that many entries or exceeds that size.
 	Entries, Bytes int
 }
 
-// AllEntries is the PageQuery.Entries for a page that is limited only by its size.
+// AllEntries is the value of PageQuery.Entries that limits a page only by its size.
 const AllEntries = math.MaxInt32
 
 func AppendPageQuery(b []byte, q PageQuery) []byte {
@@ -60,7 +61,7 @@ func AppendPageQuery(b []byte, q PageQuery) []byte {
 	return codec.AppendUints(b, uint64(q.Entries), uint64(q.Bytes))
 }
 
-// DecodePageQuery reads the fields after the kind of a Page query.
+// DecodePageQuery reads the fields of a Page query that follow its kind.
 func DecodePageQuery(d *codec.Decoder) (PageQuery, error) {
 	r := d.Reader()
 	q := PageQuery{Object: r.String()}
@@ -86,8 +87,8 @@ type TablePage struct {
 	Size   int    // number of entries in the whole table
 	Array  bool   // the whole table is encoded as an array, not as a map
 	More   bool   // further entries may follow, or the last entry's value was omitted
-	// If the last entry's Value is nil, it is a table too large for the page, and must be
-	// read with separate queries.
+	// The last entry's Value is nil if that value is a table too large for the page. The
+	// caller must then read the table with separate queries.
 	Entries []Entry
 }
 
@@ -100,7 +101,7 @@ func AppendPageHead(b []byte, length, size int, array, more bool, n int) []byte 
 	return codec.AppendArrayLen(codec.AppendBool(codec.AppendBool(b, array), more), 2*n)
 }
 
-// PageHasMore reports TablePage.More of an encoded result without reading its entries.
+// PageHasMore returns the More field of an encoded TablePage without decoding the entries.
 func PageHasMore(result []byte) bool {
 	r := codec.NewReader(result)
 	r.Len()
@@ -114,7 +115,7 @@ func PageHasMore(result []byte) bool {
 	return r.Bool()
 }
 
-// DecodePage reads the values of a Page query's result, which the page aliases.
+// DecodePage decodes the values of a Page query's result. The page aliases its input.
 func DecodePage(values []byte) (p TablePage, err error) {
 	r := codec.NewReader(values)
 	if r.Len() == 1 {

@@ -49,7 +49,7 @@ func DecodeResult(d *codec.Decoder) (Result, error) {
 	return res, r.Err()
 }
 
-// ReadResult is DecodeResult for a Reader.
+// ReadResult is like DecodeResult but reads from a Reader.
 func ReadResult(r *codec.Reader) (res Result) {
 	n := readResultLen(r)
 	res.Index, res.Code = r.Uint(), Code(r.UintIn("code", 0, 255))

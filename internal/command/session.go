@@ -2,9 +2,9 @@ package command
 
 import "github.com/syncsh/syncsh/internal/codec"
 
-// AppendOpenChosen appends an idempotent command that opens a session with an id that the
-// client chose at random from 1 to 2^53-1. before is a log index that was already applied
-// when the id was chosen. Machine version 1 ignores the chosen id.
+// AppendOpenChosen appends an idempotent command that opens a session with the given id.
+// The client chooses the id at random from 1 to 2^53-1. The before argument is a log index
+// that was already applied when the id was chosen. Machine version 1 ignores the chosen id.
 func AppendOpenChosen(b []byte, id, before uint64) []byte {
 	return appendHead(b, 3, Head{Kind: Open, Session: id, Serial: before})
 }
@@ -45,11 +45,12 @@ func Succeeded(result []byte) bool {
 }
 
 // SessionID returns the id of the session opened by the command at index, in a batch with
-// the given seed. It applies since machine version 2. The id is nonzero and below 2^53.
+// the given seed. Such ids are used since machine version 2. The id is nonzero and below
+// 2^53.
 //
-// The low 32 bits are random, so that a client of an earlier cluster does not match a
-// session in a new one. The higher bits come from the index, so that sessions opened in the
-// same second sort by age.
+// The low 32 bits are random, so that an id from an earlier cluster does not match a
+// session in a new cluster. The higher bits come from the index, so that sessions opened in
+// the same second sort by age.
 func SessionID(seed, index uint64) uint64 {
 	z := seed + index*0x9e3779b97f4a7c15 // splitmix64
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

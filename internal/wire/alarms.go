@@ -1,7 +1,7 @@
 package wire
 
-// AlarmRemedies maps the name of each alarm below to the advice that doctor prints. Alarms
-// that raft raises about a peer's messages (raft.AlarmKind) have no entry.
+// AlarmRemedies maps the name of each alarm below to the advice that "syncsh doctor"
+// prints. Alarms that raft raises about a peer's messages (raft.AlarmKind) have no entry.
 var AlarmRemedies = map[string]string{}
 
 func alarm(name, remedy string) string {
@@ -9,8 +9,8 @@ func alarm(name, remedy string) string {
 	return name
 }
 
-// The alarms of a node. Their names appear in the status and in metrics, so they never
-// change. A new one also needs a row in docs/MONITORING.md.
+// These are the alarms that a node can raise. Their names appear in the status and in
+// metrics, so they must never change. A new alarm also needs a row in docs/MONITORING.md.
 var (
 	AlarmApplyLag        = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
 	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete there; it keeps retrying")

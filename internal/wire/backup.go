@@ -8,7 +8,8 @@ import (
 const BackupChunkBytesMax = 1 << 20
 
 // BackupRead is the payload of an OpBackup, encoded as [backup, offset, length]. If Backup
-// is 0, the node takes a snapshot and keeps it open. Otherwise it reads from that snapshot.
+// is 0, the node takes a snapshot and keeps the file open. Otherwise the node reads from
+// the open snapshot that Backup identifies.
 type BackupRead struct {
 	Backup uint64
 	Offset uint64

@@ -14,7 +14,7 @@ const (
 	AskMember = 2 // relay the request to the member whose id follows
 )
 
-// AppendStatusAsk appends the payload of an OpStatus. Older nodes ignore the flags in ask.
+// AppendStatusAsk appends the payload of an OpStatus. Older nodes ignore the flags.
 func AppendStatusAsk(b []byte, ask uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), ask)
 }
@@ -42,7 +42,7 @@ func AppendStatusRelay(b []byte, ask uint64, member raft.ID) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), ask|AskMember, uint64(member))
 }
 
-// DecodeStatusRelay returns the member that the payload of an OpStatus names, or 0.
+// DecodeStatusRelay returns the member id in an OpStatus payload, or 0 if there is none.
 func DecodeStatusRelay(payload []byte) raft.ID {
 	r := codec.NewReader(payload)
 	if r.Len() < 2 || r.Uint()&AskMember == 0 {
@@ -62,8 +62,8 @@ type Calls struct {
 	Failed  []CallSample `msgpack:"failed" json:"failed"`   // most recent failures, newest first
 }
 
-// CallCount counts the calls to one method, or the reads of the object's fields if Method
-// is empty. If Object is empty, it counts all calls without a counter of their own.
+// CallCount counts the calls to one method. If Method is empty, it counts reads of the
+// object's fields. If Object is empty, it counts all calls without a counter of their own.
 type CallCount struct {
 	Object string `msgpack:"object" json:"object"`
 	Method string `msgpack:"method" json:"method"`

@@ -25,7 +25,8 @@ func appendFrameHead(b []byte, n int, frameType uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, n), frameType)
 }
 
-// openFrame reads a frame's header and fails r unless it has the given length and type.
+// openFrame reads a frame's header. It records an error in r unless the frame has n values
+// and the given type.
 func openFrame(r *codec.Reader, n int, frameType uint64) {
 	r.Array(n)
 	if got := r.Uint(); got != frameType {
@@ -80,7 +81,7 @@ func DecodeRefuse(frame []byte) (why Refusal, err error) {
 	return why, r.End()
 }
 
-// AppendRequest appends a request frame. It omits Login, which the connection implies.
+// AppendRequest appends a request frame. It omits Login, as the node already knows it.
 func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r, nil) }
 
 // AppendSplitRequest appends a request whose payload is head followed by r.Payload.

@@ -21,8 +21,8 @@ const (
 	// FrameHeadBytes is the size of the length prefix of a frame.
 	FrameHeadBytes = 4
 
-	// A Reader's chunks start small, so that idle connections are cheap, and double in size
-	// so that busy connections allocate rarely.
+	// A Reader starts with small chunks, so that idle connections use little memory. Each
+	// new chunk is twice as large, so that busy connections rarely allocate.
 	chunkBytesMin = 4 << 10
 	chunkBytesMax = 64 << 10
 )
@@ -77,10 +77,10 @@ func EndFrame(b []byte, mark int) []byte {
 
 // Reader splits a stream into frames.
 //
-// Frames are slices of chunks that are never overwritten, so a frame and anything that
-// aliases it stay valid indefinitely. Retaining a frame retains its chunk. A frame too
-// large for a chunk gets its own buffer, which grows with the bytes received, not with the
-// declared length.
+// It reads into buffers called chunks, and returns each frame as a slice of a chunk. Chunks
+// are never overwritten, so a frame and anything that aliases it stay valid indefinitely.
+// Retaining a frame retains its whole chunk. A frame too large for a chunk gets its own
+// buffer, which grows as bytes arrive instead of being allocated at the declared length.
 type Reader struct {
 	r        io.Reader
 	maxFrame int
@@ -90,7 +90,7 @@ type Reader struct {
 	next     int   // size of the next chunk
 	err      error // read error, deferred until the buffered bytes are consumed
 	hold     func(n, whole int) error
-	held     int // the last n passed to hold
+	held     int // buffer size last reported to the SetHold callback
 }
 
 // NewReader returns a Reader of frames whose bodies have at most maxFrame bytes.
@@ -102,9 +102,9 @@ func NewReader(r io.Reader, maxFrame int) *Reader {
 func (r *Reader) SetMax(maxFrame int) { r.maxFrame = maxFrame }
 
 // SetHold registers a callback that accounts for the memory of an incomplete frame. Before
-// a frame's buffer grows beyond one chunk, the reader calls hold with the new buffer size n
+// a frame's buffer grows beyond one chunk, the Reader calls hold with the new buffer size
 // and the size of the whole frame. It calls hold(0, 0) before reading past that frame. If
-// hold fails, Next returns its error.
+// the callback returns an error, Next returns that error.
 func (r *Reader) SetHold(hold func(n, whole int) error) { r.hold = hold }
 
 // SkipRequest discards a request that the SetHold callback rejected, and returns its id.
@@ -181,7 +181,8 @@ func (r *Reader) Next() ([]byte, error) {
 	}
 }
 
-// fill performs one read. need is the size of the current frame, including its prefix.
+// fill reads from the stream once. The need argument is the size of the current frame,
+// including its length prefix.
 func (r *Reader) fill(need int) error {
 	if r.err != nil {
 		return r.err

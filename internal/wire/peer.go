@@ -68,11 +68,11 @@ func (m PeerMessage) Since() int {
 	return greeting
 }
 
-// smallReplyBytes is the size up to which a ForwardReply bypasses the bulk connection.
+// smallReplyBytes is the size of the largest ForwardReply that skips the bulk connection.
 const smallReplyBytes = 256
 
-// IsBulk reports whether m belongs on the bulk connection: it can be large, or it must stay
-// in order with large messages.
+// IsBulk reports whether m must be sent on the bulk connection. That connection carries
+// messages that can be large, and messages that must stay in order with them.
 func (m PeerMessage) IsBulk() bool {
 	switch {
 	case m.Raft != nil:
@@ -252,8 +252,8 @@ func decodeRaft(frame []byte) (*raft.Message, error) {
 	return m, nil
 }
 
-// appendEntries encodes each entry as [term, span, kind, data]. Indexes are not sent but
-// derived from the message's log index, so the encoding cannot express a gap.
+// appendEntries encodes each entry as [term, span, kind, data]. The receiver derives the
+// entries' indexes from the message's log index, so there can be no gap between entries.
 func appendEntries(b []byte, after raft.Index, entries []raft.Entry) []byte {
 	b = codec.AppendArrayLen(b, len(entries))
 	for i := range entries {

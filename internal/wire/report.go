@@ -12,14 +12,15 @@ type Report struct {
 	ClockMs  int64      // wall clock, in Unix time
 	Applied  raft.Index // last index applied to the state machine
 	Priority int        // leadership priority
-	Expect   int        // number of voters that a new member requests, or 0
+	Expect   int        // minimum number of voters that a new member requests for the cluster, or 0
 	Memory   int64      // memory limit of the process in bytes, or 0 if unknown
 	Faulty   bool       // the member's disk is full, its state diverged, or its log may have lost entries
 	Slow     bool       // the member's disk is much slower than the others'
 	Watched  bool       // the member serves watches, so it needs to learn of each commit at once; since version 6
 }
 
-// Clock reports that the leader's log clock read Ms while its last log index was Index.
+// Clock is the leader's response to a Report. It pairs a reading of the log clock (Ms) with
+// the leader's last log index at that time (Index).
 type Clock struct {
 	Index raft.Index
 	Ms    int64

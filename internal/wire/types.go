@@ -85,19 +85,20 @@ const (
 	Linearizable Mode = 0 // the default; the leader confirms the read with a quorum (ReadIndex)
 	Stale        Mode = 1 // served immediately from the node's applied state
 	Lease        Mode = 2 // like Linearizable, but needs no quorum while the leader holds a lease
-	bounded      Mode = 3 // see Bounded; the bits above the low byte hold the staleness bound in ms
+	bounded      Mode = 3 // see Bounded; the bits above the low byte hold the maximum staleness in milliseconds
 
-	// Timed, on an OpPropose, requests a latency breakdown in the response.
+	// Timed is a mode for OpPropose that requests a latency breakdown in the response.
 	Timed Mode = 4
 )
 
-// Bounded returns the mode for reads that are stale by at most the duration within,
-// measured when the node receives them. The duration is rounded down to milliseconds.
+// Bounded returns a mode for reads that see a state out of date by no more than the given
+// duration, measured when the node receives the read. The duration is rounded down to
+// milliseconds.
 func Bounded(within time.Duration) Mode {
 	return bounded | Mode(min(max(within.Milliseconds(), 0), math.MaxUint32))<<8
 }
 
-// Within returns the staleness bound in milliseconds, and whether m came from Bounded.
+// Within returns the maximum staleness in milliseconds. ok is true if Bounded created m.
 func (m Mode) Within() (ms uint64, ok bool) { return uint64(m >> 8), m&0xff == bounded }
 
 func (m Mode) valid(op Op) bool {
@@ -176,7 +177,7 @@ type Welcome struct {
 	NodeName string
 	NodeID   raft.ID
 	Build    string
-	Run      uint64 // random for each process start; distinguishes a node from a copy with the same id
+	Run      uint64 // chosen at random when the process starts; distinguishes a node from a copy of it with the same id
 }
 
 // NodeStatus is what one node reports about itself and its cluster.
@@ -248,7 +249,8 @@ type Alarm struct {
 }
 
 // Divergence describes the last time that a node's state differed from that of a majority
-// of the voters. The difference arose after index After and no later than index At.
+// of the voters. The After and At fields bound the log index at which the difference arose:
+// After < index <= At.
 type Divergence struct {
 	Count          uint64 `msgpack:"count" json:"count"` // divergences since the node started
 	After          uint64 `msgpack:"after" json:"after"`
@@ -319,8 +321,9 @@ type Ping struct {
 	Sent uint64 // the sender's clock; opaque to the receiver
 }
 
-// JoinRefused is the leader's rejection of a Join whose name belongs to a live member. The
-// zero value means instead that the cluster is full.
+// JoinRefused is the leader's response to a Join that it rejects because a live member
+// already has the requested name. If all fields are zero, the reason is instead that the
+// cluster is full.
 type JoinRefused struct {
 	By   raft.ID // the member that has the name
 	Addr string  // that member's address
@@ -332,7 +335,7 @@ type ForwardReply struct {
 	Result []byte // an encoded command.Result
 }
 
-// Runs announces the highest machine version that a member's binary supports.
+// A Runs message announces the highest machine version that a member's binary supports.
 type Runs struct{ Machine int }
 
 // Digest is a replica's digest of the state at an index.

@@ -18,7 +18,8 @@ type ObjectUsage struct {
 	Bytes int64  `msgpack:"bytes" json:"bytes"`
 }
 
-// VisibleUsage returns a copy of u, which may be nil, that lists only the visible objects.
+// VisibleUsage returns a copy of u that lists only the objects for which visible returns
+// true. u may be nil.
 func VisibleUsage(u *Usage, visible func(object string) bool) *Usage {
 	if u == nil {
 		return nil

@@ -10,9 +10,9 @@ import (
 // Version is the current version of the client and peer protocols.
 const Version = 6
 
-// greeting is the handshake version, which covers the preamble and the position of Versions
+// greeting is the handshake version. It defines the preamble and the position of Versions
 // in a hello. It never changes, so that any two releases can at least compare their
-// versions.
+// protocol versions.
 const greeting = 4
 
 // Versions is an inclusive range of protocol versions.
@@ -23,12 +23,12 @@ type Versions struct{ Lowest, Highest int }
 const oldest = 4
 
 // Spoken returns the protocol versions that this program supports, which include those of
-// all releases. A message is sent only if the receiver's version supports it;
-// docs/ARCHITECTURE.md explains how to add a message.
+// all earlier releases. A node or client sends a message only if the receiver's version
+// supports it. docs/ARCHITECTURE.md explains how to add a message.
 func Spoken() Versions { return Versions{oldest, Version + len(ahead)} }
 
-// ahead lets test builds pose as a later release. It is set with -ldflags, and each
-// character raises the highest version by one.
+// ahead lets a test build pose as a later release. It is set with -ldflags, and its length
+// is added to the highest protocol version.
 var ahead string
 
 func (v Versions) String() string {

@@ -20,13 +20,13 @@ const (
 	watchTopic = 2
 )
 
-// Reasons for a node to end a watch. The client resubscribes after all but EndDropped, and
-// moves to another node after EndNoLeader.
+// These are the reasons for which a node ends a watch. The client resubscribes unless the
+// reason is EndDropped. After EndNoLeader, it resubscribes on another node.
 const (
 	EndLagged   = 1 // the client read too slowly, or a change was too large
 	EndReplaced = 2 // a snapshot has replaced the state
 	EndNoLeader = 3 // the node has no leader, is lagging or is out of service
-	EndDropped  = 4 // the object of a watch with UntilDropped was dropped
+	EndDropped  = 4 // the watched object was dropped, and the watch has UntilDropped set
 	endMax      = EndDropped
 )
 
@@ -57,11 +57,12 @@ type WatchOptions struct {
 	Paged        bool   // send the initial value in pages: the first in the reply, the rest in frames
 	UntilDropped bool   // dropping the object ends the watch
 	HeartbeatMs  uint64 // interval between Progress frames; 0 disables them
-	// If Sync is not 0, the request does not start a watch. Instead, each existing watch on
-	// the connection sends a Progress frame as soon as it has passed this log index.
+	// If Sync is not 0, the request does not start a watch. Instead, the node sends a
+	// Progress frame for each existing watch on the connection, as soon as that watch has
+	// passed this log index.
 	Sync uint64
-	// Seen, if not 0, is an index at which the client saw the object. The watch fails if that
-	// object has been dropped since, even if another has its name.
+	// Seen, if not 0, is a log index at which the client saw the object. The watch fails if
+	// that object has since been dropped, even if a new object has the same name.
 	Seen uint64
 }
 
@@ -95,8 +96,8 @@ func AppendWatch(b []byte, w Watch) []byte {
 	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync, w.Seen)
 }
 
-// DecodeWatch decodes the payload of an OpWatch. Keys aliases the payload, and is only
-// checked to be an array.
+// DecodeWatch decodes the payload of an OpWatch. w.Keys aliases the payload. DecodeWatch
+// checks that it is an array, but does not validate the elements.
 func DecodeWatch(payload []byte) (w Watch, err error) {
 	r := codec.NewReader(payload)
 	n := 4
@@ -229,9 +230,9 @@ func DecodeEventFrame(frame []byte) (request uint64, e Event, err error) {
 	return request, e, r.End()
 }
 
-// Replay is the response to a topic watch, and holds the past events that the watch starts
-// with. If Live is false, more remain, and the client repeats the request starting after
-// Last.
+// Replay is the response to a topic watch. It holds the past events with which the watch
+// starts. If Live is false, more past events remain, and the client repeats the request to
+// get those after the sequence number in Last.
 type Replay struct {
 	Live   bool
 	Last   uint64 // sequence number of the last event that the response covers

@@ -18,8 +18,8 @@ const (
 	blockSize = 50
 )
 
-// ports holds the ports that this process may hand out. The process reserves a block
-// against other test processes on the host by listening on its first port.
+// ports holds the ports that this process may hand out. The process reserves a block of
+// ports by listening on the first one, so that other test processes skip the block.
 var ports struct {
 	sync.Mutex
 	free   []int
@@ -82,10 +82,10 @@ func unused(addr string) bool {
 		l.Close()
 		return false
 	}
-	p.Close() // close first, so that a child process that inherits p also inherits l
+	p.Close() // close p before l, so that any child process that inherits p also inherits l, which the loop below detects
 	l.Close()
-	// A child process that another test is starting holds copies of all our descriptors
-	// until it calls exec, so the port may stay in use for a moment.
+	// Another test may be starting a child process. The child holds copies of all our file
+	// descriptors until it calls exec, so the port may stay in use for a moment.
 	for {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {

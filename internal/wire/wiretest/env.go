@@ -11,9 +11,9 @@ import (
 // the host may be busy.
 const Patience = 5 * time.Minute
 
-// ForgetEnv unsets the SYNCSH_ variables and hides saved logins, so that commands started
-// by a test do not connect to the developer's own cluster. It also unsets the garbage
-// collector settings of make test.
+// ForgetEnv unsets the SYNCSH_* environment variables and hides saved logins, so that
+// commands started by a test do not connect to the developer's own cluster. It also unsets
+// the garbage collector variables that "make test" sets.
 func ForgetEnv() {
 	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
 	for _, v := range os.Environ() {
@@ -23,8 +23,8 @@ func ForgetEnv() {
 	}
 }
 
-// Waiting runs four tests in parallel regardless of the number of CPUs, unless -parallel is
-// set. It is for packages whose tests mostly wait for timers.
+// Waiting makes the test binary run four tests in parallel, regardless of the number of
+// CPUs, unless -parallel is set. Use it in packages whose tests mostly wait for timers.
 func Waiting() {
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {

@@ -13,8 +13,8 @@ import (
 type Node struct {
 	Welcome wire.Welcome // Version 0 means the current version
 	Refuse  string       // if set, every hello is refused with this message
-	// Handle appends the body of the response frame to b, or nothing to respond later or
-	// never. It is called from one goroutine per connection.
+	// Handle appends the body of the response frame to b. To respond later or not at all,
+	// it appends nothing. Each connection calls Handle from its own goroutine.
 	Handle func(c *Conn, r wire.Request, b []byte) []byte
 
 	listener net.Listener
