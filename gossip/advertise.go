@@ -8,9 +8,9 @@ import (
 	"regexp"
 )
 
-// AdvertiseAddr returns the address at which other nodes can reach a node that listens on
-// bind. This is advertise if it is set, and otherwise bind, with 0.0.0.0 or [::] replaced
-// by an address of this host. It returns ErrBadConfig if there is no usable address.
+// AdvertiseAddr returns the address at which other nodes can reach this node. It uses the
+// advertise argument if set. Otherwise it uses the bind address, replacing 0.0.0.0 or [::]
+// with an address of this host. It returns ErrBadConfig if there is no usable address.
 func AdvertiseAddr(bind, advertise string) (string, error) {
 	if advertise != "" {
 		if _, _, err := net.SplitHostPort(advertise); err != nil {
@@ -102,8 +102,9 @@ func bestAddr(addrs []hostAddr) (netip.Addr, error) {
 var hostOnly = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|flannel|kube-|nodelocaldns|cilium_|virbr|lx[cd]br|incusbr|` +
 	`vboxnet|vmnet|bridge1\d\d$|vEthernet \((WSL|Default Switch|nat\))|VirtualBox Host-Only|VMware Network Adapter)`)
 
-// rank prefers a private IPv4 address, since hosts that also have a public one usually talk
-// over their private network. Rank 0 is never advertised.
+// rank scores an address for advertising. Private IPv4 addresses score highest, since hosts
+// that also have a public address usually talk over their private network. An address with
+// rank 0 is never advertised.
 func (a hostAddr) rank() int {
 	switch ip := a.ip; {
 	case ip.IsLoopback():

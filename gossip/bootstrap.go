@@ -43,7 +43,7 @@ type Bootstrap struct {
 type BootstrapState struct {
 	Generation uint32
 	Promise    string             // 32 hex digits, or empty if there is no promise in this generation
-	Config     raft.Configuration // the initial voters that this node has promised to bootstrap with
+	Config     raft.Configuration // the promised set of initial voters
 }
 
 // DecisionKind is the action that a Decision calls for.
@@ -55,14 +55,14 @@ const (
 	// Publish instructs the caller to persist State if Store is set, publish Generation,
 	// View and Promise with SetMeta, and call Decide again immediately.
 	Publish
-	// Found instructs the caller to bootstrap Cluster by writing the first log entry with
-	// Config. All initial voters write the same entry.
+	// Found instructs the caller to bootstrap the cluster by writing Decision.Config as the
+	// first log entry. All initial voters write the same entry.
 	Found
-	// Join instructs the caller to ask the members of Cluster to add this node.
+	// Join instructs the caller to ask the members of Decision.Cluster to add this node.
 	Join
 )
 
-// A Decision is a node's next step. Each field's comment names the kinds that set it.
+// A Decision is a node's next step. Kind determines which of the other fields are set.
 type Decision struct {
 	Kind    DecisionKind
 	Reason  string             // for Wait: a human-readable explanation
@@ -99,8 +99,8 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }
 
-// decideOpen returns the next step for a node that has not yet promised a set of initial
-// voters in its current generation; see Bootstrap.
+// decideOpen returns the next step for a node that has not yet made a promise in its
+// current generation. See Bootstrap for the protocol.
 func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	set := []Member{me}
 	for _, m := range others {
@@ -119,8 +119,8 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	rest := set[self.Expect:]
 	set = set[:self.Expect]
 	if slices.ContainsFunc(rest, func(m Member) bool { return m.Meta.ID == self.ID }) {
-		// A node in the set may have promised an earlier set that includes this node.
-		// Moving to a later generation releases it from that promise.
+		// This node is not an initial voter, but a voter may have promised an earlier set
+		// that included it. Advancing to a later generation voids that promise.
 		b.view = ""
 		b.pass(set, self.ID)
 		if d, ok := b.publish(self); ok {
@@ -147,7 +147,7 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	return d
 }
 
-// meet advances this node to the highest bootstrap generation of any node in set.
+// meet raises this node's generation to the highest one among the given members.
 func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	for _, m := range set {
 		if m.Meta.ID != self && m.Meta.Generation > b.state.Generation {
@@ -156,9 +156,9 @@ func (b *Bootstrap) meet(set []Member, self raft.ID) {
 	}
 }
 
-// pass advances this node past every generation in which another node of set has promised
-// different initial voters, and reports whether it advanced. This voids those promises, so
-// that all nodes start over in the next generation.
+// pass advances this node's generation past that of every given member that has promised a
+// different set of initial voters. This voids those promises, so all nodes start over in
+// the new generation. It reports whether the generation changed.
 func (b *Bootstrap) pass(set []Member, self raft.ID) bool {
 	moved := false
 	for _, m := range set {
@@ -184,8 +184,8 @@ func (b *Bootstrap) decidePromised(self Meta, others []Member) Decision {
 	next := b.state.Generation
 	for _, m := range others {
 		if m.Meta.Cluster == cluster {
-			// Another node can have this cluster ID only if all initial voters have
-			// promised, so it is safe to bootstrap.
+			// The cluster ID is published only after all initial voters have promised, so
+			// it is safe to bootstrap.
 			return Decision{Kind: Found, Cluster: cluster, Config: b.state.Config}
 		}
 		if !slices.ContainsFunc(b.state.Config.Members, func(c raft.Member) bool { return c.ID == m.Meta.ID }) {
@@ -231,8 +231,8 @@ func (b *Bootstrap) publish(self Meta) (Decision, bool) {
 	if self.Generation == b.state.Generation && self.View == b.view && self.Promise == b.state.Promise {
 		return Decision{}, false
 	}
-	// Other nodes rely on a generation as much as on a promise, so it too must be durable
-	// before it is published.
+	// Other nodes rely on the generation as well as the promise, so both must be durable
+	// before they are published.
 	store := self.Generation != b.state.Generation || self.Promise != b.state.Promise
 	return Decision{Kind: Publish, Store: store, State: b.state, View: b.view}, true
 }
@@ -253,9 +253,9 @@ func join(others []Member) (Decision, bool) {
 	return d, d.Cluster != ""
 }
 
-// others returns the members other than self, sorted by ID. If two live members share an
-// ID, it returns their names instead. A dead entry with the ID of a live one is the same
-// node under an earlier name, and is dropped.
+// others returns all members except this node, sorted by ID. If two live members share an
+// ID, it returns their names instead. A dead member that shares its ID with a live one is
+// omitted, because it is the same node under an earlier name.
 func others(self Meta, members []Member) ([]Member, string) {
 	list := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Meta.ID == self.ID })
 	slices.SortStableFunc(list, func(a, b Member) int {
@@ -291,8 +291,7 @@ func wait(format string, args ...any) Decision {
 	return Decision{Kind: Wait, Reason: fmt.Sprintf(format, args...)}
 }
 
-// configuration returns a configuration with the members of set, which must be sorted by
-// ID, as voters.
+// configuration makes the given members voters. They must be sorted by ID.
 func configuration(set []Member) raft.Configuration {
 	var c raft.Configuration
 	for _, m := range set {

@@ -72,8 +72,9 @@ func (g *Gossip) makeRoom() bool {
 // NotifyAlive is part of memberlist.AliveDelegate.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == d.g.name {
-		// Let messages about this node's name through. memberlist refutes those about an
-		// earlier incarnation, and detects another node with the same name by its address.
+		// Accept messages about this node's own name. memberlist needs them to refute
+		// claims about an earlier incarnation, and to detect a node at another address with
+		// the same name.
 		return nil
 	}
 	err := d.g.admit(n)
@@ -132,9 +133,10 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 // AckPayload is part of memberlist.PingDelegate. It adds the cluster ID to probe responses.
 func (d delegate) AckPayload() []byte { return []byte(d.g.Meta().Cluster) }
 
-// NotifyPingComplete is part of memberlist.PingDelegate. It blocks an address whose probe
-// response names another cluster, until memberlist declares the member dead. Otherwise a
-// node that reuses a dead member's name and address would make that member appear alive.
+// NotifyPingComplete is part of memberlist.PingDelegate. If a probe response names another
+// cluster, it blocks the sender's address until memberlist declares the probed member dead.
+// Otherwise a node that reuses a dead member's name and address would make that member
+// appear alive.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluster []byte) {
 	if own := d.g.Meta(); foreign(own, Meta{Cluster: string(cluster)}) {
 		d.g.logRefused(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
@@ -213,7 +215,7 @@ func newNotices(out *slog.Logger) *notices {
 
 func (n *notices) warn(msg string, args ...any) { n.say(slog.LevelWarn, msg, args...) }
 
-// say logs a line unless the same line was logged within noticeAgain.
+// say logs a line, unless the same line was logged less than noticeAgain ago.
 func (n *notices) say(level slog.Level, msg string, args ...any) {
 	key := msg + fmt.Sprint(args...)
 	now := time.Now()

@@ -31,7 +31,7 @@ const (
 	pushPullInterval = 5 * time.Second // full state sync, which makes up for lost packets
 	streamTimeout    = 3 * time.Second
 	gossipToTheDead  = 30 * time.Second
-	goneReclaim      = 5 * time.Second // after this, a dead member's name may be reused at another address
+	goneReclaim      = 5 * time.Second // how long until a dead member's name may be reused at another address
 	broadcastTimeout = time.Second
 	membersMax       = 1000 // limits the member table, so that a malicious peer cannot exhaust memory
 )
@@ -48,9 +48,9 @@ type Config struct {
 	Name string   // unique in the cluster
 	Port *Port    // from Listen
 	Join []string // service addresses of other members; host names are resolved on every attempt
-	// Packets encrypts and authenticates packets; if it is nil, they are sent in plaintext.
-	// Open additionally sends and accepts plaintext packets, while a cluster is migrating
-	// to a key.
+	// Packets encrypts and authenticates packets. If it is nil, they are sent in plaintext.
+	// If Open is set, plaintext packets are sent and accepted as well, which lets a running
+	// cluster switch to encryption.
 	Packets *secure.Packets
 	Open    bool
 	// Dial connects to a member's service port; nil means plain TCP. The preamble is
@@ -93,7 +93,7 @@ type Gossip struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
-	changed chan struct{} // signals that OnChange is due
+	changed chan struct{} // signals that OnChange must be called
 	publish chan struct{} // signals that this node's metadata must be broadcast
 
 	mu      sync.Mutex
@@ -176,7 +176,7 @@ func (g *Gossip) settings() *memberlist.Config {
 	return c
 }
 
-// notify calls OnChange after changes, until Close.
+// notify calls OnChange whenever the members change. It runs until Close is called.
 func (g *Gossip) notify() {
 	for {
 		select {

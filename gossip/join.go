@@ -15,7 +15,7 @@ import (
 const (
 	seekWaitMin = 250 * time.Millisecond
 	seekWaitMax = 10 * time.Second
-	// seekAfter is the interval between checks while all join addresses are live members.
+	// seekAfter is the polling interval while all join addresses belong to live members.
 	seekAfter = 2 * time.Second
 	// joinAddrsMax is the maximum number of addresses used for one host name.
 	joinAddrsMax  = 32
@@ -31,7 +31,7 @@ func (g *Gossip) seek(join []string) {
 	wait := seekWaitMin
 	for {
 		missing := g.missing(join)
-		var contacts sync.WaitGroup // contact them in parallel, since an unreachable address takes seconds to fail
+		var contacts sync.WaitGroup // the addresses are contacted in parallel, since an unreachable one takes seconds to fail
 		for _, addr := range missing {
 			contacts.Go(func() { g.contact(addr) })
 		}
@@ -74,10 +74,10 @@ func (g *Gossip) missing(join []string) []string {
 	return missing
 }
 
-// unknownAddrs selects which addresses of one host name to contact. Unknown addresses are
-// contacted even if others are known, because they may be beyond a partition. The exception
-// is a dual-stack name: once members are found over IPv4 or IPv6, addresses of the other
-// family are assumed to be the same hosts.
+// unknownAddrs selects which of a host name's addresses to contact. It selects unknown
+// addresses even if others are known, because they may be on the other side of a partition.
+// Dual-stack names are an exception: once members are found in one address family (IPv4 or
+// IPv6), addresses in the other are assumed to belong to the same hosts.
 func unknownAddrs(addrs []netip.AddrPort, known map[string]bool, alone bool) (unknown []string) {
 	familyKnown := map[bool]bool{}
 	for _, a := range addrs {
@@ -109,7 +109,7 @@ func (g *Gossip) contact(addr string) {
 	}
 	if _, err := g.list.Join([]string{addr}); err != nil && g.ctx.Err() == nil {
 		if one := errors.Unwrap(err); one != nil {
-			err = one // memberlist wraps it in a multi-line error list
+			err = one // unwrap the error from memberlist's multi-line error list
 		}
 		g.log.say(slog.LevelInfo, "cannot reach join address; retrying", "addr", addr, "err", err)
 	}

@@ -95,8 +95,8 @@ func (m Meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta is the inverse of encode. It ignores unknown trailing elements and returns
-// errBadMeta for anything else that encode would reject.
+// decodeMeta is the inverse of Meta.encode. It ignores unknown trailing elements and
+// returns errBadMeta if the metadata is invalid.
 func decodeMeta(b []byte) (Meta, error) {
 	m, err := readMeta(b)
 	if err == nil {
@@ -188,6 +188,6 @@ func printable(s string) bool {
 }
 
 func appendHash(b []byte, h string) []byte {
-	raw, _ := hex.DecodeString(h) // validated by check
+	raw, _ := hex.DecodeString(h) // Meta.check has validated h
 	return codec.AppendBytes(b, raw)
 }

@@ -41,7 +41,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 	c.ProbeTimeout = timeout
 	c.ProbeInterval = 2 * timeout // how long memberlist waits for the response
 	c.GossipInterval, c.PushPullInterval = 0, 0
-	c.UDPBufferSize = 0 // leave no room to announce this node, which the member would reject and log
+	c.UDPBufferSize = 0 // leave no room in the packet to announce this node; the member would reject and log the announcement
 	c.Logger = log.New(io.Discard, "", 0)
 	list, err := memberlist.Create(c)
 	if err != nil {
@@ -64,8 +64,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 		if errors.As(a.err, &none) {
 			return 0, ErrNoAnswer
 		}
-		// memberlist starts timing after the send, so a fast response can give a negative
-		// time.
+		// memberlist starts its timer after sending, so the duration can be negative.
 		return max(a.trip, 0), a.err
 	case <-ctx.Done():
 		return 0, ctx.Err()

@@ -25,20 +25,19 @@ const (
 	// streamsMax limits concurrent incoming streams. Each costs a goroutine and the memory
 	// for a full state sync.
 	streamsMax = 32
-	// unheardAfter is how long after a host's last valid packet its undecryptable packets
-	// start to be logged.
+	// unheardAfter delays the logging of undecryptable packets. They are logged only if
+	// their host has sent no valid packet for this long.
 	unheardAfter = 10 * time.Second
-	// shunMax is how long the address of a node from another cluster may be blocked. It is
-	// long enough for every member to probe that address.
+	// shunMax is the longest time that an address stays blocked because it belongs to
+	// another cluster. It is long enough for every member to probe that address.
 	shunMax = 30 * time.Second
 )
 
 // ErrPortInUse is returned by Listen when the UDP port is already in use.
 var ErrPortInUse = errors.New("gossip: UDP port is in use")
 
-// transport lets memberlist share the service port: packets go through a UDP
-// socket of the same port number, streams through TCP connections to the
-// service port that start with the gossip preamble.
+// transport lets memberlist share the service port. Packets use the UDP port with the same
+// number. Streams use TCP connections to the service port, marked by the gossip preamble.
 type transport struct {
 	conn      *net.UDPConn
 	advertise netip.AddrPort
@@ -63,9 +62,9 @@ type Port struct {
 	advertise netip.AddrPort
 }
 
-// Listen binds the UDP port of bind and resolves the advertised address, which defaults to
-// bind. It is separate from Start so that these steps can fail early. It returns
-// ErrPortInUse if the port is already in use.
+// Listen binds a UDP socket to the bind address and resolves the advertised address, which
+// defaults to the bind address. It is separate from Start so that these steps can fail
+// early. It returns ErrPortInUse if the port is already in use.
 func Listen(bind, advertise string) (*Port, error) {
 	others, err := resolveAdvertise(bind, advertise)
 	if err != nil {
@@ -122,8 +121,8 @@ func (t *transport) read() {
 		packet, ok := t.unseal(buf[:n])
 		now := time.Now()
 		if !ok {
-			// During key rotation each packet is sent under both keys, and one may be
-			// unknown here.
+			// During key rotation, each packet is sent once per key, and this node may know
+			// only one key. Do not report a host that also sends valid packets.
 			if now.Sub(heard[from.Addr()]) > unheardAfter {
 				t.refuse(from.Addr())
 			}
@@ -168,7 +167,7 @@ func (t *transport) handleStream(conn net.Conn) {
 	}
 }
 
-// stream is a connection that releases its slot when closed.
+// stream is an incoming connection. Closing it releases the transport's semaphore.
 type stream struct {
 	net.Conn
 	once    sync.Once

@@ -10,15 +10,15 @@ import (
 // segmentOverhead is the maximum size of a segment's header and first record.
 const segmentOverhead = segmentHeadBytes + recordHeadBytes + 72
 
-// begin creates a segment of at least head.size bytes and makes it the active one; m is the
-// current state of the log. The file gets its full size, header and first record before it
-// is renamed into place, so any segment that exists is complete.
+// begin creates a segment of at least head.size bytes and makes it the active segment. m is
+// the current state of the log. The file is renamed into place only after it has its full
+// size, header and first record, so every existing segment is complete.
 func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	final := segmentName(head.number)
 	name, size := d.takeSpare(head.size)
 	if name == "" {
 		if err := d.Space(); err != nil {
-			return err // only Reserve retries, because each attempt may write a whole segment of zeros
+			return err // leave retries to Reserve, because each attempt may write a whole segment of zeros
 		}
 		name, size = final+tmpSuffix, head.size
 		if err := spaceError(d.makeZeroed(name, size)); err != nil {
@@ -68,8 +68,8 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	return nil
 }
 
-// encodeStart returns a segment's header and first record, and that record's header
-// checksum.
+// encodeStart encodes a segment's header and first record. It also returns the checksum of
+// that record's header.
 func encodeStart(head segmentHead, m mark) (b []byte, prev uint32) {
 	b = head.append(make([]byte, 0, segmentOverhead))
 	headSum := crc32.Checksum(b[:segmentHeadBytes-4], castagnoli)
@@ -78,8 +78,8 @@ func encodeStart(head segmentHead, m mark) (b []byte, prev uint32) {
 	return append(b, first...), prev
 }
 
-// takeSpare claims the preallocated segment and returns its name and size. The name is
-// empty if there is none of at least size bytes.
+// takeSpare claims the preallocated spare segment and returns its name and size. The name
+// is empty if there is no spare, or if it is smaller than the requested size.
 func (d *Dir) takeSpare(size int64) (name string, got int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,8 +91,9 @@ func (d *Dir) takeSpare(size int64) (name string, got int64) {
 }
 
 // prepareAhead preallocates a spare segment in the background if there is none, so that a
-// full disk is noticed before a record needs the space. size is the size of the active
-// segment. If an earlier attempt ran out of space, it retries only if again is set.
+// full disk is noticed before a record needs the space. The size argument is the size of
+// the active segment. If an earlier attempt ran out of space, prepareAhead retries only if
+// the again argument is true.
 func (d *Dir) prepareAhead(size int64, again bool) {
 	if d.opt.Go == nil && !again {
 		return
@@ -137,11 +138,11 @@ func (d *Dir) prepare(size int64) {
 	} // other errors will recur, and be reported, when the log needs the segment
 }
 
-// makeZeroed creates a file of zeros. They are written rather than just allocated, so that
-// later syncs of the file have no metadata to update.
+// makeZeroed creates a file filled with zeros. It writes the zeros rather than just
+// allocating space, so that later syncs have no metadata to update.
 func (d *Dir) makeZeroed(name string, size int64) error {
 	return d.withSpace(size, func() error {
-		// Check first, so that a failing attempt does not fill a nearly full disk.
+		// Check the free space first, so that a failing attempt does not fill up the disk.
 		free, err := d.fs.Free(d.path)
 		if err != nil {
 			return err

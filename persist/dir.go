@@ -24,8 +24,9 @@ const (
 	segmentGrowth     = 4
 	// saveBytesMax is the maximum size of a Save, which also bounds a record.
 	saveBytesMax = 512 << 20
-	// recordBytesTarget is the payload size above which the next Save starts a new record,
-	// even within one write. This limits how much data one corrupt record can destroy.
+	// recordBytesTarget is the target payload size of a record. Once a record exceeds it,
+	// the next Save starts a new one, even within the same write. This limits the data lost
+	// to one corrupt record.
 	recordBytesTarget = 1 << 20
 	// keepBufferBytes is the size of the largest write buffer that is reused.
 	keepBufferBytes = 8 << 20
@@ -34,8 +35,8 @@ const (
 	// sectorBytes is the unit that a disk writes atomically. MemFS.Crash also keeps or
 	// loses unsynced writes in this unit.
 	sectorBytes = 512
-	// snapshotsKept is the number of snapshots retained, in case the newest turns out to be
-	// corrupt. Older ones are kept only while they are being sent.
+	// snapshotsKept is the number of snapshots to retain. It is more than one in case the
+	// newest is corrupt. Any further snapshots are kept only while they are being sent.
 	snapshotsKept = 2
 )
 
@@ -49,16 +50,16 @@ type Options struct {
 	// Sync makes Dir.Sync call fsync. Without it, a process crash loses nothing, but a host
 	// crash may lose any unsynced data; Load then returns the log up to the first gap.
 	Sync bool
-	// Go, if not nil, runs f on another goroutine, and is used to preallocate segments in
-	// the background. If it is nil, Sync and Flush create segments on demand. Close waits
-	// for these goroutines.
+	// Go, if not nil, runs f on another goroutine. It is used to preallocate segments in
+	// the background, and Close waits for these goroutines. If Go is nil, Sync and Flush
+	// create segments on demand.
 	Go func(f func())
 	// History sets the retention of segments and snapshots that are no longer needed.
 	History History
 	// Rewrite, if not nil, lets Restore and Recover transform the state. It receives the
-	// snapshot's content (nil if there is none) and the entries after it. The new directory
-	// then holds only one snapshot, at the returned index, with the content that write
-	// produces.
+	// snapshot's content (nil if there is none) and the entries after the snapshot. It
+	// returns the index of a new snapshot and a function that writes its content. The new
+	// directory then holds only that snapshot.
 	Rewrite func(snapshot io.Reader, entries []raft.Entry) (index raft.Index, write func(io.Writer) error, err error)
 }
 
@@ -89,14 +90,14 @@ type Dir struct {
 	closed   bool
 	log      *log     // nil before Load
 	loaded   bool     // Load was called
-	notes    []string // returned by Load
+	notes    []string // messages for Recovered.Notes
 
 	background sync.WaitGroup
 
 	publishing sync.Mutex      // held while a snapshot is renamed into place and old ones are pruned
 	broken     map[string]bool // file names of corrupt snapshots
 
-	mu         sync.Mutex          // guards the fields below, which log and snapshot goroutines share
+	mu         sync.Mutex          // guards the fields below, which are shared by the log and snapshot goroutines
 	snapshots  []raft.SnapshotMeta // verified snapshots, oldest first
 	older      raft.Index          // index of the second newest snapshot, or 0
 	sending    map[string]bool     // snapshots read by ReadRaw since the last one was published
@@ -112,9 +113,9 @@ type Dir struct {
 	heads    map[string]head // cached file headers by name; guarded by trimming
 }
 
-// Open opens a data directory, creating it if necessary, locks it and reads its identity.
-// Reading the log and removing temporary files are left to Load, so opening another node's
-// directory by mistake changes nothing.
+// Open opens a data directory, creating it if necessary. It locks the directory and reads
+// its identity. It does not read the log or remove temporary files (Load does), so opening
+// another node's directory by mistake changes nothing.
 func Open(path string, o Options) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{path: filepath.Clean(path), fs: o.FS, opt: o, sending: map[string]bool{}}

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// HistoryDir is the subdirectory that holds segments and snapshots that are no longer
-// needed, unmodified. Nothing depends on it, so it may be deleted at any time.
+// HistoryDir is the subdirectory that keeps unmodified segments and snapshots after they
+// are no longer needed. Nothing depends on it, so it may be deleted at any time.
 const HistoryDir = "history"
 
 // History is the retention policy for HistoryDir. The zero value keeps nothing. The oldest
@@ -50,16 +50,17 @@ func (d *Dir) remove(name string) error {
 	return nil
 }
 
-// part is a file in the history directory. Its field until is the snapshot that supersedes
-// it: a replay that starts at or after that snapshot does not need the file.
+// part is a file in the history directory. The until field identifies the snapshot that
+// supersedes the file: a replay that starts at or after that snapshot does not need it.
 type part struct {
 	name  string
 	size  int64
 	until raft.SnapshotMeta
 }
 
-// trimHistory thins out the newly retired snapshots named in fresh and enforces the
-// retention limits. It runs on a snapshot's goroutine, never on the log's.
+// trimHistory thins out the snapshots that were just moved into the history, and enforces
+// the retention limits. The fresh argument lists those snapshots. trimHistory runs on a
+// snapshot goroutine, never on the log goroutine.
 func (d *Dir) trimHistory(fresh []string) {
 	h := d.opt.History
 	if h == (History{}) {
@@ -81,10 +82,10 @@ func (d *Dir) trimHistory(fresh []string) {
 	})
 }
 
-// thinHistory removes each newly retired snapshot that is larger than the log written since
-// the previous retained snapshot, because that log can rebuild it. The distance between
-// retained snapshots is still limited to a fraction of the retention limits, because the
-// history is pruned one snapshot interval at a time.
+// thinHistory removes new snapshots from the history if they are cheaper to rebuild than to
+// keep. That is the case if a snapshot is larger than the log written since the previous
+// retained snapshot. The history is pruned one snapshot interval at a time, so thinHistory
+// also keeps these intervals below a fraction of the retention limits.
 func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	d.mu.Lock()
 	tail := d.tail
@@ -110,8 +111,8 @@ func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 	})
 }
 
-// has reports whether the log contains the entry at index. If not, a snapshot at that index
-// came from another member or a backup, and cannot be rebuilt by replay.
+// has reports whether the log contains the entry at the given index. If not, any snapshot
+// at that index came from another member or a backup, and cannot be rebuilt by replay.
 func (p *Past) has(index raft.Index) (has bool) {
 	_ = p.Entries(index-1, func(e raft.Entry, _ bool) error { // an unreadable entry counts as missing
 		has = e.First() <= index
@@ -120,14 +121,15 @@ func (p *Past) has(index raft.Index) (has bool) {
 	return has
 }
 
-// shortenHistory removes the oldest history files while more returns true. The arguments of
-// more are the size of the remaining files and the time of the snapshot that supersedes the
-// next ones. It returns the number of bytes removed and the first error.
+// shortenHistory removes the oldest history files for as long as the callback returns true.
+// The callback receives the total size of the remaining files, and the time of the snapshot
+// that supersedes the next files to be removed. shortenHistory returns the number of bytes
+// removed and the first error.
 func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, until time.Time) bool) (removed int64, failed error) {
 	parts, bytes := p.parts(names)
 	for i, f := range parts {
 		if i == 0 || f.until.Index != parts[i-1].until.Index {
-			var at time.Time // zero if no snapshot supersedes the part
+			var at time.Time // zero if no snapshot supersedes this file
 			if f.until.Index > 0 {
 				at, _ = p.dir.fs.ModTime(d.file(snapshotName(f.until)))
 			}
@@ -144,8 +146,9 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 	return removed, failed
 }
 
-// withSpace calls write. While that fails for lack of space, it removes at least the given
-// number of bytes from the history and retries, until nothing is left to remove.
+// withSpace calls the write function. Each time that fails for lack of space, withSpace
+// frees at least the given number of bytes from the history and retries. It gives up when
+// nothing is left to remove.
 func (d *Dir) withSpace(bytes int64, write func() error) error {
 	for {
 		err := write()
@@ -185,7 +188,7 @@ func (d *Dir) shrinkHistory(bytes int64) (removed int64, failed error) {
 // history. Headers are cached, since there may be thousands of files. The caller must hold
 // d.trimming.
 func (d *Dir) history() (*Past, []string, error) {
-	all, err := d.fs.List(d.path) // list this first, since files move from here into the history
+	all, err := d.fs.List(d.path) // list the data directory first, since files move from it into the history
 	if err != nil {
 		return nil, nil, err
 	}
@@ -226,17 +229,17 @@ func (p *Past) parts(names []string) (parts []part, bytes int64) {
 	return parts, bytes
 }
 
-// logEnd is the last index and the write offset of the active segment.
+// logEnd holds the log's last index and the write offset in the active segment.
 type logEnd struct {
 	index  raft.Index
 	offset int64
 }
 
-// apart is the size in bytes that position assumes for a gap in the log. It exceeds the
-// size of any real log.
+// apart is the number of bytes that Past.position counts for a gap in the log. It is larger
+// than any real log.
 const apart = 1 << 50
 
-// position estimates the number of log bytes before index.
+// position estimates how many bytes of the log precede the given index.
 func (p *Past) position(index raft.Index, end logEnd) (at int64) {
 	for i, s := range p.segments {
 		if i > 0 && s.number != p.segments[i-1].number+1 {

@@ -42,8 +42,8 @@ type Identity struct {
 	Version uint32
 }
 
-// Check returns ErrIdentity if id does not match want. It ignores the empty fields of want,
-// and the cluster if id has none yet.
+// Check returns ErrIdentity if id does not match want. Fields that are empty in want are
+// not compared. Cluster is also not compared if it is empty in id.
 func (id Identity) Check(want Identity) error {
 	switch {
 	case want.NodeID != 0 && id.NodeID != want.NodeID:
@@ -92,8 +92,8 @@ func (d *Dir) SetIdentity(id Identity) error {
 	return d.writeIdentity(id, d.begun)
 }
 
-// writeIdentity stores id and whether the log has been created. That flag distinguishes a
-// new directory from one that has lost its log, and with it its vote.
+// writeIdentity stores id and a flag that records whether the log has been created. The
+// flag distinguishes a new directory from one that has lost its log and thus its vote.
 func (d *Dir) writeIdentity(id Identity, begun bool) error {
 	p := codec.AppendUint(codec.AppendArrayLen(nil, 4), uint64(id.NodeID))
 	p = codec.AppendString(codec.AppendString(p, id.Name), id.Cluster)
@@ -175,7 +175,7 @@ func (d *Dir) readFile(name string, bytesMax int64) ([]byte, error) {
 func (d *Dir) RemoveNote(name string) error {
 	err := d.fs.Remove(d.file(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // Load has already made earlier removals durable
+		return nil // if an earlier process removed the note, Load has made that removal durable
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)

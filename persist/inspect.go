@@ -31,19 +31,19 @@ type Contents struct {
 	// InUse means that a node had the directory open; see InspectOptions.Beside.
 	InUse bool
 	// Recovered is what Load would return. If the log is corrupt, it holds only the data
-	// before the first corruption. HardState is then the last readable one: its Term and
-	// Commit are lower bounds, and the actual vote is unknown.
+	// before the first corruption, and HardState is the last readable hard state. In that
+	// case Term and Commit are lower bounds, and the actual vote is unknown.
 	Recovered
 	// Read indicates how much of the log was readable.
 	Read      Extent
 	Snapshots []SnapshotInfo // oldest first
 	Segments  []SegmentInfo  // oldest first
-	// Damage lists all problems found, whether or not they prevent a start (see Stops).
-	// Most are DamageErrors.
+	// Damage lists all problems found, including those that would not make Load fail (see
+	// Stops). Most are DamageErrors.
 	Damage []error
 
 	dir   *Dir   // the directory, opened read-only
-	first uint64 // first segment that Load reads; earlier ones serve only an older snapshot
+	first uint64 // number of the first segment that Load reads; earlier ones are needed only with an older snapshot
 }
 
 // Extent indicates how much of the log could be read.
@@ -74,7 +74,7 @@ type SegmentInfo struct {
 
 	head     segmentHead
 	sum      uint32
-	reported bool // Contents.Damage already has an error for its records
+	reported bool // an error about this segment's records is already in Contents.Damage
 }
 
 // Record is one record of the log.
@@ -82,7 +82,7 @@ type Record struct {
 	Segment string
 	Offset  int64
 	Bytes   int64 // size on disk
-	Synced  int64 // the segment's synced offset when the record was written
+	Synced  int64 // offset up to which the segment had been synced when the record was written
 	Items   []Item
 }
 
@@ -136,9 +136,9 @@ func Inspect(path string, o InspectOptions) (*Contents, error) {
 	}
 }
 
-// Stops returns the errors in Damage that would make Load fail. It omits corrupt snapshots,
-// and corrupt segments that only an older snapshot needs. Load skips a corrupt snapshot if
-// the log continues from an older one; if it does not, Damage has a separate error.
+// Stops returns the errors in Damage that would make Load fail. It omits corrupt segments
+// that only an older snapshot needs. It also omits corrupt snapshots, because Load falls
+// back to an older one. If that fallback is impossible, Damage contains a separate error.
 func (c *Contents) Stops() []error {
 	var stops []error
 	for _, d := range c.Damage {
@@ -155,7 +155,7 @@ func (c *Contents) Stops() []error {
 	return stops
 }
 
-// found records err in c.Damage if it indicates bad data, and returns any other error.
+// found adds err to c.Damage if it indicates bad data. Otherwise it returns err.
 func (c *Contents) found(err error) error {
 	if err == nil || errors.Is(err, ErrDamage) || errors.Is(err, ErrFormat) || errors.Is(err, ErrIdentity) {
 		if err != nil {
@@ -200,7 +200,7 @@ func (c *Contents) read(deep bool) error {
 		if d.begun || len(c.Snapshots) > 0 {
 			c.Damage = append(c.Damage, damage(segmentName(1), 0, "the log is missing, including this member's vote"))
 		} else {
-			c.Read = ReadAll // the first start was interrupted before anything was acknowledged
+			c.Read = ReadAll // the node's first startup was interrupted before anything was acknowledged
 		}
 		return nil
 	}
@@ -278,15 +278,15 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 	return nil
 }
 
-// readSegments replays the segments up to the first corruption or torn record. damaged
-// indicates that the segment after them has a corrupt header. The result reports whether
-// there is any corruption.
+// readSegments replays the segments in r.heads up to the first corrupt or torn record, and
+// reports whether it found corruption. If damaged is true, the segment that follows them
+// has a corrupt header.
 func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 	for i := range r.heads {
 		cut, err := r.segment(i)
 		if err != nil {
-			// The last readable segment reports that its successor is missing. Ignore that
-			// error: the successor's corrupt header has already been reported.
+			// Replay fails on the last readable segment because its successor seems to be
+			// missing. Ignore that: the successor's corrupt header is already reported.
 			if damaged && i == len(r.heads)-1 && errors.Is(err, ErrDamage) {
 				return true, nil
 			}
@@ -340,8 +340,8 @@ func (c *Contents) checkEach(segments []SegmentInfo) {
 	}
 }
 
-// scan calls visit for each valid record of a segment and returns the offset after the
-// last.
+// scan calls visit for each valid record in a segment, and returns the offset at which
+// those records end.
 func (s *SegmentInfo) scan(buf []byte, visit func(*Record) error) (end int64, err error) {
 	offset, prev := int64(segmentHeadBytes), s.sum
 	for {
@@ -370,7 +370,7 @@ func (s *SegmentInfo) scan(buf []byte, visit func(*Record) error) (end int64, er
 	}
 }
 
-// LastIndex returns the last index of the log or, if it is empty, of the snapshot.
+// LastIndex returns the last index of the log, or the snapshot's index if the log is empty.
 func (c *Contents) LastIndex() raft.Index {
 	if n := len(c.Entries); n > 0 {
 		return c.Entries[n-1].Index

@@ -73,8 +73,7 @@ func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, errReadOnly 
 func (readOnlyFile) Truncate(int64) error               { return errReadOnly }
 func (readOnlyFile) Sync() error                        { return errReadOnly }
 
-// Counted wraps f so that read is called with the size of every read, for progress
-// reporting.
+// Counted wraps f for progress reporting. It passes the size of each read to the callback.
 func Counted(f FS, read func(bytes int)) FS { return countedFS{f, read} }
 
 type countedFS struct {

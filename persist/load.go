@@ -28,7 +28,7 @@ type Recovered struct {
 // HasData reports whether there are any entries or a snapshot.
 func (r *Recovered) HasData() bool { return r.Snapshot != nil || len(r.Entries) > 0 }
 
-// Configuration returns the member's active configuration: the newest, committed or not.
+// Configuration returns the member's newest configuration, whether or not it is committed.
 func (r *Recovered) Configuration() raft.Configuration {
 	for _, e := range slices.Backward(r.Entries) {
 		if e.Kind != raft.EntryConfig {
@@ -51,8 +51,8 @@ type Torn struct {
 	Bytes  int64  // length up to the last non-zero byte
 }
 
-// TornMeaning is a note for operators about a torn record. Such a record is normally
-// unacknowledged, but may have been acknowledged if durability is async or the disk lost
+// TornMeaning explains a torn record to operators. A torn record was normally never
+// acknowledged. It may have been if the durability setting is "async" or the disk lost
 // synced sectors.
 const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
@@ -137,10 +137,10 @@ func (d *Dir) load() (*Recovered, error) {
 	return rec, nil
 }
 
-// segmentNumbers returns the last run of consecutive segment numbers, which form the log,
-// and any earlier numbers in old. Old segments are normally left over from a Compact whose
-// removals were not synced. If instead a segment was lost, the log will not extend back to
-// the snapshot.
+// segmentNumbers splits the segment numbers in two. The first result is the last
+// consecutive run, which forms the log. The second holds any earlier numbers, which
+// normally remain because a Compact's removals were not synced. If the gap is due to a lost
+// segment instead, the log will not extend back to the snapshot.
 func segmentNumbers(names []string) (numbers, old []uint64) {
 	for _, name := range names {
 		if n, ok := parseNumber(name, segmentSuffix); ok {
@@ -195,9 +195,10 @@ func (r *replay) snapshotIndex() raft.Index {
 	return r.snapshot.Index
 }
 
-// passOver returns the segments to read. It skips those that the snapshot covers, which
-// serve only as a fallback for the older snapshot, so corruption in them is not fatal. The
-// segment that holds the snapshot's last entry is still read, to check that entry.
+// passOver returns the numbers of the segments to read. It skips segments that the snapshot
+// covers. They are needed only to fall back to an older snapshot, so corruption in them is
+// not fatal. The segment with the snapshot's last entry is still read, so that the entry
+// can be checked.
 func (r *replay) passOver(numbers []uint64) []uint64 {
 	for i := len(numbers) - 1; i > 0; i-- {
 		if s, err := r.d.begunAt(numbers[i]); err == nil && s.synced && s.from < r.snapshotIndex() {
@@ -266,8 +267,8 @@ func (r *replay) syncedWhole(i int) bool {
 	return false
 }
 
-// segment replays segment i. cut reports whether the log ends in this segment although more
-// bytes or segments follow.
+// segment replays segment i. It reports whether the log must be truncated in this segment,
+// because more bytes or segments follow the last valid record.
 func (r *replay) segment(i int) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	f, err := r.d.fs.Open(r.d.file(name))
@@ -307,8 +308,8 @@ func (r *replay) segment(i int) (cut bool, err error) {
 	}
 }
 
-// endOf classifies the invalid record at r.offset of segment i as the end of the log, a
-// torn write or corruption. Later records may start at offset from.
+// endOf classifies the invalid record at r.offset in segment i as the end of the log, a
+// torn write or corruption. The from argument is the first offset to search for records.
 func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	if r.offset == segmentHeadBytes {
@@ -350,8 +351,8 @@ func (r *replay) unfinished(i int) bool {
 	return border < recordHeadBytes && allZero(head[:border])
 }
 
-// laterSynced searches for record headers at or after from, and returns the highest synced
-// offset stored in any of them.
+// laterSynced searches segment i for record headers, starting at the given offset. It
+// returns the highest synced offset stored in any of them.
 func (r *replay) laterSynced(i int, from int64) (synced int64) {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number}
 	end := int64(len(r.buf))
@@ -370,8 +371,8 @@ func allZero(b []byte) bool {
 	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) // each byte equals its predecessor
 }
 
-// dropAfter removes the segments after segment i, where the log was truncated. It goes from
-// last to first and syncs each removal, so that a crash cannot leave a gap.
+// dropAfter removes the segments after segment i, in which the log was truncated. It
+// removes the newest first and syncs each removal, so that a crash cannot leave a gap.
 func (r *replay) dropAfter(i int) error {
 	for j := len(r.heads) - 1; j > i; j-- {
 		name := segmentName(r.heads[j].number)
@@ -467,8 +468,8 @@ func (r *replay) truncate(to raft.Index) error {
 	return nil
 }
 
-// gap returns the error for a gap between the snapshot and the start of the log. It
-// includes the errors of the snapshots in found.
+// gap returns the error for missing entries between the snapshot and the start of the log.
+// The error also wraps those of the given snapshots.
 func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	have := "there is no snapshot"
 	if r.snapshot != nil {
@@ -485,11 +486,11 @@ func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	return errors.Join(all...)
 }
 
-// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log, because its
-// data may have been acknowledged and has no other copy in the directory. This happens
-// after a crash between installing a snapshot and resetting the log. It also happens,
-// harmlessly, when a leader snapshots entries that it has not yet saved, but the two cases
-// cannot be told apart.
+// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log. The
+// directory then has no other copy of data that may have been acknowledged. This can happen
+// after a crash between installing a snapshot and resetting the log. It can also happen
+// harmlessly, when a leader takes a snapshot of entries that it has not yet saved, but the
+// two cases are indistinguishable.
 func (r *replay) lacks(found []SnapshotInfo) error {
 	for _, s := range found {
 		at := s.Meta
@@ -590,9 +591,9 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 	return nil
 }
 
-// wipe zeroes the remains of a torn write, so that they cannot be read as records once new
-// ones precede them. It first clears and syncs the header's writtenMark, so that an
-// interrupted wipe does not look like corruption.
+// wipe zeroes the remains of a torn write, so that they cannot be mistaken for records
+// after the log has grown again. It first clears and syncs the writtenMark in the record
+// header, so that an interrupted wipe does not look like corruption.
 func wipe(f File, from, to int64) error {
 	if mark := from + recordHeadBytes - 1; mark < to {
 		if _, err := f.WriteAt([]byte{0}, mark); err != nil {

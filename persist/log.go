@@ -12,20 +12,20 @@ import (
 type log struct {
 	segments []segment // consecutive, oldest first; the last is the active segment
 	file     File      // the active segment
-	size     int64     // size of file
+	size     int64     // size of the active segment
 	offset   int64     // offset of the next record
 	prev     uint32    // header checksum of the last record, or of the segment if it has no records
-	synced   int64     // file is durable up to this offset
+	synced   int64     // the active segment is durable up to this offset
 	behind   bool      // an earlier segment was not synced
-	unsynced bool      // file has been written since its last sync
+	unsynced bool      // the active segment has been written to since it was last synced
 
 	at   mark // state after the written records
 	last mark // state after all appended records
 
-	buf     []byte    // appended records not yet written, with room for their headers
+	buf     []byte    // records that are appended but not yet written, with room for their headers
 	pending []pending // the records in buf
-	// voidBefore is the number of the segment that holds a log reset (raft.Save.Reset) that
-	// may not be durable yet, or 0 if there is none.
+	// voidBefore is the number of the segment that holds a pending log reset, or 0. A reset
+	// (raft.Save.Reset) is pending until it is known to be durable.
 	voidBefore uint64
 	covered    raft.Index // the newest snapshot covers the log up to this index
 	dead       error
@@ -40,11 +40,11 @@ type segment struct {
 	end raft.Index
 }
 
-// mark is the log state that each segment repeats in its first record.
+// mark summarises the state of the log. Each segment stores a copy in its first record.
 type mark struct {
 	hard raft.HardState
 	end  raft.Index
-	term raft.Term // term at end, or 0 if unknown
+	term raft.Term // term of the last entry, or 0 if unknown
 }
 
 // pending describes a record that is buffered in log.buf but not yet written.
@@ -75,8 +75,8 @@ func (l *log) die(err error) error {
 	return l.dead
 }
 
-// Append buffers a Save, which Sync makes durable. It does not retain s. On error, no part
-// of s is appended.
+// Append buffers a Save; call Sync to make it durable. Append does not retain s. On error,
+// no part of s is appended.
 func (d *Dir) Append(s raft.Save) error {
 	l, err := d.ready()
 	if err != nil {
@@ -165,8 +165,8 @@ func (d *Dir) Flush() error {
 	return err
 }
 
-// Sync writes the appended Saves and, if Options.Sync is set, makes them durable. After
-// ErrNoSpace, this holds only for a prefix of them; see Reserve.
+// Sync writes the appended Saves and, if Options.Sync is set, makes them durable. If it
+// returns ErrNoSpace, it may have stored only some of them, in order; see Reserve.
 func (d *Dir) Sync() error {
 	l, err := d.ready()
 	if err != nil {
@@ -246,8 +246,9 @@ func (d *Dir) flush(l *log) error {
 	return nil
 }
 
-// syncReset makes a reset durable, regardless of Options.Sync, and only then releases the
-// segments that it invalidates. Losing both would leave a gap after the snapshot.
+// syncReset makes a log reset durable, regardless of Options.Sync, before it releases the
+// segments that the reset invalidates. Otherwise a crash could lose both the reset and the
+// segments, leaving a gap after the snapshot.
 func (d *Dir) syncReset(l *log) error {
 	if err := l.file.Sync(); err != nil {
 		return d.segmentError(l, err)
@@ -262,7 +263,7 @@ func (d *Dir) syncReset(l *log) error {
 	return nil
 }
 
-// sealRecord fills in the header of a record to be written at offset at.
+// sealRecord fills in the header of a record that will be written at the given offset.
 func (l *log) sealRecord(p *pending, at int64) {
 	n := p.end - p.start
 	rec := l.buf[p.start-recordHeadBytes:][:recordBytes(n)]
@@ -274,7 +275,8 @@ func (l *log) place(offset int64) place {
 	return place{node: l.id, segment: s.number, offset: offset}
 }
 
-// write writes consecutive records, which end at offset end of the segment.
+// write writes consecutive records to the active segment. The end argument is the offset
+// after the last record.
 func (d *Dir) write(l *log, records []pending, end int64) error {
 	if len(records) == 0 {
 		return nil
@@ -334,9 +336,9 @@ func writeSeal(f File, next uint64, at place, prev uint32, synced int64) error {
 	return err
 }
 
-// Compact retires the segments that hold no valid entries after upTo. A durable snapshot
-// must cover upTo. Unless the disk is full, the entries after the older snapshot are kept,
-// in case the newest turns out to be corrupt.
+// Compact retires the segments that hold no valid entries after index upTo. A durable
+// snapshot must cover that index. Unless the disk is full, Compact keeps the entries after
+// the second newest snapshot, in case the newest turns out to be corrupt.
 func (d *Dir) Compact(upTo raft.Index) error {
 	l, err := d.ready()
 	if err != nil {
@@ -355,8 +357,8 @@ func (d *Dir) Compact(upTo raft.Index) error {
 	return nil
 }
 
-// shorten retires the segments that hold no valid entries after upTo. They are not
-// recycled, because detecting torn writes requires zeros after the end of the log.
+// shorten retires the segments that hold no valid entries after index upTo. Their files are
+// not reused, because torn writes can be detected only if zeros follow the end of the log.
 func (d *Dir) shorten(l *log, upTo raft.Index) error {
 	before := len(l.segments)
 	for len(l.segments) > 1 && l.segments[0].end <= upTo {

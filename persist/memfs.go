@@ -17,7 +17,7 @@ import (
 // Op is the kind of a MemFS operation, as passed to a Fault.
 type Op string
 
-// The operations that a Fault can fail.
+// These are the operations into which a Fault can inject errors.
 const (
 	OpCreate   Op = "create"
 	OpOpen     Op = "open"
@@ -31,8 +31,9 @@ const (
 	OpList     Op = "list"
 )
 
-// A Fault is called for the n-th operation of a MemFS, counting from 1, and fails it by
-// returning an error. A failing write still stores its first keep bytes.
+// A Fault injects errors into a MemFS. It is called for each operation, with n counting
+// from 1, and the operation fails if it returns an error. For a failing write, keep is the
+// number of leading bytes that are still stored.
 type Fault func(n int, op Op, path string) (keep int, err error)
 
 // MemFS is an in-memory file system for tests and the simulator. It tracks unsynced changes
@@ -46,10 +47,10 @@ type MemFS struct {
 	epoch int // incremented by Kill and Crash to invalidate open files
 	ops   int
 	fault Fault
-	space int64 // bytes left, if full is set
+	space int64 // free bytes; used only if the full field is set
 	full  bool  // space is limited
 
-	volatile bool // see NewVolatileFS
+	volatile bool // the file system was created by NewVolatileFS
 }
 
 type memDir struct {
@@ -127,8 +128,9 @@ func (m *MemFS) kill() {
 	m.fault = nil
 }
 
-// Crash simulates a power failure. In addition to the effects of Kill, the seed determines
-// which unsynced changes to each file survive: all, none, or random writes and sectors.
+// Crash simulates a power failure. It does everything that Kill does, and may also lose
+// unsynced changes. For each file, the seed determines whether all of them survive, none,
+// or a random selection of writes and sectors.
 func (m *MemFS) Crash(seed int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -143,7 +145,8 @@ const (
 	lossSome // each change is lost at random, and the last write is torn
 )
 
-// crash implements Crash. It calls mode to choose the loss mode of each file and directory.
+// crash implements Crash. For each file and directory, it calls the mode function to choose
+// how unsynced changes are lost.
 func (m *MemFS) crash(r *rand.Rand, mode func() int) {
 	m.kill()
 	done := map[*memNode]bool{}
@@ -284,8 +287,8 @@ func (m *MemFS) FlipBit(path string, bit int64) error {
 	return nil
 }
 
-// Clone returns a copy of the current files, all durable, without locks, Fault or space
-// limit.
+// Clone returns a copy of the file system in which all current data is durable. The copy
+// has no locks, Fault or space limit.
 func (m *MemFS) Clone() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -575,7 +578,7 @@ func (f *memFile) write(p []byte, off int64) {
 	f.n.writes = append(f.n.writes, memWrite{off: off, data: bytes.Clone(p)})
 }
 
-// Sync makes the written data durable. If it fails, then as on Linux the unsynced data
+// Sync makes the written data durable. A failure behaves as on Linux: the unsynced data
 // remains visible, but no later Sync stores it.
 func (f *memFile) Sync() error {
 	f.m.mu.Lock()

@@ -9,12 +9,13 @@ import (
 // replaced. Writes to the open file would still succeed, but could never be read back.
 var ErrMissing = errors.New("data directory is incomplete")
 
-// CheckFiles verifies that the files a restart needs are still in place: the identity, the
-// newest snapshot and the log after it. It must not be called concurrently with the other
-// log methods. Until a later call succeeds, Space and Reserve report the error together
-// with ErrNoSpace, so the log pauses as it does on a full disk.
+// CheckFiles verifies that the files needed for a restart still exist: the identity, the
+// newest snapshot and the log after that snapshot. It must not be called concurrently with
+// the other log methods. If it fails, Space and Reserve return its error together with
+// ErrNoSpace until a later call succeeds, so the log pauses as it does on a full disk.
 //
-// A new snapshot repairs the loss of anything but the identity and the active segment.
+// Writing a new snapshot repairs the loss of any file except the identity and the active
+// segment.
 func (d *Dir) CheckFiles() error {
 	l, err := d.ready()
 	if err != nil {

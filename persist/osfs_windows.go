@@ -17,7 +17,8 @@ var (
 // renameWaitMax bounds the retries of a rename, and is well below an election timeout.
 const renameWaitMax = 256 * time.Millisecond
 
-// rename retries while the file is in use: virus scanners briefly open each file that was written.
+// rename renames a file, and retries while the file is in use. Virus scanners briefly open
+// each newly written file.
 func rename(oldpath, newpath string) error {
 	err := os.Rename(oldpath, newpath)
 	for wait := time.Millisecond; inUse(err) && wait < renameWaitMax; wait *= 2 {

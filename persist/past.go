@@ -32,7 +32,7 @@ type head struct {
 	segment  begun
 }
 
-// begun describes a segment and the last log index before it.
+// begun describes a segment, including the last log index that precedes it.
 type begun struct {
 	number uint64
 	size   int64
@@ -127,8 +127,8 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 	return begun{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
 }
 
-// Starts returns the index before each segment, in segment order. These are cheap starting
-// points for searching a long log.
+// Starts returns, for each segment in order, the last log index that precedes it. These
+// indexes are cheap starting points for searching a long log.
 func (p *Past) Starts() []raft.Index {
 	starts := make([]raft.Index, len(p.segments))
 	for i, s := range p.segments {
@@ -137,10 +137,10 @@ func (p *Past) Starts() []raft.Index {
 	return starts
 }
 
-// Entries calls visit, in order, for each entry after the given index. Indexes are skipped
-// where segments are missing or a snapshot was installed. committed reports whether the
-// entry is known to be committed; the stored commit index lags, so it may be false for the
-// last entries. In the active segment, only complete records are read.
+// Entries calls visit for each entry after the given index, in order. The indexes have gaps
+// where segments are missing or a snapshot was installed. The committed argument is true if
+// the entry is known to be committed. It may be false for the newest entries, because the
+// stored commit index lags. In the active segment, only complete records are read.
 func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool) error) (err error) {
 	defer func() {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -162,7 +162,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 		}
 		more := at+1 < len(p.segments)
 		follows := more && p.segments[at+1].number == p.segments[at].number+1
-		if follows { // the next header records where this segment ends
+		if follows { // the next segment's header records where this one ends
 			if err := r.readHead(p.segments[at+1].number); err != nil {
 				return err
 			}
@@ -171,7 +171,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 			return err
 		}
 		if i++; more && !follows {
-			r, i = &replay{d: p.dir}, 0 // drop uncommitted entries, which a missing segment may have overwritten
+			r, i = &replay{d: p.dir}, 0 // drop the uncommitted entries, since the missing segment may have held entries that replaced them
 		}
 	}
 	return r.give(after, r.last.end, visit)
@@ -179,8 +179,8 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 
 const walkBytes = 1 << 20
 
-// walk replays segment i incrementally. It calls each after every record and stops at the
-// first error.
+// walk replays segment i incrementally. It invokes the callback after every record and
+// stops at the first error.
 func (r *replay) walk(i int, each func() error) error {
 	name, size, last := segmentName(r.heads[i].number), r.heads[i].size, i == len(r.heads)-1
 	f, err := r.d.fs.Open(r.d.file(name))
@@ -188,7 +188,7 @@ func (r *replay) walk(i int, each func() error) error {
 		return err
 	}
 	defer f.Close()
-	var window []byte // the buffered part of the segment, starting at offset from
+	var window []byte // the buffered part of the segment; the variable from holds its offset
 	from := int64(0)
 	at := func(offset, n int64) ([]byte, error) {
 		if offset+n > from+int64(len(window)) {
@@ -239,8 +239,7 @@ func (r *replay) walk(i int, each func() error) error {
 	return nil
 }
 
-// give removes the entries up to index to from r, and calls visit for each of them whose
-// index is greater than after.
+// give removes the entries with Index <= to from r, and visits those with Index > after.
 func (r *replay) give(after, to raft.Index, visit func(e raft.Entry, committed bool) error) error {
 	n := 0
 	for ; n < len(r.entries) && r.entries[n].Index <= to; n++ {
@@ -262,8 +261,8 @@ func (p *Past) OpenSnapshot(meta raft.SnapshotMeta) (*SnapshotReader, error) {
 	return p.dir.openSnapshot(snapshotName(meta))
 }
 
-// WriteSnapshotFile creates a standalone snapshot file whose content is produced by dump.
-// The file atomically replaces path once it is complete, synced and verified.
+// WriteSnapshotFile creates a standalone snapshot file, calling dump to write its content.
+// Once the file is complete, synced and verified, it is atomically renamed to path.
 func WriteSnapshotFile(path string, meta raft.SnapshotMeta, dump func(io.Writer) error) (raft.SnapshotMeta, error) {
 	d := &Dir{path: filepath.Dir(path), fs: OSFS()}
 	w, err := d.createSnapshot(filepath.Base(path)+tmpSuffix, meta)

@@ -13,16 +13,17 @@ import (
 )
 
 // Restore and Recover build the new directory in a subdirectory of the target. Once it is
-// complete, they move its files up, the identity last. Open rejects an interrupted rebuild.
+// complete, they move its files into the target, ending with the identity file. Open
+// rejects a directory whose rebuild was interrupted.
 //
 // The result belongs to a new member of a new cluster. The old identity is never reused,
 // because the old member may have cast votes or acknowledged entries that the copy lacks
 // (scenario 57).
 const (
-	buildingDir = "building" // rebuilt on a retry, unless the parent's identity file is already gone
-	builtDir    = "built"    // the build is complete and the old files are gone; only moveIn remains
-	// replacedPrefix, followed by the new member's ID, names the subdirectory that keeps
-	// the files replaced by a recovery.
+	buildingDir = "building" // holds the build in progress; a retry starts over unless the old identity file is already gone
+	builtDir    = "built"    // holds the finished build once the old files are gone
+	// replacedPrefix starts the name of the subdirectory to which Recover moves the old
+	// files. The rest of the name is the new member's ID.
 	replacedPrefix = "replaced-by-"
 )
 
@@ -53,8 +54,8 @@ const (
 )
 
 // Restore creates a data directory from a snapshot file, keeping the snapshot's state and
-// index. dir must be empty or absent. self becomes the only voter of a new cluster; its ID
-// and the cluster ID must be new.
+// index. The directory must be empty or not exist. The given member becomes the only voter
+// of a new cluster. Both the member ID and the cluster ID must be new.
 func Restore(file, dir string, self raft.Member, cluster string, o Options) (raft.SnapshotMeta, error) {
 	o = o.withDefaults()
 	if err := o.FS.MkdirAll(dir); err != nil {
@@ -91,10 +92,11 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 	return meta, nil
 }
 
-// Recover turns a data directory into that of the only voter of a new cluster. The ID of
-// self and the cluster ID must be new, and no node may be using the directory. All entries
-// up to any torn write are kept, committed or not. Recover fails on corruption that would
-// stop Load (see Contents.Stops). It returns the directory to which it moved the old files.
+// Recover rebuilds a data directory so that the given member is the only voter of a new
+// cluster. Both the member ID and the cluster ID must be new, and no node may be using the
+// directory. All entries up to any torn write are kept, committed or not. Recover fails on
+// corruption that would make Load fail (see Contents.Stops). It returns the directory to
+// which it moved the old files.
 //
 // If Recover is interrupted, call it again to resume. Until then, Open rejects the
 // directory.
@@ -134,8 +136,8 @@ func (b *builder) recover() error {
 	return b.moveIn()
 }
 
-// stage determines where an interrupted call stopped. A replacedPrefix directory indicates
-// a recovery, which creates it before moving the first file.
+// stage determines how far an interrupted Recover or Restore got. It tells the two apart by
+// the replacedPrefix subdirectory, which Recover creates before it moves any file.
 func (b *builder) stage() (stage, error) {
 	names, err := b.opt.FS.List(b.dir)
 	if err != nil {
@@ -179,8 +181,9 @@ func (d *Dir) finished() error {
 	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; 'syncsh recover --data %s --force-new-cluster' completes it", ErrUnfinished, d.path)
 }
 
-// nameReplaced sets b.replaced. It reads the new member's ID from disk, because an
-// interrupted recovery may have chosen it.
+// nameReplaced sets b.replaced, the directory for the old files. Its name contains the new
+// member's ID, which is read from disk because an interrupted Recover may already have
+// chosen one.
 func (b *builder) nameReplaced(built bool) error {
 	d := &Dir{path: b.file(buildingDir), fs: b.opt.FS}
 	if built {
@@ -334,8 +337,8 @@ func (d *Dir) firstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta,
 	return w.Finish()
 }
 
-// moveAway moves the old files aside. The identity goes first: its absence makes Open
-// reject the directory and marks buildingDir as complete.
+// moveAway moves the old files aside, starting with the identity file. Once that file is
+// gone, Open rejects the directory and buildingDir counts as complete.
 func (b *builder) moveAway() error {
 	o := b.opt.FS
 	if err := o.MkdirAll(b.replaced); err != nil {
@@ -372,7 +375,7 @@ func (b *builder) move(from, to string, names ...string) error {
 	return errors.Join(b.opt.FS.SyncDir(to), b.opt.FS.SyncDir(from))
 }
 
-// finish renames buildingDir to builtDir, recording that only moveIn remains.
+// finish renames buildingDir to builtDir, to record that moveIn is the only step left.
 func (b *builder) finish() error {
 	if err := b.opt.FS.Rename(b.file(buildingDir), b.file(builtDir)); err != nil {
 		return err
@@ -380,7 +383,7 @@ func (b *builder) finish() error {
 	return b.opt.FS.SyncDir(b.dir)
 }
 
-// moveIn moves the files in builtDir into the data directory, the identity last.
+// moveIn moves builtDir's files into the data directory, ending with the identity file.
 func (b *builder) moveIn() error {
 	built := b.file(builtDir)
 	names, err := b.opt.FS.List(built)

@@ -97,7 +97,7 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 type recordHead struct {
 	length uint32 // payload length, never 0
 	sum    uint32 // CRC32C of the payload and trailer
-	prev   uint32 // header checksum of the previous record, or of the segment if there is none
+	prev   uint32 // checksum of the previous record's header, or of the segment header if this is the first record
 	synced int64  // the segment was synced up to this offset before this record was written
 	zeros  uint32 // number of sectors in the record that legitimately hold only zeros
 }
@@ -168,8 +168,8 @@ func endRecord(b []byte) []byte {
 	return append(b, writtenMark)
 }
 
-// zeroSectors counts the all-zero sectors after the header of a record at the given segment
-// offset.
+// zeroSectors counts the all-zero sectors that follow a record's header. The offset
+// argument is the record's position in its segment.
 func zeroSectors(rec []byte, offset int64) (n uint32) {
 	first := (offset + recordHeadBytes + sectorBytes - 1) / sectorBytes * sectorBytes
 	for at := first - offset; at+sectorBytes <= int64(len(rec)); at += sectorBytes {
@@ -180,8 +180,8 @@ func zeroSectors(rec []byte, offset int64) (n uint32) {
 	return min(n, zerosMax)
 }
 
-// parseRecordHead decodes the record header at at.offset in the segment seg. ok reports
-// whether the header is valid; the payload may still be torn.
+// parseRecordHead decodes the record header at the given place in seg. ok reports whether
+// the header is valid; the payload may still be torn.
 func parseRecordHead(seg []byte, at place) (h recordHead, headSum uint32, ok bool) {
 	if at.offset+recordHeadBytes > int64(len(seg)) {
 		return h, 0, false
@@ -189,8 +189,8 @@ func parseRecordHead(seg []byte, at place) (h recordHead, headSum uint32, ok boo
 	return parseHeadIn(seg[at.offset:], at, int64(len(seg))-at.offset)
 }
 
-// parseHeadIn is like parseRecordHead, but b starts at the header, which is room bytes
-// before the end of the segment.
+// parseHeadIn is like parseRecordHead, but b starts at the header. The room argument is the
+// number of bytes from the header to the end of the segment.
 func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, ok bool) {
 	h = recordHead{
 		length: binary.LittleEndian.Uint32(b[0:]),

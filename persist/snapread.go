@@ -19,8 +19,8 @@ import (
 
 const rawReadBytes = 1 << 20
 
-// SnapshotReader reads a snapshot's content. It verifies each block before returning any of
-// it, and has checked the whole file by the time it returns io.EOF.
+// SnapshotReader reads a snapshot's content. It verifies each block before returning data
+// from that block. When it returns io.EOF, the whole file has been verified.
 type SnapshotReader struct {
 	f      File
 	name   string
@@ -132,7 +132,8 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	out := data
 	if kind == blockZstd {
 		var err error
-		// The capacity limits decompression: exceeding it is an error, not an allocation.
+		// The buffer's capacity limits the decompressed size. A larger block causes an
+		// error rather than an allocation.
 		if uint32(cap(r.raw)) < content {
 			r.raw = make([]byte, 0, content)
 		}
@@ -166,8 +167,8 @@ func (r *SnapshotReader) end(data []byte) error {
 	return io.EOF
 }
 
-// readMeta returns the metadata from a snapshot's header, and its size. If whole is set, it
-// also decompresses and verifies all content and computes Sum.
+// readMeta returns the metadata in a snapshot's header, along with the file size. If whole
+// is true, it also decompresses and verifies all content and computes Sum.
 func (d *Dir) readMeta(name string, whole bool) (raft.SnapshotMeta, error) {
 	r, err := d.openSnapshot(name)
 	if err != nil {
@@ -271,9 +272,9 @@ func (r *SnapshotReceiver) Verify() error {
 	return cmp.Or(r.err, r.f.Sync(), r.d.verify(r.tmp, r.meta))
 }
 
-// WriteAt stores a chunk. A chunk that does not start where the last one ended, or extends
-// past the announced size, is rejected without effect. Any other error is also returned by
-// all later calls.
+// WriteAt stores a chunk. It rejects a chunk that does not start where the previous one
+// ended, or that extends past the announced size; the receiver remains usable. After any
+// other error, all later calls fail too.
 func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	switch {
 	case r.done:
@@ -290,8 +291,8 @@ func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 	return nil
 }
 
-// Finish checks the file against the announced size, checksum, index, term and
-// configuration, syncs it and renames it into place. On error, the file is discarded.
+// Finish verifies the announced size, checksum, index, term and configuration. It then
+// syncs the file and renames it into place. On error, the file is discarded.
 func (r *SnapshotReceiver) Finish() error {
 	if r.done {
 		return errClosed

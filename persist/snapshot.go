@@ -148,8 +148,8 @@ var encoders = sync.Pool{New: func() any {
 	return enc
 }}
 
-// CreateSnapshot starts a snapshot of the state after the entry at index. The snapshot
-// becomes visible once Finish has returned nil.
+// CreateSnapshot starts a snapshot of the state as of the given index. The snapshot becomes
+// visible once Finish has returned nil.
 func (d *Dir) CreateSnapshot(index raft.Index, term raft.Term, config raft.Configuration) (*SnapshotWriter, error) {
 	return d.createSnapshot(d.tmpName(), raft.SnapshotMeta{Index: index, Term: term, Config: config})
 }
@@ -185,7 +185,8 @@ func (d *Dir) newSnapshot(tmp string, meta raft.SnapshotMeta) (u unnamed, err er
 	return u, u.failed(err)
 }
 
-// failed records the first error, adding the snapshot's index, and returns it.
+// failed wraps err with the snapshot's index and records it, unless there was an earlier
+// error. It returns the recorded error.
 func (u *unnamed) failed(err error) error {
 	if u.err == nil && err != nil {
 		u.err = fmt.Errorf("snapshot at %d: %w", u.meta.Index, err)
@@ -193,7 +194,7 @@ func (u *unnamed) failed(err error) error {
 	return u.err
 }
 
-// write writes to the file, pruning the history if it needs the space.
+// write writes to the file. If the disk is full, it prunes the history to make room.
 func (u *unnamed) write(b []byte, offset int64) error {
 	return u.d.withSpace(int64(len(b)), func() error {
 		_, err := u.f.WriteAt(b, offset)
@@ -231,7 +232,7 @@ func (w *SnapshotWriter) put(b []byte) {
 	}
 }
 
-// Write implements io.Writer. After an error, all later calls return it.
+// Write implements io.Writer. After an error, all later calls return the same error.
 func (w *SnapshotWriter) Write(p []byte) (int, error) {
 	if w.done {
 		return 0, errClosed
@@ -368,8 +369,8 @@ func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
 	return nil
 }
 
-// prune retires all snapshots but the newest ones and those being sent, and deletes corrupt
-// ones. The caller must hold d.publishing and have verified the newest snapshot. Failed
+// prune retires old snapshots, except those that are being sent, and deletes corrupt ones.
+// The caller must hold d.publishing and must have verified the newest snapshot. Failed
 // removals are retried after the next snapshot.
 func (d *Dir) prune() {
 	names, err := d.fs.List(d.path)
@@ -441,7 +442,7 @@ func (d *Dir) olderSnapshot() raft.Index {
 	return d.older
 }
 
-// forget drops a snapshot from d's records. The caller must hold d.publishing and d.mu.
+// forget stops tracking a snapshot. The caller must hold d.publishing and d.mu.
 func (d *Dir) forget(m raft.SnapshotMeta) {
 	delete(d.broken, snapshotName(m))
 	d.snapshots = slices.DeleteFunc(d.snapshots, func(s raft.SnapshotMeta) bool { return s.Index == m.Index && s.Term == m.Term })
@@ -478,8 +479,8 @@ func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []Sn
 	return nil, bad, nil
 }
 
-// lookAt reads a snapshot's header or, if whole is set, verifies the entire file. ok is
-// false if name is not a snapshot's.
+// lookAt reads a snapshot's header or, if whole is true, verifies the entire file. ok is
+// false if name is not a snapshot file name.
 func (d *Dir) lookAt(name string, whole bool) (info SnapshotInfo, ok bool) {
 	want, ok := parseSnapshotName(name)
 	if !ok {

@@ -24,8 +24,8 @@ func spaceError(err error) error {
 
 // Reserve ensures that a spare segment is ready once the active one is half full, and
 // retries writes that failed for lack of space. It returns ErrNoSpace while the spare
-// cannot be created. The active segment may then still hold the Saves appended so far, but
-// not necessarily later ones. With Options.Go, Reserve returns the last known state and
+// cannot be created. The Saves appended so far may still fit in the active segment, but
+// later ones may not. If Options.Go is set, Reserve returns the last known state and
 // retries in the background.
 //
 // Call Reserve periodically: it is the only way to detect that space is available again.
@@ -34,7 +34,7 @@ func (d *Dir) Reserve() error {
 	if err != nil {
 		return err
 	}
-	if d.lacksSpace() { // free the segments that only the older snapshot needs
+	if d.lacksSpace() { // free the segments that the newest snapshot covers
 		// Some file systems need free space to remove a file. Ignore that error; the disk
 		// stays full.
 		if err := spaceError(d.shorten(l, l.covered)); err != nil && !errors.Is(err, ErrNoSpace) {
@@ -82,7 +82,7 @@ func (d *Dir) Space() error {
 	return d.full
 }
 
-// hold keeps the pending records from index first onwards for a later flush.
+// hold keeps the records in l.pending[first:] for a later flush.
 func (l *log) hold(first int) {
 	from := l.pending[first].start - recordHeadBytes
 	end := l.pending[len(l.pending)-1].end // drop the trailer, since the record may still grow

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Propose appends an entry that holds data and covers span indexes. It returns the first
-// and last of those indexes and the term. The proposal is committed when Output.Committed
-// contains an entry with that last index and term, and lost when it contains a different
-// entry there. Until then the outcome is unknown (scenario 26).
+// Propose appends an entry with the given data. The entry covers a range of indexes whose
+// length is span. Propose returns the first and last of those indexes and the term. The
+// proposal is committed when Output.Committed contains an entry with that last index and
+// term, and lost when it contains a different entry there. Until then the outcome is
+// unknown (scenario 26).
 func (r *Raft) Propose(data []byte, span uint32) (first, last Index, term Term, err error) {
 	if r.state != Leader || r.transferee != 0 {
 		return 0, 0, 0, ErrNotLeader
@@ -36,8 +37,8 @@ func (r *Raft) appendOwn(kind EntryKind, data []byte, span uint32) {
 	}
 }
 
-// replicate sends each member the messages that are due. It runs once per Output, so a
-// whole batch of proposals and responses costs one message per member.
+// replicate sends each member the messages that are due. It runs once per Output, so any
+// number of proposals and responses are handled with one message per member.
 func (r *Raft) replicate() {
 	r.beginRound()
 	for _, p := range r.progress {
@@ -77,11 +78,12 @@ func (r *Raft) sendTo(p *progress) {
 // sendHeartbeat sends a heartbeat if one is due, a read needs confirmation, or the member's
 // commit index is stale.
 //
-// The commit of a batch entry is not announced until the next append or tick, because an
-// extra message per commit would slow down a lone client. Other commits, and those that a
-// member's read is waiting for, are announced immediately.
+// When an EntryBatch is committed, followers normally learn of it only with the next append
+// or tick, because an extra message per commit would slow down a sequential client. A
+// commit is announced immediately if the entry is of another kind or a member's read is
+// waiting for it.
 func (r *Raft) sendHeartbeat(p *progress) {
-	commit := min(p.match, r.commit) // the member's log may differ beyond match (scenario 19)
+	commit := min(p.match, r.commit) // the member's log may differ from the leader's after p.match (scenario 19)
 	m := Message{Kind: MsgHeartbeat, To: p.id, Term: r.term, LogIndex: p.match, Commit: commit, Stream: p.stream}
 	switch {
 	case r.heartbeatDue || p.voter && p.roundSent < r.round:
@@ -97,9 +99,9 @@ func (r *Raft) sendHeartbeat(p *progress) {
 	r.send(m)
 }
 
-// probeEntries returns the entries to send with a probe. A probe may be rejected and is
-// repeated with every heartbeat, so it carries no data. Including the no-op entry saves a
-// new leader a round trip.
+// probeEntries returns the entries to send with a probe. A probe carries no data, because
+// it may be rejected and is repeated with every heartbeat. It may carry the no-op entry,
+// which saves a new leader a round trip.
 func (r *Raft) probeEntries(p *progress) []Entry {
 	if next := r.log.after(p.next - 1); len(next) > 0 && next[0].Kind == EntryNoop && r.alive(p) {
 		return next[:1:1]
@@ -107,8 +109,8 @@ func (r *Raft) probeEntries(p *progress) []Entry {
 	return nil
 }
 
-// sendAppend sends entries, which start at p.next and may be empty, and returns the
-// position at which the append ends.
+// sendAppend sends the given entries, if any, which must start at p.next. It returns the
+// log index at which the append ends.
 func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
@@ -125,8 +127,8 @@ func (r *Raft) sendAppend(p *progress, entries []Entry) Index {
 	return end
 }
 
-// upToBytes returns the longest prefix of entries within limit and AppendEntriesMax, and
-// its size. The first entry is always included (scenario 23).
+// upToBytes returns the longest prefix of entries that exceeds neither the byte limit nor
+// AppendEntriesMax, along with its size. The first entry is always included (scenario 23).
 func upToBytes(entries []Entry, limit uint64) ([]Entry, uint64) {
 	var sum uint64
 	for i := range entries {
@@ -177,7 +179,8 @@ func (r *Raft) handleAppend(m *Message) {
 		end = m.Entries[n-1].Index
 	}
 	if end <= r.commit {
-		// The append is stale: every leader's log contains the committed entries.
+		// The append contains only committed entries, so it is stale. Those entries are the
+		// same in every leader's log.
 		r.ack(m, end)
 		return
 	}
@@ -197,8 +200,8 @@ func (r *Raft) handleAppend(m *Message) {
 		r.refuse(m)
 		return
 	}
-	// Bound the entries that are still uncommitted or unsaved on this member. A correct
-	// leader stays within the bound, which allows for oversized entries.
+	// Limit the total size of this member's uncommitted or unsaved entries. The limit
+	// leaves room for oversized entries, so a correct leader never exceeds it.
 	settled := min(max(r.commit, min(m.Commit, prev)), r.savedTo)
 	if most := r.cfg.UncommittedBytesMax + 3*r.cfg.EntryBytesMax; r.log.bytes > most && r.log.bytesAfter(settled, most) > most {
 		r.alarm(AlarmMessage, m.From, "sent too many entries: more than %d bytes are uncommitted or unsaved", most)
@@ -213,8 +216,8 @@ func (r *Raft) handleAppend(m *Message) {
 	r.ack(m, end)
 }
 
-// appendForeign appends a leader's entries, which must follow a position in this log, and
-// replaces any conflicting suffix.
+// appendForeign appends entries received from the leader, replacing any conflicting suffix.
+// They must start immediately after an entry boundary in this log.
 func (r *Raft) appendForeign(entries []Entry) {
 	for i := range entries {
 		e := &entries[i]
@@ -247,8 +250,8 @@ func (r *Raft) truncate(to Index) {
 	}
 }
 
-// ack acknowledges that the log matches the leader's and is durable up to i. Acks within
-// one Output are merged into the highest.
+// ack acknowledges that the log matches the leader's and is durable up to index i. If one
+// Output would contain several acknowledgements, only the highest is sent.
 func (r *Raft) ack(m *Message, i Index) {
 	reply := Message{Kind: MsgAppendReply, To: m.From, Term: r.term, Stream: m.Stream, LogIndex: i, After: r.savedBy(i)}
 	if r.ackAt < len(r.messages) {
@@ -264,8 +267,8 @@ func (r *Raft) ack(m *Message, i Index) {
 	r.send(reply)
 }
 
-// refuse rejects an append. Its hint is the highest local position whose term does not
-// exceed m.LogTerm, which is where the logs may match (scenario 13).
+// refuse rejects an append. The reply includes a hint at where the logs may match: the last
+// local entry whose term does not exceed m.LogTerm (scenario 13).
 func (r *Raft) refuse(m *Message) {
 	hint, ok := r.log.upTo(min(m.LogIndex, r.log.last()), m.LogTerm)
 	if !ok {
@@ -276,8 +279,8 @@ func (r *Raft) refuse(m *Message) {
 		LogIndex: m.LogIndex, Hint: hint, HintTerm: t})
 }
 
-// answering returns the sender's progress and records that the sender is alive. It returns
-// nil unless this member is the leader and m belongs to the sender's current stream.
+// answering records that the sender of m is alive and returns its progress. It returns nil
+// if this member is not the leader or m is from an outdated replication stream.
 func (r *Raft) answering(m *Message) *progress {
 	if r.state != Leader {
 		return nil
@@ -343,7 +346,7 @@ func (r *Raft) refused(p *progress, m *Message) {
 		p.window = 1
 	}
 	p.becomeProbe(next)
-	p.probeSent = again // if next did not move back, wait for a heartbeat before probing again
+	p.probeSent = again // if p.next did not move back, wait for a heartbeat before probing again
 }
 
 func (r *Raft) handleHeartbeat(m *Message) {
@@ -411,9 +414,8 @@ func (r *Raft) maybeCommit() {
 	r.configCommitted()
 }
 
-// AnnounceCommits sets whether this leader sends a member each new commit index
-// immediately, rather than with the next append or tick. The setting lasts until the term
-// ends.
+// AnnounceCommits sets whether the leader sends each new commit index to the given member
+// immediately, rather than with the next append or tick. The setting ends with the term.
 func (r *Raft) AnnounceCommits(to ID, atOnce bool) {
 	if p := r.progressOf(to); p != nil {
 		p.eager = atOnce
@@ -435,9 +437,9 @@ func (r *Raft) commitTo(i Index) {
 		r.invariant("commit index %d is above the last index %d", i, r.log.last())
 	}
 	if in := &r.incoming; in.complete && i >= in.meta.Index {
-		// The caller is replacing its state with this snapshot. If the log disagrees, one
-		// of the two senders is faulty, and committing would make the state and the log
-		// diverge.
+		// The caller is replacing its state with the incoming snapshot. If the log
+		// conflicts with that snapshot, one of them came from a faulty member, and
+		// committing would make the state and the log diverge.
 		if t, ok := r.log.term(in.meta.Index); !ok || t != in.meta.Term {
 			r.alarm(AlarmSnapshot, in.from, "the log conflicts with snapshot %d/%d, which is being installed", in.meta.Index, in.meta.Term)
 			return

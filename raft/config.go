@@ -9,19 +9,19 @@ import (
 type Config struct {
 	ID ID
 
-	// ElectionTicks is the election timeout. A follower campaigns after a random interval
-	// of one to two times this without hearing from a leader, and a leader steps down after
-	// this long without hearing from a majority. It also bounds a leadership transfer, and
-	// a read's wait for the leader's response or for the first commit of the term.
-	// SetRoundTrip lengthens all of these. Default 10.
+	// ElectionTicks is the election timeout. A follower campaigns if it has not heard from
+	// a leader for a random interval between one and two timeouts. A leader steps down if
+	// it has not heard from a majority for one timeout. The timeout also limits leadership
+	// transfers, and how long a read waits for the leader's response or for the first
+	// commit of the term. SetRoundTrip lengthens all of these. Default 10.
 	ElectionTicks int
 	// FixedElectionTimeout keeps SetRoundTrip from delaying campaigns and step-downs.
 	FixedElectionTimeout bool
 	// HeartbeatTicks is the heartbeat interval, less than half of ElectionTicks. Default 1.
 	HeartbeatTicks int
-	// Seed, mixed with ID, seeds the election timeouts and the first ReadID. It must differ
-	// on every start, or a response to a read from before the restart could be mistaken for
-	// the response to a new one (scenario 71).
+	// Seed is combined with ID to randomise the election timeouts and the first ReadID. It
+	// must differ on every start. Otherwise a response to a read from before the restart
+	// could be mistaken for the response to a new one (scenario 71).
 	Seed uint64
 
 	// AppendBytesMax limits the size of one append. A larger entry is sent alone. Default 1
@@ -49,8 +49,9 @@ type Config struct {
 	CompactKeepEntries int
 	CompactKeepBytes   uint64
 	// CompactHoldBytes limits the entries that Compact keeps for live followers that still
-	// need them. A snapshot transfer is wasted if the entries after it are compacted before
-	// it completes (scenario 77). Dead followers hold nothing back. Default 64 MiB.
+	// need them. A snapshot transfer is wasted if the entries after the snapshot are
+	// compacted before the transfer completes (scenario 77). No entries are kept for dead
+	// followers. Default 64 MiB.
 	CompactHoldBytes uint64
 
 	// PromiseMs and LeaseMs enable leases for ReadByLease; the default of 0 disables them.
@@ -79,14 +80,14 @@ const (
 	// transfer switches to a newer snapshot, if there is one.
 	transferTimeouts = 10
 	// termJumpMax limits how far one message may raise the term, so that a corrupt message
-	// cannot exhaust the terms (scenario 11). A member would have to miss four billion
-	// elections (136 years at one per second) before it rejected a valid message.
+	// cannot use up all term numbers (scenario 11). A member would have to miss four
+	// billion elections (136 years at one per second) before it rejected a valid message.
 	termJumpMax = 1 << 32
 	// termMax and indexMax limit the values in a message. They leave enough headroom that
 	// increments cannot overflow and the caller can hold indexes in a float64.
 	termMax  = 1 << 63
 	indexMax = 1 << 52
-	// readsMax limits the pending reads of one member. Further reads are reported as lost.
+	// readsMax limits a member's pending reads. Further reads go to Output.LostReads.
 	readsMax = 1 << 16
 	// maxNotes limits both the number of notes and the number of alarms in one Output.
 	maxNotes = 16

@@ -23,8 +23,8 @@ func (r *Raft) becomeFollower(term Term, leader ID) {
 	r.votes = r.votes[:0]
 }
 
-// setTerm sets the term and vote. Subsequent messages wait until both are durable (scenario
-// 2).
+// setTerm sets the term and vote. Later messages are not sent until both are durable
+// (scenario 2).
 func (r *Raft) setTerm(term Term, vote ID) {
 	if term < r.term || term == r.term && r.vote != 0 && r.vote != vote {
 		r.invariant("cannot change to term %d and vote %v from term %d and vote %v", term, vote, r.term, r.vote)
@@ -37,7 +37,7 @@ func (r *Raft) setTerm(term Term, vote ID) {
 func (r *Raft) dropLeadership() {
 	r.loseReads()
 	r.progress = nil
-	r.uncommitted = 0 // the count restarts with each term as leader (scenario 24)
+	r.uncommitted = 0 // the count starts from zero each time this member becomes leader (scenario 24)
 	r.transferee = 0
 }
 
@@ -92,10 +92,10 @@ func (r *Raft) tickElection() {
 	r.resetTimer()
 }
 
-// LostPeer reports a broken connection to a member. If that member was the leader, a
-// pre-vote after a short random delay checks whether the others have lost it too (scenario
-// 83). If this member is the leader, it probes the peer again, since messages in flight may
-// have been lost.
+// LostPeer reports that the connection to a member has broken. If that member was the
+// leader, this member starts a pre-vote after a short random delay, to check whether the
+// others have lost the leader too (scenario 83). If this member is the leader, it probes
+// the peer again, since messages in flight may have been lost.
 func (r *Raft) LostPeer(id ID) {
 	if r.state == Leader {
 		if p := r.progressOf(id); p != nil && p.state == replicating {
@@ -138,9 +138,9 @@ func (r *Raft) becomeCandidate(transfer bool) {
 	r.askVoters(Message{Kind: MsgVote, Term: r.term, Transfer: transfer})
 }
 
-// askVoters sends a vote request to every other voter. The request waits until the term and
-// the log position it advertises are durable. Otherwise the candidate could crash, campaign
-// again in the same term with a shorter log, and count the old votes.
+// askVoters sends a vote request to every other voter. The request is not sent until the
+// term and log position that it advertises are durable. Otherwise the candidate could
+// crash, campaign again in the same term with a shorter log, and count the old votes.
 func (r *Raft) askVoters(m Message) {
 	m.LogIndex, m.LogTerm = r.log.last(), r.log.lastTerm()
 	m.After = r.savedBy(m.LogIndex)
@@ -194,10 +194,11 @@ func (r *Raft) countVotes() {
 
 // handleVote responds to a vote or pre-vote request.
 //
-// It ignores the local configuration, because the candidate's may be newer. Elections could
-// fail forever unless a learner that is unaware of its promotion, or a member with an empty
-// log, can vote (scenario 74). This is safe because each member casts one durable vote per
-// term, and a candidate counts only the voters in its own configuration.
+// It ignores the local configuration, because the candidate's may be newer. A member with
+// an empty log, or a learner that is unaware of its promotion, must be able to vote;
+// otherwise elections could fail forever (scenario 74). This is safe because each member
+// casts one durable vote per term, and a candidate counts only the voters in its own
+// configuration.
 func (r *Raft) handleVote(m *Message) {
 	last, lastTerm := r.log.last(), r.log.lastTerm()
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.LogIndex >= last // election restriction (§3.6.1)
@@ -213,7 +214,7 @@ func (r *Raft) handleVote(m *Message) {
 		return
 	}
 	grant := upToDate && m.Term == r.term && (r.vote == m.From || r.vote == 0 && r.leader == 0) && !r.Untrusted() &&
-		(m.Transfer || !r.promising()) // a lease promise holds even if another message has raised the term
+		(m.Transfer || !r.promising()) // a lease granted to the old leader still applies in a higher term
 	if grant {
 		if r.vote == 0 {
 			r.setTerm(r.term, m.From)
@@ -249,8 +250,8 @@ func (r *Raft) voteStored() {
 	}
 }
 
-// becomeLeader starts the term with a no-op entry. Until that is committed, the leader
-// cannot commit entries of earlier terms or serve reads (§6.4).
+// becomeLeader makes this member the leader and appends a no-op entry. Until that entry is
+// committed, the leader cannot commit entries of earlier terms or serve reads (§6.4).
 func (r *Raft) becomeLeader() {
 	r.state, r.leader, r.changed = Leader, r.id, true
 	r.votes = r.votes[:0]
@@ -308,9 +309,9 @@ func (r *Raft) alive(p *progress) bool {
 	return p.id == r.id || r.now-p.heardAt < uint64(r.ElectionTicks())
 }
 
-// quorumValue returns the highest value that a majority of the voters has reached (in a
-// joint configuration, a majority of each half). own is this member's value, and of returns
-// the value of another member.
+// quorumValue returns the highest value that a majority of the voters has reached. A joint
+// configuration requires a majority of both the old and the new voters. The first argument
+// is this member's value, and the callback returns another member's.
 func (r *Raft) quorumValue(own uint64, of func(*progress) uint64) uint64 {
 	lowest := ^uint64(0)
 	for _, half := range r.config().halves {
@@ -329,8 +330,8 @@ func (r *Raft) quorumValue(own uint64, of func(*progress) uint64) uint64 {
 	return lowest
 }
 
-// Transfer transfers leadership to the given voter or, if to is 0, to the most up-to-date
-// live voter. The leader brings the target's log up to date and then instructs it to
+// Transfer transfers leadership to the given voter, or to the most up-to-date live voter if
+// the ID is 0. The leader brings the target's log up to date and then instructs it to
 // campaign. Proposals are rejected during the transfer, which is abandoned after an
 // election timeout (§3.10).
 func (r *Raft) Transfer(to ID) error {

@@ -12,17 +12,17 @@ package raft
 // rest of the term once MsgTimeoutNow has been sent, since that may arrive at any time. A
 // new leader has no lease (scenario 33) until it has committed an entry of its term.
 
-// SetTime sets the monotonic clock, in milliseconds since the member started (before New).
-// Call it before other inputs, with a time read after those inputs arrived, so that a pause
-// of the process is accounted for (scenario 32). Only leases use this clock; ticks are
-// independent of it.
+// SetTime sets the monotonic clock, in milliseconds since a point before the call to New.
+// Read the clock after other inputs have arrived, and call SetTime before passing them in,
+// so that a pause of the process is accounted for (scenario 32). Only leases use this
+// clock; ticks are independent of it.
 func (r *Raft) SetTime(ms uint64) { r.time = max(r.time, ms) }
 
 // promising reports whether this member has promised the leader not to help elect another
 // one, and that promise has not yet expired.
 func (r *Raft) promising() bool { return r.time < r.promisedUntil }
 
-// promise grants the leader a lease in response to a heartbeat with timestamp sent. It
+// promise grants the leader a lease in response to a heartbeat with the given timestamp. It
 // returns the timestamp to echo in the reply, or 0 if no lease was granted.
 func (r *Raft) promise(sent uint64) uint64 {
 	if sent == 0 || r.cfg.PromiseMs == 0 {
@@ -32,7 +32,7 @@ func (r *Raft) promise(sent uint64) uint64 {
 	return sent
 }
 
-// promised records that a follower granted a lease for the heartbeat with timestamp sent.
+// promised records the lease that a follower granted by echoing a heartbeat's timestamp.
 func (r *Raft) promised(p *progress, sent uint64) {
 	if sent > r.time {
 		r.alarm(AlarmMessage, p.id, "echoed a lease timestamp from the future: %d ms, now %d ms", sent, r.time)

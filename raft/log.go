@@ -95,9 +95,9 @@ func (l *log) between(i, j Index) []Entry {
 	return l.entries[l.search(i+1):to:to]
 }
 
-// upTo returns the highest position <= i whose term is <= t. After a mismatch at i, this is
-// the next position at which two logs may match (§3.5, skipping whole terms). It returns
-// false if that position is below base.
+// upTo returns the highest entry boundary <= i whose term is <= t. After a mismatch at i,
+// this is the next index at which two logs may match (§3.5, skipping whole terms). It
+// returns false if that index is below l.base.
 func (l *log) upTo(i Index, t Term) (Index, bool) {
 	if i < l.base {
 		return 0, false
@@ -122,7 +122,7 @@ func (l *log) truncate(to Index) {
 	l.entries = l.entries[:k:k]
 }
 
-// compact removes the entries up to position to. It copies the rest so that the old array
+// compact removes the entries with Index <= to. It copies the rest so that the old array
 // and its data can be garbage collected.
 func (l *log) compact(to Index) {
 	t, ok := l.term(to)
@@ -137,8 +137,8 @@ func (l *log) compact(to Index) {
 	l.base, l.baseTerm = to, t
 }
 
-// bytesAfter returns the total size of the entries after position i. It stops counting once
-// the total exceeds limit.
+// bytesAfter returns the total size of the entries after index i. It stops counting once
+// the total exceeds the limit.
 func (l *log) bytesAfter(i Index, limit uint64) uint64 {
 	var n uint64
 	for k := l.search(i + 1); k < len(l.entries) && n <= limit; k++ {

@@ -29,7 +29,7 @@ type ConfigChange struct {
 	// Remove lists members of any role to remove permanently; see Configuration.Removed.
 	Remove []ID
 	// Expire lists observers to remove without banning their IDs. Observers never vote, so
-	// one that returns with its log can safely be added again.
+	// it is safe to add one again if it returns with its old log.
 	Expire []ID
 	// Promote lists learners that become voters.
 	Promote []ID
@@ -43,8 +43,8 @@ type configAt struct {
 	index    Index
 	config   Configuration
 	voters   []ID   // the voters in config.Members, sorted
-	halves   [][]ID // voter sets that each need a majority: voters and, if joint, config.Outgoing
-	electors []ID   // all IDs that appear in halves
+	halves   [][]ID // the sets that each need a majority: the voters field and, if joint, config.Outgoing
+	electors []ID   // all IDs that appear in the halves field
 }
 
 func newConfigAt(i Index, c Configuration) configAt {
@@ -101,8 +101,8 @@ func (c Configuration) OnlyVoter(id ID) bool {
 	return !c.Joint() && slices.Equal(c.Voters(), []ID{id})
 }
 
-// Majority reports whether the predicate holds for a majority of the voters or, in a joint
-// configuration, for a majority of each half.
+// Majority reports whether the predicate holds for a majority of the voters. A joint
+// configuration requires a majority of both the old and the new voters.
 func (c Configuration) Majority(is func(ID) bool) bool {
 	most := func(half []ID) bool {
 		n := 0
@@ -116,8 +116,8 @@ func (c Configuration) Majority(is func(ID) bool) bool {
 	return most(c.Voters()) && (!c.Joint() || most(c.Outgoing))
 }
 
-// WasRemoved reports whether a member has been permanently removed. It is false while the
-// member is in Outgoing, because its vote still counts for the old half (§4.3).
+// WasRemoved reports whether a member has been permanently removed. It returns false while
+// the member is in Outgoing, because its vote still counts towards the old majority (§4.3).
 func (c Configuration) WasRemoved(id ID) bool {
 	if len(c.Removed) == 0 || slices.Contains(c.Outgoing, id) {
 		return false
@@ -214,9 +214,9 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	return c, c.validate()
 }
 
-// AppendMembers appends the encoding of c that all formats share: the three elements [[id,
-// role, name, addr]...], [outgoing id...] and [removed id...]. The caller writes the header
-// of the enclosing array.
+// AppendMembers appends c as three msgpack values: [[id, role, name, addr]...], [outgoing
+// id...] and [removed id...]. Every format that contains a configuration uses this
+// encoding. The caller writes the header of the enclosing array.
 func AppendMembers(b []byte, c Configuration) []byte {
 	b = codec.AppendArrayLen(b, len(c.Members))
 	for _, m := range c.Members {
@@ -250,8 +250,8 @@ func ReadMembers(r *codec.Reader) (c Configuration) {
 	return c
 }
 
-// lenUpTo reads an array header and rejects a length above most, before anything is
-// allocated.
+// lenUpTo reads an array header and rejects a length above the given maximum, before
+// anything is allocated.
 func lenUpTo(r *codec.Reader, most int) int {
 	n := r.Len()
 	if n > most {
@@ -270,7 +270,7 @@ func readIDs(r *codec.Reader) (ids []ID) {
 	return ids
 }
 
-// AppendMember appends the four elements id, role, name and address.
+// AppendMember appends m as four msgpack values: ID, role, name and address.
 func AppendMember(b []byte, m Member) []byte {
 	b = codec.AppendUints(b, uint64(m.ID), uint64(m.Role))
 	return codec.AppendString(codec.AppendString(b, m.Name), m.Addr)
@@ -302,10 +302,10 @@ func Bootstrap(c Configuration) Entry {
 }
 
 // ProposeConfig proposes a membership change. Only one change may be pending, and the
-// leader must first commit an entry of its term; otherwise two leaders could each commit a
-// change unknown to the other's majority (scenario 35). A change of one voter takes effect
-// directly (§4.1). A change of several goes through a joint configuration, which the leader
-// leaves automatically (§4.3).
+// leader must first commit an entry of its term. Otherwise two leaders could each commit a
+// change unknown to the other's majority (scenario 35). A change that affects one voter
+// takes effect directly (§4.1). A change that affects several goes through a joint
+// configuration, which the leader ends automatically (§4.3).
 func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 	if r.state != Leader || r.transferee != 0 {
 		return 0, 0, ErrNotLeader
@@ -343,9 +343,9 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 		at, _ := slices.BinarySearch(next.Removed, id)
 		next.Removed = slices.Insert(next.Removed, at, id)
 		if n := len(next.Removed); n > removedMax {
-			// The list is full, so evict the ID that sorts next. IDs are random, so this
-			// choice is arbitrary. If that node returns, it is added as a learner; see
-			// Configuration.Removed.
+			// The list is full, so evict the ID that follows the new one. IDs are random,
+			// so this choice is arbitrary. If the evicted node returns, it is added as a
+			// learner; see Configuration.Removed.
 			at = (at + 1) % n
 			next.Removed = slices.Delete(next.Removed, at, at+1)
 		}
@@ -445,7 +445,7 @@ func (r *Raft) pushConfig(e *Entry) {
 	}
 }
 
-// undoConfigs discards the configurations after position to (scenario 36).
+// undoConfigs discards the configurations after the given index (scenario 36).
 func (r *Raft) undoConfigs(to Index) {
 	for len(r.configs) > 1 && r.config().index > to {
 		r.configs = r.configs[:len(r.configs)-1]

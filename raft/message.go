@@ -145,8 +145,8 @@ func (r *Raft) check(m *Message) error {
 	return nil
 }
 
-// checkEntries verifies that the entries are contiguous, that their terms neither decrease
-// nor exceed the sender's, and that none is too large to be replicated further.
+// checkEntries verifies that the entries in m are contiguous, that their terms never
+// decrease or exceed m.Term, and that none is too large for this member to replicate.
 func checkEntries(m *Message, bytesMax uint64) error {
 	prev, prevTerm := m.LogIndex, m.LogTerm
 	if prevTerm > m.Term || (prev == 0) != (prevTerm == 0) {

@@ -19,13 +19,13 @@ type progress struct {
 	voter bool // the member is a voter, or an outgoing voter of a joint configuration
 	state progressState
 
-	// stream identifies the current replication stream. A new one starts whenever this
-	// state becomes invalid, because the member was re-added or lost its log. Responses
-	// from other streams are ignored (scenario 66).
+	// stream identifies the current replication stream. A new stream starts when the member
+	// is re-added or loses its log, since either invalidates its progress. Responses from
+	// other streams are ignored (scenario 66).
 	stream uint64
 
-	// match is the highest position known to be durable on the member. It never decreases
-	// within a stream. Invariants: match < next, and next-1 is a position.
+	// match is the highest index known to be durable on the member. It never decreases
+	// within a stream. Invariants: match < next, and next-1 is an entry boundary.
 	match Index
 	// next is the first index still to be sent. It may run ahead of what the member has
 	// received; a rejection moves it back.
@@ -38,11 +38,11 @@ type progress struct {
 
 	inflight      []inflight // while replicating: unacknowledged appends, oldest first
 	inflightBytes uint64
-	stalledTicks  int // ticks with appends in flight since match last advanced
+	stalledTicks  int // number of ticks for which appends have been in flight without an increase in p.match
 	// window, if not 0, is a congestion window that further limits inflightBytes. After a
-	// loss it allows one append, and then grows by the bytes acknowledged. Without it,
-	// every retry would send the maximum amount to a member that discards entries because
-	// its disk is full.
+	// loss it allows only one append, and then grows by the number of bytes acknowledged.
+	// It protects a member that discards entries because its disk is full, to which every
+	// retry would otherwise send as much as possible.
 	window uint64
 
 	commitSent Index // highest commit index sent
@@ -78,8 +78,8 @@ type transfer struct {
 	asked bool
 	// silentTicks counts the ticks since the transfer last advanced.
 	silentTicks int
-	// checked is the offset of the empty chunk that checkTransfer sent to detect a loss. It
-	// is 0 if no such chunk has been sent since the transfer last advanced.
+	// checked is the offset of the empty chunk that checkTransfer sent to detect lost
+	// chunks. It is reset to 0 when the transfer advances.
 	checked uint64
 }
 

@@ -24,9 +24,9 @@ type Raft struct {
 	delivered Index // last index returned in Output.Committed
 	applied   Index // last index reported by Applied
 	snapshot  SnapshotMeta
-	configs   []configAt // ordered by index; the first is from the snapshot, or at or before log.base
+	configs   []configAt // ordered by index; the first comes from the snapshot or has an index <= log.base
 
-	// Persistence. Saves are written in order.
+	// These fields track persistence. Saves are written in order.
 	lsn       LSN        // last Save issued
 	stored    LSN        // last durable Save
 	termLSN   LSN        // the Save that holds the current term and vote
@@ -41,7 +41,7 @@ type Raft struct {
 	distrust  distrust
 	startTerm Term // the term when this member started
 
-	// Elections.
+	// These fields track elections.
 	elapsed int // ticks since the timer was reset
 	timeout int
 	votes   []vote
@@ -67,12 +67,12 @@ type Raft struct {
 
 	reads    []pendingRead
 	lastRead ReadID
-	asked    ReadID // follower: last read forwarded to the leader
+	asked    ReadID // on a follower, the last read forwarded to the leader
 
 	incoming incoming
 	refetch  Index // if not 0, the lowest snapshot index that satisfies Refetch
 
-	// Collected for the next Output.
+	// These fields accumulate the next Output.
 	messages     []Message
 	ackAt        int // offset of the last ack in messages
 	answers      []ReadState
@@ -85,9 +85,9 @@ type Raft struct {
 	alarms       []Alarm
 }
 
-// saveMark records that the log will be durable up to index last once the Save numbered lsn
-// is durable. A truncation lowers last, so an overwritten entry counts as durable only
-// after its final write (scenario 67).
+// saveMark records the index (last) up to which the log will be durable once a given Save
+// (lsn) is durable. A truncation lowers that index, so an overwritten entry counts as
+// durable only after its final write (scenario 67).
 type saveMark struct {
 	lsn  LSN
 	last Index
@@ -99,8 +99,8 @@ type Initial struct {
 	// Snapshot is the newest snapshot. Its Index is 0 if there is none.
 	Snapshot SnapshotMeta
 	// Entries are the entries read from the log. They may start before the snapshot. After
-	// a crash between installing a snapshot and resetting the log, they may not match it at
-	// all; they are then dropped, and the first Output repeats the Reset.
+	// a crash between installing a snapshot and resetting the log, they may not match the
+	// snapshot at all. New then drops them, and the first Output repeats the Reset.
 	Entries []Entry
 	// Applied is the last index reflected in the caller's state, at least Snapshot.Index.
 	// Later entries are delivered again.
@@ -122,8 +122,9 @@ type Initial struct {
 	Untrusted bool
 }
 
-// New returns a member that starts as a follower. A sole voter campaigns immediately or,
-// with leases enabled, once any promise made before the restart has expired.
+// New returns a member that starts as a follower. A sole voter campaigns immediately,
+// unless leases are enabled. In that case it waits until any lease granted before the
+// restart has expired.
 func New(cfg Config, initial Initial) (*Raft, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -201,7 +202,8 @@ func (r *Raft) loadLog(initial Initial) error {
 		return nil
 	}
 	if whole.base != snap.Index {
-		// The term before the first entry is unknown, so that entry becomes the base.
+		// The term that precedes the first entry is unknown, so drop that entry and use its
+		// index and term as the log's base.
 		whole.base, whole.baseTerm, entries = entries[0].Index, entries[0].Term, entries[1:]
 	} else {
 		whole.baseTerm = snap.Term
@@ -276,8 +278,8 @@ func (r *Raft) Step(m Message) error {
 }
 
 // admit compares the message's term with the local one and reports whether the message
-// should be processed. A higher term generally makes this member a follower; a leader with
-// a lower term is sent the current one.
+// should be processed. A higher term generally makes this member a follower. If the message
+// comes from the leader of an earlier term, admit replies with the current term.
 func (r *Raft) admit(m *Message) bool {
 	fromLeader := m.Kind == MsgAppend || m.Kind == MsgHeartbeat || m.Kind == MsgSnapshot
 	switch {
@@ -332,8 +334,8 @@ func (r *Raft) Stored(lsn LSN) {
 	}
 }
 
-// savedBy returns the LSN of the Save that makes the log durable up to position i, or 0 if
-// it already is.
+// savedBy returns the LSN of the Save that makes the log durable up to index i, or 0 if
+// that part is already durable.
 func (r *Raft) savedBy(i Index) LSN {
 	if i <= r.durable {
 		return 0
@@ -358,7 +360,8 @@ func (r *Raft) unsave(to Index) {
 
 func (r *Raft) send(m Message) { r.messages = append(r.messages, r.stamp(m)) }
 
-// stamp sets the sender and makes m wait until the current term and vote are durable.
+// stamp sets m.From, and sets m.After so that m is not sent until the current term and vote
+// are durable.
 func (r *Raft) stamp(m Message) Message {
 	m.From = r.id
 	if r.termLSN > r.stored {
@@ -379,8 +382,9 @@ func (r *Raft) alarm(kind AlarmKind, from ID, format string, args ...any) {
 	}
 }
 
-// invariant panics, because continuing could lose committed data. It is only for bugs in
-// this package or its caller; anything that a message can cause is an alarm.
+// invariant panics to report a broken invariant, because continuing could lose committed
+// data. Use it only for bugs in this package or its caller. Problems that a message can
+// cause must raise an Alarm instead.
 func (r *Raft) invariant(format string, args ...any) {
 	panic(fmt.Sprintf("raft: member %v term %d: ", r.id, r.term) + fmt.Sprintf(format, args...))
 }
@@ -435,8 +439,8 @@ func (r *Raft) save() Save {
 	}
 	r.lsn++
 	s := Save{LSN: r.lsn, Reset: r.reset, Truncate: r.cut, TruncateTo: r.cutTo, Entries: r.log.after(r.savedTo)}
-	// Commit is saved only along with other changes. It is capped at the durable index, so
-	// a log that ends below it after a restart must have lost entries.
+	// A change to Commit alone does not trigger a Save. Commit is capped at the durable
+	// index, so a log that ends before it after a restart must have lost entries.
 	hs := HardState{Term: r.term, Vote: r.vote, Commit: min(r.commit, r.durable)}
 	if hs != r.saved {
 		r.saved = hs

@@ -1,6 +1,6 @@
 package raft
 
-// pendingRead is a read that is waiting for its read index.
+// pendingRead is a linearizable read whose index (see Raft.Read) is not yet confirmed.
 type pendingRead struct {
 	id    ReadID
 	from  ID     // the requesting member, or 0 for a local read
@@ -40,8 +40,8 @@ func (r *Raft) read(lease bool) ReadID {
 }
 
 // beginRound starts a heartbeat round for the waiting reads and assigns them the current
-// commit index. Reads wait until the leader has committed an entry of its term, because
-// until then it does not know the true commit index (scenario 16).
+// commit index. No round starts until the leader has committed an entry of its term,
+// because until then it does not know the true commit index (scenario 16).
 func (r *Raft) beginRound() {
 	if r.commit < r.termStart {
 		return
@@ -60,7 +60,7 @@ func (r *Raft) beginRound() {
 	r.confirmReads()
 }
 
-// confirmReads completes the reads whose round a majority has acknowledged.
+// confirmReads completes each read once a majority has acknowledged its heartbeat round.
 func (r *Raft) confirmReads() {
 	if len(r.reads) == 0 {
 		return
@@ -86,7 +86,8 @@ func (r *Raft) answerRead(m Message) {
 	if p := r.progressOf(m.To); p != nil {
 		p.awaited, r.dirty = max(p.awaited, m.LogIndex), true
 		// Announce the commit index with an append if possible. A heartbeat can commit only
-		// entries that the member has already acknowledged, which costs another round trip.
+		// entries that the member has already acknowledged, and waiting for that would cost
+		// another round trip.
 		if p.streaming(r.log.base) && max(p.match, p.commitSent) < min(m.LogIndex, p.next-1) {
 			r.sendAppend(p, nil)
 		}
@@ -126,15 +127,15 @@ func (r *Raft) handleRead(m *Message) {
 }
 
 // confirmedBy reports whether a member's read request makes a heartbeat round unnecessary.
-// The request was sent in this term after the read began, so it proves the same as a
-// heartbeat reply: the member had not voted in a later term by then. With three voters, the
-// member and the leader form a majority.
+// The request was sent in this term after the read began, so it proves what a heartbeat
+// reply would: the member had not yet voted in a later term. With three voters, the member
+// and the leader form a majority.
 func (r *Raft) confirmedBy(asker ID) bool {
 	return r.commit >= r.termStart && r.config().config.Majority(func(id ID) bool { return id == r.id || id == asker })
 }
 
-// handleReadReply completes all reads up to the requested ID, since they arrived before the
-// request was sent. A reply based on a lease completes only the reads that allow one.
+// handleReadReply completes all reads up to the ID in the reply, since they began before
+// the request was sent. A lease-based reply completes only the reads that allow leases.
 func (r *Raft) handleReadReply(m *Message) {
 	if r.state != Follower || m.From != r.leader || ReadID(m.Round) > r.asked {
 		return
@@ -153,9 +154,9 @@ func (r *Raft) handleReadReply(m *Message) {
 	r.reads = open
 }
 
-// tickReads times out reads that the leader has not responded to, and reads for which this
-// leader could not begin a round. The first entry of a term may take longer to commit than
-// the caller is willing to wait.
+// tickReads times out pending reads. On a follower, these are reads to which the leader has
+// not responded. On a leader, they are reads whose heartbeat round could not begin, because
+// the term's first entry is taking too long to commit.
 func (r *Raft) tickReads() {
 	n := 0
 	for n < len(r.reads) && r.reads[n].round == 0 && r.now-r.reads[n].since >= uint64(r.responseTicks()) {

@@ -7,11 +7,12 @@ package raft
 // leader sends a snapshot alongside the appends. The follower installs it even though its
 // entries are already committed, and delivers the later entries again.
 
-// Refetch requests, from the current or any later leader, a snapshot that covers all
-// entries delivered so far. Until one is installed, Compact is ignored and this member
-// sends no snapshots, which would spread the corrupt state. The caller must not write a
-// snapshot in the meantime, or have one in progress: on disk, a newer snapshot of the
-// corrupt state would take precedence over the correct one.
+// Refetch requests a snapshot that covers all entries delivered so far, to replace a
+// corrupt state. The request stays in effect across leader changes. Until a snapshot is
+// installed, Compact is ignored, and this member sends no snapshots because they would
+// spread the corruption. The caller must not start or finish writing a snapshot in the
+// meantime: on disk, a newer snapshot of the corrupt state would take precedence over the
+// correct one.
 //
 // After SnapshotInstalled, the entries after the snapshot appear in Committed again.
 func (r *Raft) Refetch() {
@@ -41,8 +42,8 @@ func (r *Raft) SnapshotWanted() Index {
 	return i
 }
 
-// refetches reports whether a snapshot of already committed entries satisfies the pending
-// Refetch.
+// refetches reports whether a pending Refetch needs the given snapshot, even though its
+// entries are already committed.
 func (r *Raft) refetches(meta *SnapshotMeta) bool {
 	if r.refetch == 0 || meta.Index < r.refetch {
 		return false
@@ -61,8 +62,8 @@ func (r *Raft) refetched(meta *SnapshotMeta) {
 	r.note("replaced the state with snapshot %d/%d", meta.Index, meta.Term)
 }
 
-// refetchAlone ends the Refetch of a leader that has become the only voter, since no other
-// voter can supply a state.
+// refetchAlone cancels a Refetch when the leader has become the only voter, since no other
+// voter can supply a snapshot.
 func (r *Raft) refetchAlone() {
 	if r.refetch != 0 && r.config().config.OnlyVoter(r.id) && r.commit == r.log.last() {
 		r.refetch = 0

@@ -3,7 +3,7 @@ package raft
 import "bytes"
 
 type incoming struct {
-	meta   SnapshotMeta // Index is 0 if there is none
+	meta   SnapshotMeta // Index is 0 if no snapshot is being received
 	from   ID
 	stream uint64
 	next   uint64 // next offset expected
@@ -54,8 +54,9 @@ func (r *Raft) keepFrom(snapshot Index) Index {
 	return keep
 }
 
-// neededFrom returns the lowest position, at most i, from which a live follower will
-// resume: its match index, or the index of the snapshot it is receiving.
+// neededFrom returns the lowest index from which any live follower will resume replication,
+// capped at i. A follower resumes from its match index, or from the index of the snapshot
+// that it is receiving.
 func (r *Raft) neededFrom(i Index) Index {
 	for _, p := range r.progress {
 		if p.id == r.id || !r.alive(p) {
@@ -70,14 +71,15 @@ func (r *Raft) neededFrom(i Index) Index {
 	return i
 }
 
-// compactTo discards the log up to position to.
+// compactTo discards the log up to the given entry boundary.
 func (r *Raft) compactTo(to Index) {
 	if to <= r.log.base {
 		return
 	}
 	r.log.compact(to)
 	r.compacted = to
-	// Keep the configuration at the new base. Earlier ones can never become active again.
+	// Keep the configuration that is in effect at the log's new base. Earlier ones can
+	// never become active again.
 	k := 0
 	for k+1 < len(r.configs) && r.configs[k+1].index <= to {
 		k++
@@ -99,27 +101,28 @@ func (r *Raft) sendChunks(p *progress) {
 	}
 }
 
-// checkTransfer sends an empty chunk after those in flight. The follower's reply names
-// the offset that it needs next, which is lower only if a chunk was lost.
+// checkTransfer detects lost chunks by sending an empty chunk after those in flight. The
+// follower replies with the offset that it needs next, which is below the empty chunk's
+// offset only if a chunk was lost.
 func (r *Raft) checkTransfer(p *progress) {
 	t := &p.transfer
 	if r.refetch != 0 {
 		return
 	}
 	if t.silentTicks >= transferTimeouts*r.cfg.ElectionTicks && !t.meta.SameFile(&r.snapshot) {
-		r.rewindTransfer(p) // the caller may have deleted the file, and would drop the empty chunk too
+		r.rewindTransfer(p) // the caller may have deleted the old snapshot file, and then could not send even an empty chunk
 		return
 	}
 	t.checked = t.sent
 	r.send(Message{Kind: MsgSnapshot, To: p.id, Term: r.term, Snapshot: &SnapshotChunk{Meta: t.meta, Offset: t.sent}, Stream: p.stream})
 }
 
-// rewindTransfer resends from the last acknowledged offset.
+// rewindTransfer resends a snapshot from the last acknowledged offset.
 //
 // It switches to the newest snapshot if nothing was acknowledged, if the entries after the
 // current snapshot were compacted, or if the transfer has stalled (the caller may have
-// deleted the file). It never replaces a fully received snapshot, because installation may
-// take longer than the interval between snapshots.
+// deleted the file). It never switches once the follower has received the whole snapshot,
+// because installation may take longer than the interval between snapshots.
 func (r *Raft) rewindTransfer(p *progress) {
 	t := &p.transfer
 	stuck := t.meta.Index < r.log.base || t.silentTicks >= transferTimeouts*r.cfg.ElectionTicks
@@ -192,8 +195,8 @@ func (r *Raft) handleSnapshot(m *Message) {
 	r.wantChunk(m)
 }
 
-// splits reports whether the snapshot ends inside an entry of the same term, which means
-// that one of the two is invalid.
+// splits reports whether the snapshot's last index falls inside e although both have the
+// same term. If so, either the snapshot or the entry is invalid.
 func (m *SnapshotMeta) splits(e *Entry) bool {
 	return e.Term == m.Term && e.First() <= m.Index && m.Index < e.Index
 }
@@ -231,7 +234,7 @@ func (r *Raft) dropIncoming() {
 
 // SnapshotInstalled reports the result of installing a fully received snapshot. A nil err
 // means that the file is durable under its final name and the state has been restored from
-// it. Only then may the log before it be discarded (scenario 76).
+// it. Only then may the entries that the snapshot covers be discarded (scenario 76).
 func (r *Raft) SnapshotInstalled(meta SnapshotMeta, err error) {
 	in := r.incoming
 	if !in.complete || !in.meta.SameFile(&meta) {

@@ -13,7 +13,7 @@ type Status struct {
 	LogBytes   uint64
 	Config     Configuration
 	Untrusted  bool // see Initial.Untrusted
-	Elapsed    int  // ticks on the election timer, which fires at Timeout; unused by a leader
+	Elapsed    int  // ticks since the election timer was reset; it fires at Timeout, and is unused on a leader
 	Timeout    int
 	Followers  []FollowerStatus
 }

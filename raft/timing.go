@@ -1,7 +1,7 @@
 package raft
 
-// timeoutRoundTrips is how many round trips are added to every timeout. It leaves a margin
-// over the two needed for a follower's read, a leadership transfer or a TCP retransmission.
+// timeoutRoundTrips is the number of round trips added to every timeout. A follower's read,
+// a leadership transfer and a TCP retransmission each need two; the third is a margin.
 const timeoutRoundTrips = 3
 
 // SetRoundTrip sets the round-trip time to the farthest voter, which lengthens the timeouts
@@ -21,9 +21,9 @@ func (r *Raft) ElectionTicks() int {
 func (r *Raft) responseTicks() int { return r.cfg.ElectionTicks + timeoutRoundTrips*r.roundTrip }
 
 // yieldTo delays this member's own campaign after it has granted a pre-vote. Randomised
-// timeouts prevent split votes only if they differ by more than the network delay. Without
-// this, members that lose a distant leader at the same time would all win their pre-votes
-// and then split the vote.
+// timeouts prevent split votes only if they differ by more than the network latency.
+// Without the delay, members that lose a distant leader at the same time would all win
+// their pre-votes and then split the vote.
 func (r *Raft) yieldTo(m *Message) {
 	if r.roundTrip == 0 {
 		return

@@ -4,25 +4,26 @@ package raft
 // (Initial.Untrusted, scenarios 56 and 69).
 type distrust struct {
 	active bool
-	// term is the term in which the loss was noticed. Leaders of later terms cannot have
-	// received the lost acknowledgements.
+	// term is the term in which the loss of entries was noticed. Leaders of later terms
+	// cannot have received acknowledgements of the lost entries.
 	term Term
-	// stream is the last replication stream in that term for which the leader may still
-	// hold acknowledgements of the lost entries.
+	// stream is the last replication stream in which the leader may have received
+	// acknowledgements of the lost entries. It applies only to the term in which the loss
+	// was noticed.
 	stream uint64
 	// renewed means that the leader has started a new replication stream.
 	renewed bool
 	// goal is the index that this member must reach to be trusted again: the leader's
-	// commit index when the new stream started. It is valid only if known is set.
+	// commit index when the new stream began. It is valid only if the known field is set.
 	goal  Index
 	known bool
-	// of is the term of the leader that set goal. Each new leader sets it again, since the
-	// old goal may never be reached.
+	// The of field is the term of the leader that set the goal. Each new leader sets a new
+	// goal, since the old one may never be reached.
 	of Term
 }
 
-// refuseWhileUntrusted reports whether a leader's message must be ignored. An untrusted
-// member rejects all of them until the leader starts a new stream.
+// refuseWhileUntrusted reports whether a message from the leader must be ignored. An
+// untrusted member rejects them all until the leader starts a new replication stream.
 func (r *Raft) refuseWhileUntrusted(m *Message) bool {
 	d := &r.distrust
 	if !d.active {
@@ -44,8 +45,8 @@ func (r *Raft) refuseWhileUntrusted(m *Message) bool {
 }
 
 // lostLog handles a leader's claim that this member acknowledged entries beyond the end of
-// its log (scenario 69). They can only have been lost before this member started, so a
-// leader of a later term that makes this claim is faulty.
+// its log (scenario 69). Entries can be lost only across a restart, so the claim is false
+// if the leader's term began after this member started.
 func (r *Raft) lostLog(m *Message) {
 	if m.Term > r.startTerm {
 		r.alarm(AlarmMessage, m.From, "claims that index %d was acknowledged, but the log ends at %d", max(m.LogIndex, m.Commit), r.log.last())
@@ -56,10 +57,10 @@ func (r *Raft) lostLog(m *Message) {
 	r.refuseWhileUntrusted(m)
 }
 
-// regainTrust makes the member trusted again once every entry that it may have helped to
-// commit is durable here. Reaching the leader's commit index is not enough, because a new
-// leader does not know how far its predecessor committed. Those entries all precede the
-// leader's first one, so an entry of the current term must be committed too.
+// regainTrust makes the member trusted again once it has durably stored every entry that it
+// may have helped to commit. Reaching the leader's commit index is not enough, because a
+// new leader does not know how far its predecessor committed. An entry of the current term
+// must be committed too, since it follows all entries committed in earlier terms.
 func (r *Raft) regainTrust() {
 	d := &r.distrust
 	if !d.active || !d.known || r.commit < d.goal || r.durable < r.commit {

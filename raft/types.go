@@ -76,13 +76,13 @@ type Configuration struct {
 	Members  []Member
 	Outgoing []ID
 	// Removed lists the IDs of former members, sorted. They cannot rejoin, and their
-	// messages are ignored (scenarios 8, 41). Once the list holds removedMax IDs, each
-	// removal evicts another ID.
+	// messages are ignored (scenarios 8, 41). Once the list holds removedMax IDs, each new
+	// ID evicts an existing one.
 	//
-	// Safety does not depend on this list. An evicted member that returns with its log
-	// cannot win an election, because every majority of its configuration includes a member
-	// with a later entry (§3.6.1). Its votes and acknowledgements count only after it has
-	// been added as a learner, caught up and been promoted.
+	// Safety does not depend on this list. A member whose ID was evicted cannot win an
+	// election with its old log, because every majority of its configuration includes a
+	// member with a later entry (§3.6.1). Its votes and acknowledgements count only after
+	// it has been added as a learner, caught up and been promoted.
 	Removed []ID
 }
 
@@ -100,7 +100,7 @@ type SnapshotMeta struct {
 type SnapshotChunk struct {
 	Meta   SnapshotMeta
 	Offset uint64
-	Data   []byte // empty in an outgoing message; the caller fills it with Length bytes from Offset
+	Data   []byte // empty in an outgoing message; the caller reads Length bytes into it from the file at Offset
 	Length uint32
 }
 
@@ -137,10 +137,10 @@ type Message struct {
 	Hint     Index  // in a rejecting AppendReply, where the logs may match; for other kinds see message.go
 	HintTerm Term   // term at Hint
 	Stream   uint64 // replication stream; responses from older streams are ignored (scenario 66)
-	Round    uint64 // Heartbeat: read round, echoed by the reply; Read: the sender's ReadID
-	Transfer bool   // Vote: part of a leadership transfer, so it may depose a live leader (§3.10)
+	Round    uint64 // in a Heartbeat, the round number, which the reply echoes; in a Read, the sender's ReadID
+	Transfer bool   // in a Vote, marks a leadership transfer, which may depose a live leader (§3.10)
 	Sent     uint64 // in a Heartbeat, the leader's clock in ms (0 without leases); a reply echoes it to grant a lease
-	Lease    bool   // Read: a lease may be used; ReadReply: a lease was used
+	Lease    bool   // in a Read, a lease may be used; in a ReadReply, a lease was used
 	Snapshot *SnapshotChunk
 	After    LSN // send only after this Save is durable; not transmitted
 }
@@ -195,9 +195,9 @@ type Output struct {
 	Committed []Entry // newly committed entries in order; not necessarily durable locally
 	Reads     []ReadState
 	LostReads []ReadID // reads that failed; retry each with a new Read after the next Tick
-	// Chunks are received snapshot chunks to store, in order. After the chunk that
-	// completes Meta.Bytes, the caller verifies and restores the snapshot and calls
-	// SnapshotInstalled.
+	// Chunks are received snapshot chunks that the caller must store, in order. Once it has
+	// stored Meta.Bytes bytes, the caller verifies the snapshot, restores the state from it
+	// and calls SnapshotInstalled.
 	Chunks []SnapshotChunk
 	// DropSnapshot means that the incoming snapshot was abandoned and its chunks can be
 	// deleted.

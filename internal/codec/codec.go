@@ -69,8 +69,8 @@ func AppendInt(b []byte, v int64) []byte {
 
 const canonicalNaN = 0x7ff8000000000000
 
-// The range of float64 values that convert to int64. It is checked before converting,
-// because out-of-range conversions differ between amd64 and arm64.
+// These constants bound the float64 values that fit in an int64. The range is checked
+// before converting, because out-of-range conversions differ between amd64 and arm64.
 const (
 	intMin = -1 << 63
 	intMax = 1 << 63 // exclusive upper bound
@@ -106,8 +106,8 @@ func appendStringLen(b []byte, n int) []byte {
 	return appendLen(b, n, msgpcode.Str8)
 }
 
-// appendLen appends an 8-, 16- or 32-bit length, using format code8 or one of the two after
-// it.
+// appendLen appends a format code and an 8-, 16- or 32-bit length. code8 is the code for
+// the 8-bit form; the other two codes follow it numerically.
 func appendLen(b []byte, n int, code8 byte) []byte {
 	if n <= math.MaxUint8 {
 		return append(b, code8, byte(n))
@@ -132,7 +132,8 @@ func AppendArrayLen(b []byte, n int) []byte {
 	return appendLen16(b, n, msgpcode.Array16)
 }
 
-// appendLen16 appends a 16- or 32-bit length, using format code16 or the one after it.
+// appendLen16 appends a format code and a 16- or 32-bit length. code16 is the code for the
+// 16-bit form; the 32-bit code is code16+1.
 func appendLen16(b []byte, n int, code16 byte) []byte {
 	if n <= math.MaxUint16 {
 		return binary.BigEndian.AppendUint16(append(b, code16), uint16(n))
@@ -278,7 +279,7 @@ func (d *Decoder) Nil() error {
 	return nil
 }
 
-// wrong returns the error for a next value that is missing or of an unexpected kind.
+// wrong returns the error to report when the next value is missing or of the wrong kind.
 func (d *Decoder) wrong() error {
 	if d.off >= len(d.buf) {
 		return d.fail(ErrTruncated)
@@ -425,7 +426,7 @@ func (d *Decoder) String() (string, error) {
 }
 
 // ArrayLen reads an array header. The length never exceeds the number of unread bytes,
-// since each element takes at least one.
+// since each element takes at least one byte.
 func (d *Decoder) ArrayLen() (int, error) {
 	if d.off < len(d.buf) { // fast path for short arrays, such as commands and frames
 		c := d.buf[d.off]

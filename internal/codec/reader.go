@@ -55,7 +55,7 @@ func (r *Reader) Uint() uint64 {
 	return kept(r, v, err)
 }
 
-// UintIn reads an integer in the range [least, most]. what names the value in the error.
+// UintIn reads an integer in the range [least, most]. The first argument labels any error.
 func (r *Reader) UintIn(what string, least, most uint64) uint64 {
 	v := r.Uint()
 	if v < least || v > most {
@@ -153,7 +153,8 @@ func (r *Reader) MapLen() int {
 	return kept(r, n, err)
 }
 
-// List reads an array, calling one to read each element. It returns nil after an error.
+// List reads an array, calling the given function for each element. On error it returns
+// nil.
 func List[T any](r *Reader, one func(*Reader) T) (list []T) {
 	for range r.Len() {
 		if list = append(list, one(r)); r.err != nil {
