@@ -17,8 +17,8 @@ type Autopilot struct {
 	Demoted     Demotions
 }
 
-// Demotions lists the voters that were demoted because they were down, and have not come
-// back. Each takes 16 bytes: its id and the log clock at its demotion, big-endian.
+// Demotions lists the voters that were demoted for being down and have not returned. Each
+// record is 16 bytes, big-endian: the voter's id, then the log clock at its demotion.
 type Demotions string
 
 const demotionBytes = 16
@@ -68,9 +68,9 @@ func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 	return command.AppendOK(b, m.current.index, nil)
 }
 
-// SetMembers passes a snapshot's cluster configuration to a restored machine; Apply tracks
-// later changes. The configuration is not part of the state, and only supplies the default
-// for the voters setting.
+// SetMembers gives a restored machine the cluster configuration from its snapshot; Apply
+// tracks later changes. The configuration is not part of the state. It only supplies the
+// default for the "voters" setting.
 func (m *Machine) SetMembers(c raft.Configuration) { m.voters = len(c.Voters()) }
 
 func (v *Version) settingInfos() []command.SettingInfo {

@@ -46,8 +46,8 @@ func baseType(L *lua.LState) int {
 	return luastd.Push(L, typeNames[v.Type()])
 }
 
-// typeNames holds the results of type, indexed by lua.LValueType. They are built once,
-// because converting a string to a lua.LValue allocates.
+// typeNames holds the results of Lua's type function, indexed by lua.LValueType. They are
+// built once, because converting a string to a lua.LValue allocates.
 var typeNames = func() (out [lua.LTChannel + 1]lua.LValue) {
 	for t := range out {
 		out[t] = lua.LString(lua.LValueType(t).String())
@@ -70,7 +70,7 @@ func basePcall(L *lua.LState) int {
 	return L.GetTop()
 }
 
-// caught re-raises a fatal error, and charges for catching any other.
+// caught re-raises r if it is fatal, and otherwise charges for catching it.
 func (x *exec) caught(r *raised) {
 	if r.fatal == nil && x.fatal != nil {
 		r.fatal = x.fatal
@@ -180,7 +180,7 @@ func baseNext(L *lua.LState) int {
 	x.key(L.Get(2))
 	x.must(x.Steps(iterSteps))
 	if kind := L.Get(2).Type(); kind > lua.LTString && !x.limits.has(quirkRemovedKeys) && (t.Store() != x.store || t.InState()) {
-		x.raise(state.ErrNext) // a table stored under machine version 2 may still know the key
+		x.raise(state.ErrNext) // checked here, since a table stored under machine version 2 may remember such a key
 	}
 	k, v, ok, err := t.Next(x.view, L.Get(2))
 	x.must(err)
@@ -190,12 +190,12 @@ func baseNext(L *lua.LState) int {
 	return luastd.Push(L, k, v)
 }
 
-// basePairs implements pairs. It returns a new iterator for each loop, because next can
-// lose its position when entries are removed. If the iterator is called with a key other
-// than the one it last returned, it falls back to next.
+// basePairs implements pairs. It returns a new iterator for each loop, because Lua's next
+// function can lose its position when entries are removed. The iterator falls back to next
+// if it is called with any key but the one that it last returned.
 //
-// While a script is loading, pairs returns next itself: a script may keep only stateless
-// functions.
+// While a script is loading, pairs returns the next function itself, because a script may
+// keep only stateless functions.
 func basePairs(L *lua.LState) int {
 	x := execOf(L)
 	t := checkTable(L, 1)

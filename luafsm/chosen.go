@@ -7,13 +7,13 @@ import (
 )
 
 // A client may choose its session id, so that its first call need not wait for the Open
-// command to commit. The client resends the Open with every attempt of that call. If that
-// recreated a session that had already ended, the call would run twice.
+// command to commit. The client resends the Open with every attempt of that call. If a
+// resent Open recreated a session that had already ended, the call would run twice.
 //
-// To prevent this, each client-chosen session records the log index that opened it, and the
-// state keeps the highest such index among the sessions that have ended. The Open carries a
-// log index from before the id was chosen. If the kept index is not above it, no ended
-// session can have had this id.
+// To prevent this, each such session records the log index at which it was opened. The
+// state keeps the highest of these indexes among the sessions that have ended. The Open
+// carries a log index that the client saw before it chose the id. If the index in the state
+// is no greater, no ended session can have had this id.
 const (
 	openedField = "opened"
 	endedField  = "session_ended"

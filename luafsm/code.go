@@ -19,7 +19,7 @@ type code struct {
 // compiled is a compiled script. It is immutable, so all programs in a process can share
 // it: compiling takes hundreds of times as long as running the chunk.
 type compiled struct {
-	src   *Source // without its tokens and statements
+	src   *Source // the source, without its tokens and statements
 	proto *lua.FunctionProto
 }
 
@@ -84,8 +84,8 @@ func recompile(scripts []command.Script, version int, memo *Memo) (*code, error)
 	return &code{scripts, list}, nil
 }
 
-// with returns c after a deploy of scripts, whose compiled forms are in list. Scripts with
-// the same name are replaced; the others are kept.
+// with returns the code that results from deploying scripts on top of c. list holds their
+// compiled forms. A deployed script is replaced if a new one has the same name.
 func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
 	out := &code{slices.Clone(c.scripts), slices.Clone(c.compiled)}
 	for k, s := range scripts {

@@ -36,8 +36,8 @@ func BadName(name string) string {
 	return ""
 }
 
-// objectFunction implements object(name [, options]) at a script's top level, and
-// object(self), which returns the object's name, in a method.
+// objectFunction implements the Lua function "object". At a script's top level, object(name
+// [, options]) declares an object. In a method, object(self) returns the object's name.
 func objectFunction(L *lua.LState) int {
 	x := execOf(L)
 	p := x.prog

@@ -42,8 +42,8 @@ func (m *Machine) deploy(b []byte, scripts []command.Script) []byte {
 	return m.appendLines(b, report)
 }
 
-// flattened rejects a replacement script that seems to have lost its line breaks, so that a
-// comment swallows its code.
+// flattened returns an error if a replacement script seems to have lost its line breaks,
+// which would turn its code into part of a comment.
 func (m *Machine) flattened(s command.Script) error {
 	old, _ := m.code.source(s.Name)
 	code, comment, commented := strings.Cut(strings.TrimPrefix(s.Source, "\ufeff"), "--")
@@ -88,7 +88,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	if n := m.unpark(p, u.roots); n > 0 {
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
-	if m.current.dry { // the client is shown the dry run's report
+	if m.current.dry { // only the dry run's report is shown to the client
 		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p))
 	}
 	if !m.limits.has(quirkNoLineage) {
@@ -197,8 +197,8 @@ type upgrade struct {
 	repeated map[repeatedLine]repeats
 
 	scripts  []command.Script // the scripts being deployed
-	later    []func() error   // functions that start the stepwise migrations, after the ordinary ones
-	stepwise int              // number of objects left for ticks to migrate
+	later    []func() error   // functions that start stepwise migrations; they run after ordinary migrations
+	stepwise int              // number of objects that later ticks will migrate
 	finished []*object        // objects whose halted migration this deploy completed
 }
 

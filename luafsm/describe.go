@@ -11,9 +11,9 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// describe describes the named objects that the user may see; instances share their
-// prototype's methods. A user without permission to read everything receives only the
-// scripts of those objects, and their modules.
+// describe returns a description of those named objects that the user may see. Instances
+// share their prototype's methods. A user who may not read everything receives only the
+// scripts and modules of the described objects.
 func (q *Querier) describe(v *Version, names []string, scripts []command.Script) command.Description {
 	var objects []command.Object
 	methods, needed := map[*definition][]command.Method{}, map[string]bool{}
@@ -86,7 +86,7 @@ func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 	return command.AppendCatalogResult(command.AppendOKHead(dst, uint64(v.index)), out), nil
 }
 
-// codeHash identifies a set of scripts, and with it the prototypes. It is never 0.
+// codeHash returns a non-zero hash of a set of scripts, which determine the prototypes.
 func codeHash(scripts []command.Script) uint64 {
 	hash := uint64(0)
 	for _, s := range scripts {

@@ -9,8 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// dialect is the Lua dialect of replicated code. It uses package state's tables, and
-// compiles potentially slow operations to metered calls. init sets it, to avoid an
+// dialect is the Lua dialect of replicated code. It uses the tables of package state, and
+// compiles potentially slow operations to metered calls. It is set in init to avoid an
 // initialisation cycle.
 var dialect luacode.Dialect
 
@@ -61,8 +61,8 @@ func known(table, name string) lua.LValue {
 	return nil
 }
 
-// chargeClosure charges for creating a function with n upvalues, given that open upvalues
-// are currently open in total.
+// chargeClosure charges for creating a function with n upvalues. The argument open is the
+// total number of open upvalues.
 func (x *exec) chargeClosure(n, open, extraSteps int) {
 	const closureSteps = 2
 	x.must(x.memory(tableBytes + slotBytes*n))
@@ -72,7 +72,7 @@ func (x *exec) chargeClosure(n, open, extraSteps int) {
 	x.must(x.Steps(closureSteps + n + extraSteps))
 }
 
-// openUpvaluesMax limits the open upvalues, which the interpreter has to search.
+// openUpvaluesMax limits the number of open upvalues, which are searched linearly.
 const openUpvaluesMax = 200
 
 // rest implements Dialect.Rest: it charges for its arguments and returns them.

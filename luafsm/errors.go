@@ -86,8 +86,8 @@ type Failure struct {
 	Result         command.Result
 }
 
-// report calls failed if result is a script or budget error. It first completes f from the
-// request's encoded fields and from the result.
+// report calls the failed callback if result is a script or budget error. It first fills in
+// f from the encoded request fields and the result.
 func (p *program) report(failed func(Failure), f Failure, fields, result []byte) {
 	if failed == nil {
 		return

@@ -11,8 +11,8 @@ import (
 )
 
 // Recent events are part of the state, so that a subscriber can resume after a restart, on
-// another node, or on one restored from a snapshot. The events section maps sequence
-// numbers to events; the ring's metadata is in the machine section.
+// another node, or on a node restored from a snapshot. The "events" section maps sequence
+// numbers to events and acts as a ring buffer, whose metadata is in the "machine" section.
 
 // An Event is a message emitted by an applied call.
 type Event struct {
@@ -44,7 +44,7 @@ func emit(L *lua.LState) int {
 	return 0
 }
 
-// eventRing describes the retained events, whose sequence numbers run from first to last.
+// eventRing describes the retained events.
 type eventRing struct {
 	first, last uint64     // sequence numbers of the oldest retained event and the newest
 	bytes       int        // encoded size of the retained events
@@ -84,8 +84,8 @@ func (m *Machine) keepEvents(x *exec) {
 			e.Seq = r.last
 			m.watches.emitted(e)
 		}
-		// If the limit was lowered, evict only a few events per new one, but always enough
-		// that the ring does not grow.
+		// If the limit was lowered, evict only a few old events for each new event, but
+		// always enough to keep the ring from growing.
 		for dropped, before := 0, r.size()-len(b)-state.EntryBytes; dropped < eventsDropMax || scaled && r.size() > before; dropped++ {
 			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax && (!scaled || r.size() <= m.limits.eventsBytes()) {
 				break
@@ -142,8 +142,8 @@ func (v *Version) ring() eventRing {
 	return eventRing{first: 1}
 }
 
-// EventsAfter returns up to most events with sequence numbers above seq, oldest first.
-// complete is false if some of the requested events have been evicted.
+// EventsAfter returns a limited number of events with sequence numbers above seq, oldest
+// first. complete is false if some of the requested events have been evicted.
 func (v *Version) EventsAfter(seq uint64, most int) (events []Event, complete bool) {
 	r := v.ring()
 	complete = seq+1 >= r.first
@@ -153,8 +153,9 @@ func (v *Version) EventsAfter(seq uint64, most int) (events []Event, complete bo
 	return events, complete
 }
 
-// EventsFrom is like EventsAfter, but starts at log index from. A subscriber that has seen
-// all events of an index resumes with the next index; otherwise it calls EventsAfter.
+// EventsFrom is like EventsAfter, but starts at the given log index. A subscriber that has
+// seen all events of one index resumes at the next index. A subscriber that has seen only
+// some of them calls EventsAfter instead.
 func (v *Version) EventsFrom(from raft.Index, most int) (events []Event, complete bool) {
 	r := v.ring()
 	kept := int(r.last + 1 - r.first)

@@ -28,13 +28,13 @@ type exec struct {
 	interpreter
 	L      *lua.LState
 	prog   *program
-	store  *state.Store   // creates tables; only its tables may be written
+	store  *state.Store   // creates tables; tables of other stores are read-only
 	view   *state.Version // nil for the current state
 	roots  *roots
 	limits *limits
 	mode   mode
 
-	reserve  int               // steps that a query may still receive, one slice per call to yield
+	reserve  int               // steps that a query may still be granted, in portions, by calling yield
 	yield    func() error      // see Querier.Yield
 	credit   int               // bytes that a query may still borrow through lend
 	lend     func(n int) error // see Querier.Lend
@@ -44,8 +44,8 @@ type exec struct {
 
 	steps       int                        // steps remaining; negative once the call is aborted
 	bytes       int                        // bytes remaining
-	messageLeft int                        // message bytes left for results, after the arguments
-	given       struct{ steps, bytes int } // the remaining budget at the last fold
+	messageLeft int                        // bytes of the message limit that the arguments have left for the results
+	given       struct{ steps, bytes int } // the budget that remained when fold was last called
 	spent       *Charges                   // nil if usage is not recorded
 	fatal       *failure
 	depth       int // number of pcalls in progress
@@ -64,7 +64,7 @@ type exec struct {
 	body    func()          // run by guardFunction
 	entries func(int) error // charges for encoding a table
 	copies  func(int) error // charges for encoding a long string
-	copied  int             // bytes that copies has charged for
+	copied  int             // bytes already charged by the copies callback
 	scratch []byte          // buffer for encoding values that may be rejected
 	fresh   func(int) error // charges for a table that enters the state
 	decoded func(int) error // charges for decoding a table in the arguments
@@ -87,7 +87,8 @@ func (x *exec) fold() {
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 }
 
-// portion runs body with a smaller budget: the remaining steps, but no more than most.
+// portion runs body with its step budget capped at the argument most. If body exceeds the
+// cap, remedy is added to the error message.
 func (x *exec) portion(most int, remedy string, body func() error) error {
 	spare := max(x.steps-most, 0)
 	if spare > 0 {
@@ -139,7 +140,7 @@ func (x *exec) Done() <-chan struct{} {
 // sliceSteps is the work that a long query does between yields: a few milliseconds' worth.
 const sliceSteps = 100_000
 
-// refill takes steps from the reserve and reports whether n are now available.
+// refill draws steps from x.reserve and reports whether n steps are now available.
 func (x *exec) refill(n int) bool {
 	if x.fatal != nil || x.reserve < n-x.steps {
 		return false
@@ -165,7 +166,7 @@ func (x *exec) interrupt(err error) {
 // sliceBytes is a query's initial memory allowance, and the minimum that it borrows.
 const sliceBytes = 256 << 10
 
-// borrow takes bytes from the credit and reports whether n are now available.
+// borrow draws bytes from x.credit and reports whether n bytes are now available.
 func (x *exec) borrow(n int) bool {
 	if x.credit < n-x.bytes {
 		return false
@@ -208,7 +209,7 @@ func (x *exec) Steps(n int) error {
 	return nil
 }
 
-// bytesPerStep converts the bytes of new strings to steps, since building them takes time.
+// bytesPerStep is the number of bytes of new strings that cost one step to build.
 const bytesPerStep = 256
 
 // Bytes implements lualib.Meter.
@@ -285,7 +286,7 @@ func (x *exec) settle() error {
 }
 
 // moving aborts the assignment t[k] = v if the budget cannot cover the entries that would
-// join or leave t's sequence. Only early machine versions charge for those entries.
+// join or leave t's sequence. Those entries are charged only under quirkChargedHoles.
 func (x *exec) moving(t *state.Table, k, v lua.LValue) {
 	if !x.limits.has(quirkChargedHoles) {
 		return

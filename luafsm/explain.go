@@ -19,8 +19,8 @@ const (
 )
 
 // explain runs a call on a temporary copy-on-write fork of v, as if it were the next entry,
-// and appends an explanation. index() returns the next index, but random() and caller()'s
-// session differ from those of a real call.
+// and appends an explanation. In Lua, index() returns the next log index, but random
+// numbers and the session id differ from those of a real call.
 func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, dst []byte) ([]byte, error) {
 	user := access.User{Name: q.User.Name, Rights: mayCallAll} // a reader may see what a call would do
 	if kind == command.ExplainAs {

@@ -14,12 +14,12 @@ import (
 
 // A timer whose call fails moves to one of two sections, keyed by its id:
 //
-//   - A parked timer's method is missing or was blocked (see waits.go). It still counts as
-//     a timer, is never evicted, and is retried automatically.
-//   - A failed timer waits for an operator to retry or discard it.
+//   - A timer is parked if its method is missing or its call was blocked (see waits.go). It
+//     still counts as a timer, is never evicted, and is retried automatically.
+//   - Any other timer is marked as failed until an operator retries or discards it.
 //
 // A third section indexes all timers by object, so that dropping an object takes time
-// proportional to its own timers.
+// proportional to the number of its own timers.
 const (
 	sectionParked      = "timers_parked"
 	sectionFailed      = "timers_failed"
@@ -33,9 +33,9 @@ const (
 
 func ownerKey(object string, id int64) string { return fmt.Sprintf("%s %0*d", object, timeDigits, id) }
 
-// noteOwner adds a timer to its object's list or, if the last argument is LNil, removes it.
-// The script is not charged, so that timers cost the same as in machine versions without
-// the list.
+// noteOwner adds a timer to its object's timer list, or removes it if the last argument is
+// LNil. The script is not charged, so that timers cost the same as in machine versions that
+// lack these lists.
 func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.LValue) {
 	if lim.has(quirkTimersLost) {
 		return
@@ -117,14 +117,14 @@ func (m *Machine) dropTimers(object string) {
 	eachListed(m.store.Section(sectionTimerOwners), object, func(id int64) { removeTimer(m.store, m.limits, id) })
 }
 
-// keepFailed stores a timer whose call failed, along with what blocked it, if anything.
+// keepFailed stores a timer whose call failed. waits names the call's blocker, if any.
 func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits string, park bool) {
 	section := m.store.Section(sectionFailed)
 	if park {
 		section = m.store.Section(sectionParked)
 	}
-	// An earlier machine version may have exceeded this limit. In that case, only keep the
-	// section from growing, rather than evict the excess at once.
+	// The section may have outgrown its limit under an earlier machine version. In that
+	// case, keep it from growing further, but do not evict the excess all at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
 	if !park && section.Count(nil) >= failedTimersMax {
@@ -169,7 +169,7 @@ func (m *Machine) rearm(id int64) {
 	}
 	due := numberOf(t, nil, "due")
 	if !m.limits.has(quirkRetryUnchecked) {
-		due = min(due, m.clock) // an earlier release reset the clock without adjusting failed timers
+		due = min(due, m.clock) // an earlier release may have set the clock back without adjusting failed timers
 	}
 	key, timers := timeKey(due, id), m.store.Section(sectionTimers)
 	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil), t.SetString("waits", lua.LNil),
@@ -178,7 +178,7 @@ func (m *Machine) rearm(id int64) {
 }
 
 // unpark rearms the parked timers whose methods exist in p, and returns how many had been
-// waiting for their method. Timers that are still blocked will park again.
+// parked for a missing method. Timers that are still blocked will be parked again.
 func (m *Machine) unpark(p *program, r *roots) (n int) {
 	eachTimer(m.store.Section(sectionParked), nil, func(id int64, t *state.Table) bool {
 		if o := r.ownerOf(t); o != nil && p.x.hasReplicated(o, textOf(t, nil, "method")) {
@@ -231,8 +231,8 @@ func (p *program) losesMethods(next *program) bool {
 	return false
 }
 
-// resolveTimers retries or discards the failed timer with the id only, or all failed timers
-// if only is 0. It appends the number of timers affected.
+// resolveTimers retries or discards failed timers, and appends the number affected. The
+// last argument is the id of one timer, or 0 for all failed timers.
 func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
 	n := 0
 	resolve := func(id int64, _ *state.Table) bool {

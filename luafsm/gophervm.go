@@ -22,10 +22,10 @@ type gopherVM struct {
 
 type framedActivation struct {
 	activation
-	depth int // depth of its frame
+	depth int // depth of the call's frame
 }
 
-// gopherDialect adds to d the functions that gopherVM needs.
+// gopherDialect extends d with the functions that gopherVM needs.
 func gopherDialect(d *luacode.Dialect, lim *limits) {
 	d.Closure, d.Operators = goFunction(chargeClosure), gopherOperators
 	if !lim.has(quirkTailCallOwner) {
@@ -33,9 +33,9 @@ func gopherDialect(d *luacode.Dialect, lim *limits) {
 	}
 }
 
-// gopherOperators replace the instructions whose cost is unbounded or whose result depends
-// on the CPU. A comparison with a literal number, short string, nil or boolean still uses
-// the instruction.
+// gopherOperators are functions that replace the instructions whose cost is unbounded or
+// whose result depends on the CPU. A comparison with a literal (a number, short string, nil
+// or boolean) is not replaced.
 var gopherOperators map[string]lua.LValue
 
 func init() {
@@ -58,8 +58,8 @@ func comparison(holds func(L *lua.LState, a, b lua.LValue) bool) *lua.LFunction 
 	})
 }
 
-// notMore implements a <= b, for which gopher-lua exports no function that handles NaNs and
-// metatables correctly.
+// notMore implements a <= b. gopher-lua exports no function for this operator that handles
+// NaNs and metatables correctly.
 func notMore(L *lua.LState, a, b lua.LValue) bool {
 	switch a := a.(type) {
 	case lua.LNumber:
@@ -203,7 +203,7 @@ func (x *exec) innermostMethod() *object {
 		if !ok {
 			return x.roots.named(x.object)
 		}
-		x.must(x.Steps(levelSteps + level)) // gopher-lua finds a level by walking those above it
+		x.must(x.Steps(levelSteps + level)) // gopher-lua walks the stack from the top to find a level
 		_, self := x.L.GetLocal(dbg, 1)
 		fn, _ := x.L.GetInfo("f", dbg, lua.LNil)
 		f, _ := fn.(*lua.LFunction)

@@ -12,9 +12,9 @@ import (
 // sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous}.
 const sectionDeploys = "deploys"
 
-// previousBytesMax limits the total size of the replaced sources that are kept; the oldest
-// are dropped first. Like scripts, they do not count against the quota, because a full
-// quota must not block a deploy that would free space.
+// previousBytesMax limits the total size of the sources that are kept after a deploy
+// replaces them. The oldest are dropped first. Like scripts, these sources do not count
+// against the quota, because a full quota must not block a deploy that would free space.
 const previousBytesMax = scriptsBytesMax
 
 // replace deploys scripts only if the deployed ones have the expected hashes.

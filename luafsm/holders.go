@@ -5,11 +5,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The parts of the state that the quota does not count, and the default memory of one call,
-// are limited to fractions of the quota. They thus scale with the voters' memory, yet are
-// equal on all replicas.
+// Some parts of the state do not count against the quota. Their size limits, and the
+// default memory limit of a call, are fractions of the quota. These limits thus scale with
+// the voters' memory, yet are equal on all replicas.
 
-// shareBaseMin is the smallest quota of which fractions are taken.
+// shareBaseMin is the minimum quota that share assumes.
 const shareBaseMin = 32 << 20
 
 // share returns the quota divided by divisor, up to ceiling. If the quota is set below its
@@ -33,7 +33,7 @@ func (l *limits) failedBytes() int { return l.share(32, 1<<30) }
 func (l *limits) usersBytes() int { return max(l.share(32, 1<<30), 6<<20) }
 
 // largeResultsBytes returns the size limit of the large results that sessions keep for
-// retries. They may take up to half of the sessions' memory.
+// retries. These results may take up to half of the sessions' memory.
 func (l *limits) largeResultsBytes() int { return min(l.sessionsBytes()/2, sessionsBytesMax) }
 
 // quotaDivisors lists the settings whose default is a fraction of the quota.
@@ -47,10 +47,10 @@ func (l *limits) defaultOf(s setting) int {
 	return s.def
 }
 
-// keepCallLimits runs during a machine version upgrade that may lower the defaults of the
-// settings in quotaDivisors. It stores their current values explicitly, so that calls that
-// used to succeed still do. A new cluster, which is upgraded before its first deploy, gets
-// the new defaults.
+// keepCallLimits stores the current values of the settings in quotaDivisors explicitly,
+// because a machine version upgrade may lower their defaults. Calls that succeeded before
+// the upgrade thus still succeed. A new cluster is upgraded before its first deploy, and
+// gets the new defaults.
 func (m *Machine) keepCallLimits(next *limits) {
 	if !m.limits.has(quirkFixedBounds) || next.has(quirkFixedBounds) || m.limits.version == firstVersion && len(m.code.scripts) == 0 {
 		return
@@ -79,7 +79,7 @@ type Holder struct {
 
 // Memory describes the machine's memory use and its per-call limits.
 type Memory struct {
-	Holders                 []Holder // the first is the data that the quota counts
+	Holders                 []Holder // the first holder is the data that counts against the quota
 	CallBytes, MessageBytes int64    // the settings call_bytes and message_bytes
 }
 
@@ -103,6 +103,6 @@ func (m *Machine) Size() int64 { return m.store.Size() }
 // Retained estimates the memory that only published versions need.
 func (m *Machine) Retained() int64 { return m.store.Retained() }
 
-// Sweep frees data that only released versions needed, in up to the given number of tables,
-// and reports whether work remains.
+// Sweep frees the data that was kept for versions that have since been released. It visits
+// at most the given number of tables, and reports whether work remains.
 func (m *Machine) Sweep(tables int) bool { return m.store.Sweep(tables) }

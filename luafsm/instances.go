@@ -24,14 +24,14 @@ func (u *upgrade) affected() (names []string) {
 	return names
 }
 
-// listedMax is the number of instances with the same change that a deploy's report names.
+// listedMax limits how many instances a deploy's report names for the same change.
 const listedMax = 10
 
 // A repeatedLine is a report line that is common to several instances of a prototype.
 type repeatedLine struct{ prototype, text string }
 
-// repeats holds the number of occurrences of a repeatedLine, and the position of the report
-// line that summarises those beyond listedMax.
+// repeats counts the occurrences of a repeatedLine. Occurrences beyond listedMax are
+// summarised in one line of the report, whose position is in the summary field.
 type repeats struct{ count, summary int }
 
 // lineAbout adds a line about a changed object to the deploy's report. Repeated lines are

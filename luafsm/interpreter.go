@@ -10,14 +10,14 @@ import (
 // An interpreter executes the bytecode of one program and describes its call stack. vm
 // implements it from machine version 3 on, and gopherVM for earlier versions.
 //
-// With both, library functions take their arguments from the stack of exec.L, and errors
-// are raised as gopher-lua panics.
+// In both implementations, library functions take their arguments from the stack of exec.L,
+// and errors are raised as gopher-lua panics.
 type interpreter interface {
 	// call calls a function on the stack, like lua.LState.Call.
 	call(nargs, nresults int)
 	// comparator returns a function that calls f for table.sort. It may empty exec.L's stack.
 	comparator(f lua.LValue) func(a, b lua.LValue) bool
-	// guard starts a protected call, and release ends it, whether or not it has failed.
+	// guard starts a protected call. The release method ends it, even after a failure.
 	guard() checkpoint
 	release(checkpoint)
 	// forgetCalls clears the stack slots left by earlier calls, which would otherwise keep
@@ -35,8 +35,9 @@ type interpreter interface {
 	calledAs() string
 	// traceback lists the active Lua functions, innermost first.
 	traceback() string
-	// walk calls note for each active Lua call, innermost first, including those replaced
-	// by tail calls. It calls more before each frame, and stops if that returns false.
+	// walk calls note for each active Lua call, innermost first, including calls that tail
+	// calls have replaced. It stops early if the callback more, which runs before each
+	// frame, returns false.
 	walk(note func(activation), more func() bool)
 }
 

@@ -137,7 +137,8 @@ func (e *jsonWriter) key(k lua.LValue) {
 	e.b = append(e.b, ':')
 }
 
-// jsonDecode implements json.decode(text). null becomes nil, so it is absent in a table.
+// jsonDecode implements json.decode(text). JSON null becomes nil, so null fields and
+// elements are absent from the decoded table.
 func jsonDecode(L *lua.LState) int {
 	x := execOf(L)
 	d := jsonReader{x: x, out: lua.LNil}

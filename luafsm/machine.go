@@ -40,7 +40,7 @@ type Machine struct {
 	code   *code
 	prog   *program
 	roots  *roots
-	shared bool // a published version uses roots, so it must be copied before a write
+	shared bool // roots is shared with a published version, and must be copied before a write
 	// described is the log index at which the result of a Describe query last changed.
 	described  uint64
 	users      *access.Users
@@ -66,10 +66,10 @@ type Machine struct {
 		open   bool   // the command has an open transaction
 		dry    bool   // running in DryRun
 		in     inSession
-		call   []byte // the fields of a client's call, once it runs
+		call   []byte // encoded fields of a client's call; nil until the call runs
 
-		ceiling int64 // highest usage that the open transaction may leave; 0 if unlimited
-		fired   int64 // the value of ceiling before the running timer was removed
+		ceiling int64 // maximum quota usage after the open transaction; 0 if unlimited
+		fired   int64 // minimum for ceiling, so that a timer's call can reuse the quota that the timer held
 	}
 	streak  streak
 	scratch []byte
@@ -145,7 +145,7 @@ func (m *Machine) install(p *program) {
 	m.prog, m.described = p, max(uint64(m.index), m.current.index)
 	p.x.roots = m.roots
 	if !m.limits.has(quirkStaleRemedy) {
-		p.x.remedy = remedyCall // reset it, so that messages are the same as on a freshly restored node
+		p.x.remedy = remedyCall // reset, so that error messages match those of a freshly restored node
 	}
 	p.x.fold() // reloading scripts is not charged to any call
 }
@@ -159,9 +159,9 @@ func (m *Machine) Clock() int64 { return m.clock }
 // Digest returns the digest of the current state.
 func (m *Machine) Digest() Digest { return m.store.Digest() }
 
-// Charged returns the total usage of the commands that this process has applied, including
-// failed ones. For the same entries it is equal on all replicas, but it is not in the
-// state.
+// Charged returns the total charges of the commands that this process has applied,
+// including failed commands. Replicas that apply the same entries have equal totals, but
+// the total is not part of the state.
 func (m *Machine) Charged() Charges {
 	m.prog.x.fold() // within Results.Each, include the command that just ended
 	return m.charged
@@ -288,8 +288,8 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 	m.endStreak()
 }
 
-// repair replaces the Lua state after a stack overflow or an interpreter panic, which may
-// have left it different from those of other replicas.
+// repair replaces the Lua state after a stack overflow or an interpreter panic. Either may
+// have left the Lua state different from that of other replicas.
 func (m *Machine) repair() {
 	if m.prog.broken {
 		m.prog.renew()
@@ -315,8 +315,8 @@ func (m *Machine) failed(b []byte, x *exec, r *raised) []byte {
 	return m.reported(len(b), x.appendError(b, m.current.index, r))
 }
 
-// reported passes the error at b[start:] to Options.Failed if it ends a client's call, and
-// returns b.
+// reported returns b. If the running command is a client's call, it first passes the error
+// at b[start:] to Options.Failed.
 func (m *Machine) reported(start int, b []byte) []byte {
 	if m.current.call != nil && !m.current.dry {
 		m.prog.report(m.opts.Failed, Failure{User: m.current.user, Clock: m.clock}, m.current.call, b[start:])
@@ -381,7 +381,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 			return b
 		}
 	}
-	if user != "" && !m.current.dry { // after enter, so a retry gets its result even if the permission was revoked
+	if user != "" && !m.current.dry { // checked after m.enter, so a retry gets its result even if the permission was revoked
 		need, err := access.OfCommand(h.Kind, cmd[d.Offset():])
 		if m.limits.has(quirkNoMethodGrants) {
 			need.Method = ""
@@ -557,7 +557,7 @@ func (x *exec) appendValues(b []byte) ([]byte, error) {
 	}
 	b = codec.AppendArrayLen(b, n)
 	left := x.messageLeft
-	texts := 0 // size of the top-level strings, so that the buffer grows only once for them
+	texts := 0 // total size of the top-level strings, used to grow the buffer only once
 	for i := 1; i <= n; i++ {
 		if s, ok := L.Get(i).(lua.LString); ok {
 			texts += len(s)
@@ -584,7 +584,8 @@ func (x *exec) appendValues(b []byte) ([]byte, error) {
 }
 
 // appendValue appends one value of at most bytesMax bytes. It charges for the output,
-// because a few instructions can reference a large table many times, and each is encoded.
+// because a few instructions can create many references to a large table, and the table is
+// encoded once per reference.
 func (x *exec) appendValue(b []byte, view *state.Version, v lua.LValue, bytesMax int) ([]byte, error) {
 	before := len(b)
 	x.copied = 0
@@ -614,7 +615,7 @@ func (m *Machine) DryRun(cmd []byte, clock int64, dst []byte) []byte {
 		dst = m.failed(dst[:start], was.prog.x, failed)
 	}
 	m.store.Rollback()
-	was.prog.x.fold() // before the charges are restored, so they are discarded too
+	was.prog.x.fold() // fold first, so that restoring m also discards the dry run's charges
 	*m, *m.limits = was, limits
 	m.prog.x.print, m.prog.x.roots = print, m.roots
 	m.repair()

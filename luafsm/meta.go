@@ -11,9 +11,11 @@ import (
 // This file implements the operators for values other than numbers. There are two kinds of
 // metatable:
 //
-//   - Internal metatables make gopher-lua call the functions here. All script tables share
-//     state.Metatable, and the other types have their own. Scripts cannot reach these.
-//   - Script-defined metatables, set with setmetatable, are consulted by those functions.
+//   - Internal metatables make gopher-lua call the functions in this file. All script
+//     tables share state.Metatable, and each other type has its own. Scripts cannot reach
+//     them.
+//   - Scripts define their own metatables with setmetatable. The functions in this file
+//     consult them.
 
 // init sets the internal metatable of all script tables.
 func init() {
@@ -62,7 +64,7 @@ func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 }
 
 // metatable returns t's script-defined metatable, or nil. A query skips the lookup for
-// tables of another store: they belong to the state, where metatables are not allowed.
+// tables outside its private store: they are in the state, which allows no metatables.
 func (x *exec) metatable(t *state.Table) *state.Table {
 	if t.Store() != x.store {
 		return nil
@@ -239,7 +241,7 @@ func (x *exec) checkField(t *state.Table, name string) {
 	}
 	if d := x.prog.class(o); d != nil && d.methods[name] != nil {
 		hint := ""
-		if _, key := x.operand(2); key != "" { // self[key], not self.name
+		if _, key := x.operand(2); key != "" { // the script wrote self[key], not self.name
 			hint = ownTableHint
 		}
 		throwf(x.L, "%s.%s can't be assigned: %s has a method of that name%s", o.name, name, o.name, hint)

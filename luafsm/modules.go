@@ -9,11 +9,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// modules holds the state of require.
+// modules holds the state of Lua's require function.
 //
-// Reading the global require yields nil, although a call to it works. Scripts written for
-// machine version 1 test the global to find out whether they can load modules, and they
-// must take the same branch after an upgrade.
+// Reading the global variable "require" yields nil, although calling it works. Scripts
+// written for machine version 1 test that variable to find out whether they can load
+// modules, and they must take the same branch after an upgrade.
 type modules struct {
 	builtin  map[string]*state.Table
 	required map[string][]string // each script's direct dependencies
@@ -28,7 +28,7 @@ var builtinModules = luastd.Modules(func(L *lua.LState) luastd.ModuleHost { retu
 // IsModule reports whether name is a built-in module.
 func IsModule(name string) bool { return builtinModules[name] != nil }
 
-// openModules creates the built-in modules. It cannot be deferred to the first require,
+// openModules creates the built-in modules. This cannot wait for the first call to require,
 // because a program's behaviour must not depend on the calls that it has already run.
 func (p *program) openModules() {
 	p.modules.builtin = map[string]*state.Table{}
@@ -43,8 +43,8 @@ func (p *program) openModules() {
 	}
 }
 
-// isRequire reports whether a called operand, as luacode.Operand describes it, is the
-// global require or a variable named after it.
+// isRequire reports whether a callee is the global "require" or a variable named after it.
+// The argument describes the callee in the format of luacode.Operand.
 func isRequire(what string) bool {
 	return what == " (global 'require')" || what == " (local 'require')" || what == " (upvalue 'require')"
 }
@@ -95,7 +95,7 @@ func (m *modules) addRequired(set map[string]bool, script string) {
 	}
 }
 
-// RequireInMethod is the error message for a method that requires a script.
+// RequireInMethod is the error message for a method that calls require to load a script.
 const RequireInMethod = "require: call it at the top of the script; methods can require only built-in modules"
 
 // runChunk runs a script's chunk once and returns its result, or nil if it is still

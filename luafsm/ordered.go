@@ -15,7 +15,7 @@ var orderedFunctions = luastd.Tables(hostOf, func(L *lua.LState, v lua.LValue) (
 	return viewed{t, execOf(L).view}, true
 })
 
-// viewed is a table read through the running code's version.
+// viewed is a table paired with the state version that the running code reads.
 type viewed struct {
 	t    *state.Table
 	view *state.Version

@@ -29,8 +29,8 @@ func ownIndex(L *lua.LState) int {
 	return luastd.Push(L, lua.LNumber(x.index))
 }
 
-// ownCaller implements caller(), which returns the session id and the user name, or nil for
-// each that is absent. The id is a string because Lua numbers hold only 53 bits.
+// ownCaller implements caller(), which returns the session id and the user name. Either may
+// be nil. The id is a string because Lua numbers hold only 53 bits.
 func ownCaller(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("caller")

@@ -7,9 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The Lua functions after and emit act on behalf of the object whose code calls them. That
-// object is found by inspecting the call stack, so ordinary calls need no bookkeeping. A
-// tail call removes its caller from the stack, so the interpreter records such callers.
+// The Lua functions after() and emit() act on behalf of the object whose code calls them.
+// That object is found by inspecting the call stack, so ordinary calls need no bookkeeping.
+// A tail call removes its caller from the stack, so the interpreter records such callers.
 
 // An activation is a call of a Lua function.
 type activation struct {
@@ -36,12 +36,12 @@ func (x *exec) objectOf(a activation) *object {
 	return nil
 }
 
-// owner returns the object on whose behalf after or emit was called:
+// owner returns the object on whose behalf after() or emit() was called:
 //
-//   - A method acts for its self.
-//   - Any other function acts for the innermost active method that lexically contains it
-//     or, failing that, is in the same script. A callback thus acts for the object that
-//     passed it.
+//   - A method acts for its receiver (self).
+//   - Any other function acts for the innermost active method that lexically contains it.
+//     Failing that, it acts for the innermost active method in the same script. A callback
+//     thus acts for the object that passed it.
 //   - A module's function acts for its caller.
 func (x *exec) owner() *object {
 	if x.limits.has(quirkTailCallOwner) {
@@ -64,13 +64,13 @@ func (x *exec) owner() *object {
 	return x.objectOf(claimant(helpers, methods))
 }
 
-// claimant picks the method for which helpers act. Both lists are innermost first.
+// claimant returns the method for which the helpers act. Both lists are innermost first.
 func claimant(helpers, methods []activation) activation {
 	for i, first := range helpers {
 		script := first.fn.Proto.SourceName
 		own := slices.IndexFunc(methods, func(m activation) bool { return m.fn.Proto.SourceName == script })
 		if own < 0 {
-			continue // a module
+			continue // the function belongs to a module
 		}
 		for _, h := range helpers[i:] {
 			for _, m := range methods[own:] {

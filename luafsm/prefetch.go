@@ -11,8 +11,8 @@ import (
 const prefetchCalls = state.PrefetchMax / 2
 
 // likelyKeys fills keys with the leading string arguments of the batch's next calls, and
-// returns their number. Such arguments are often keys of the table that the previous calls
-// wrote.
+// returns how many it found. Such arguments are often keys in the table that the previous
+// calls wrote to.
 func (m *Machine) likelyKeys(keys *[state.PrefetchMax][]byte) (n int) {
 	ahead := m.batch
 	for range prefetchCalls {

@@ -38,7 +38,7 @@ type method struct {
 // A definition is an object's declaration in a script.
 type definition struct {
 	name      string
-	prototype string // set by object(name, prototype), which shares that object's methods
+	prototype string // set by object(name, prototype); the object shares the prototype's methods
 	version   int
 	stepwise  bool // migrate runs in steps
 	strict    bool // annotations are enforced
@@ -107,9 +107,9 @@ func (p *program) newState() {
 	}
 }
 
-// renew replaces p's Lua state with a new one. The scripts are not loaded again: calls can
-// affect only the stacks, since functions are independent of the Lua state and the scripts'
-// tables are frozen.
+// renew replaces p's Lua state with a new one. The scripts need not be reloaded, because
+// calls can affect only the Lua stacks: functions are independent of the Lua state, and the
+// scripts' tables are frozen.
 func (p *program) renew() {
 	old := p.x.L
 	p.newState()
@@ -312,8 +312,8 @@ func (z *freezer) value(v lua.LValue) {
 	})
 }
 
-// assigned returns the indexes of the upvalues that p, or a function nested in it, assigns.
-// Each prototype is scanned once, however many closures share it.
+// assigned returns the indexes of the upvalues that are assigned in p or in a function
+// nested in p. Each prototype is scanned once, however many closures share it.
 func (z *freezer) assigned(p *lua.FunctionProto) map[int]bool {
 	if out, ok := z.sets[p]; ok {
 		return out

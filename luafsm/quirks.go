@@ -8,35 +8,35 @@ type quirk int
 
 // Quirks of version 1.
 const (
-	// The settings whose since field is this quirk don't exist.
+	// A setting does not exist if setting.since is set to this quirk.
 	quirkFewerSettings quirk = 2
-	// Commands for which command.Kind.Since is a later version are rejected as unreadable.
+	// A command is rejected as unreadable if command.Kind.Since returns a later version.
 	quirkFewerCommands quirk = 2
-	// A deploy examines every instance, and its result has a line for each that it changes.
+	// A deploy examines every instance, and reports each changed instance on its own line.
 	quirkEveryInstance quirk = 2
 	// Open ignores the request for an ordered session.
 	quirkUnorderedSessions quirk = 2
-	// A session's id is the index that opened it, so another cluster has the same ids.
+	// A session's id is the log index that opened it, so ids repeat across clusters.
 	quirkSessionIsIndex quirk = 2
 	// A request that repeats a sequence number gets the first request's result, even if the
 	// two requests differ.
 	quirkRequestUnchecked quirk = 2
-	// The Lua functions after and emit act for the innermost method on the stack. After a
-	// tail call they act for the outermost method instead, and in a callback for the object
-	// that invokes the callback.
+	// The Lua functions after() and emit() act for the innermost method on the stack.
+	// Following a tail call, they act for the outermost method instead. In a callback, they
+	// act for the object that invokes the callback.
 	quirkTailCallOwner quirk = 2
 	// A timer whose call fails is lost, and a dropped object's timers stay until they are
 	// due.
 	quirkTimersLost quirk = 2
 	// Deploys leave no record of a script's earlier sources.
 	quirkNoLineage quirk = 2
-	// object() has no option stepwise.
+	// object() has no "stepwise" option.
 	quirkNoSteps quirk = 2
-	// The message of an exceeded limit names no setting or remedy.
+	// The error message for an exceeded limit suggests no setting or remedy.
 	quirkNoRemedies quirk = 2
 	// table.range, table.size and table.equal don't exist.
 	quirkNoOrderedAccess quirk = 2
-	// A call of require is an error, and there are no built-in modules.
+	// Calling require() is an error, and there are no built-in modules.
 	quirkNoModules quirk = 2
 	// Making or filling a hole in a sequence is charged for each entry after the hole.
 	quirkChargedHoles quirk = 2
@@ -65,26 +65,26 @@ const (
 	// Timers that are blocked by a migration fire only once all migrations have ended. A
 	// timer or migration step that exceeds the quota is not retried automatically.
 	quirkNoWaits quirk = 3
-	// Only a deploy of its own script resumes a halted migration.
+	// A halted migration resumes only when the object's own script is deployed.
 	quirkHaltedStays quirk = 3
 	// Retrying failed timers ignores the quota, and keeps due times that lie in the future.
 	quirkRetryUnchecked quirk = 3
-	// After a table has entered the state, next still accepts its former table and function
-	// keys, until the node restarts.
+	// After a table has entered the state, Lua's next function still accepts the tables and
+	// functions that were once its keys, until the node restarts.
 	quirkRemovedKeys quirk = 3
 	// If a deploy runs out of instructions while committing, the advice in its error
 	// message depends on what the node ran before.
 	quirkStaleRemedy quirk = 3
-	// A script that replaces a deployed one counts twice against the limit of scripts.
+	// A script that replaces a deployed script counts twice against the limit on scripts.
 	quirkReplacedScriptsCount quirk = 3
 	// The limits on sessions, events, failed timers and a call's memory don't scale with
 	// the quota, and some count only items, not bytes.
 	quirkFixedBounds quirk = 3
-	// object() has no option strict.
+	// object() has no "strict" option.
 	quirkNoStrict quirk = 3
 	// object(self) is an error.
 	quirkNoOwnName quirk = 3
-	// A permission for single methods grants nothing.
+	// A permission that names individual methods grants nothing.
 	quirkNoMethodGrants quirk = 3
 	// Deploys record neither their time and user nor the sources that they replace.
 	quirkNoDeployHistory quirk = 3
@@ -93,8 +93,8 @@ const (
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 
-// addedFunctions maps the names of functions added by later machine versions to the quirk
-// under which they are nil. The names are those of sharedFunctions.
+// addedFunctions lists the functions that later machine versions added. It maps each name,
+// as it appears in sharedFunctions, to the quirk under which the function is nil.
 var addedFunctions = map[string]quirk{
 	"table.equal": quirkNoOrderedAccess,
 	"table.range": quirkNoOrderedAccess,

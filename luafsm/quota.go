@@ -20,8 +20,8 @@ import (
 
 const (
 	settingQuota = "state_bytes"
-	// keyDefaultQuota is the settings key of the default quota: the derived quota, raised
-	// if the data already stored needed more.
+	// keyDefaultQuota is the key of the default quota in the "settings" section. The
+	// default is the leader's derived quota, raised if necessary to fit the stored data.
 	keyDefaultQuota = "state_bytes_default"
 	quotaMax        = 1 << 50
 	// rearmBytes lets a timer reschedule itself when the quota is full, even if a numeric
@@ -69,8 +69,8 @@ func (l *limits) quotaInfo() command.SettingInfo {
 	return command.SettingInfo{Name: settingQuota, Value: float64(l.quota()), Default: float64(l.defaultQuota), Most: quotaMax}
 }
 
-// withHeadroom returns the quota that used would fill to 75%, which is below the alarm
-// threshold.
+// withHeadroom returns a quota that is 75% full at the given usage, which is below the
+// alarm threshold.
 func withHeadroom(used int64) int64 { return used + used/3 }
 
 func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
@@ -134,8 +134,9 @@ func (l *largest) add(name lua.LValue, bytes int64) {
 	}
 }
 
-// Largest returns up to most objects in descending order of size, then by name. Its cost is
-// proportional to the number of objects, not to their size.
+// Largest returns the largest objects, sorted by descending size and then by name. The
+// argument most limits their number. The cost is proportional to the number of objects in
+// the state, not to their size.
 func (m *Machine) Largest(most int) []ObjectSize {
 	l := largest{most: most}
 	m.store.Root().Each(nil, func(name, v lua.LValue) bool {

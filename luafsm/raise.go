@@ -13,8 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// raised wraps an error value while it passes through gopher-lua. A bare string would get a
-// position added, and could not be told apart from gopher-lua's own errors.
+// raised wraps an error value while it passes through gopher-lua. A bare string would have
+// a position added to it, and would look like one of gopher-lua's own errors.
 type raised struct {
 	value lua.LValue
 	fatal *failure
@@ -77,8 +77,8 @@ func (x *exec) own(v lua.LValue) *lua.LUserData {
 		case strings.HasSuffix(text, " stack overflow"), strings.HasSuffix(text, " registry overflow"):
 			r.fatal = x.kill(errStack)
 		default:
-			// Replace the position that gopher-lua put before the message, so that the
-			// script's name is not affected by the rewriting below.
+			// Detach the position that gopher-lua put before the message, so that the
+			// rewriting below cannot alter the script's name.
 			at := x.where()
 			text = strings.TrimPrefix(strings.TrimPrefix(text, strings.TrimSuffix(at, " ")), " ")
 			if operand := luastd.ComparedNil(text); operand > 0 {
@@ -138,8 +138,8 @@ func (x *exec) fault(text string) *raised {
 	return &raised{fatal: x.kill(errInternal)}
 }
 
-// guardFunction is the first function of every protected call. It reinstalls onPanic, which
-// PCall has replaced. It then calls its first argument, or exec.body if there is none.
+// guardFunction runs first in every protected call. It reinstalls onPanic, which PCall has
+// replaced. It then calls its first argument, or exec.body if it has no arguments.
 var guardFunction = goFunction(func(L *lua.LState) int {
 	L.Panic = onPanic
 	n := L.GetTop()

@@ -13,10 +13,10 @@ import (
 const sectionGaps = "gaps"
 
 // Rebase prepares the state to bootstrap a new cluster, bypassing the log. It ends all
-// sessions, and advances the log index, event sequence numbers and timer ids by skip.
+// sessions, and adds skip to the log index and to the event and timer counters.
 //
 // The old cluster may have continued past this state, and clients may still hold numbers
-// that it issued. skip must be large enough that none of those is issued again.
+// that it issued. skip must be large enough that those numbers are never issued again.
 func (m *Machine) Rebase(skip uint64) error {
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))

@@ -15,9 +15,9 @@ type Outcome struct {
 	State  Digest
 }
 
-// A Rehearsed function is called for each applied call and tick. The argument was is the
-// actual outcome. The argument tried is the outcome with the rehearsed scripts on the same
-// state, or nil if the command was not rehearsed.
+// A Rehearsed function is called for each applied call and tick. It receives two outcomes:
+// "was" is the actual outcome, and "tried" is the outcome of the rehearsed scripts on the
+// same state. tried is nil if the command was not rehearsed.
 type Rehearsed func(index uint64, cmd []byte, tried *Outcome, was Outcome)
 
 // rehearsal holds the state of Observe and Rehearse.
@@ -25,7 +25,7 @@ type rehearsal struct {
 	each    Rehearsed
 	scripts []command.Script
 
-	base *code // the deployed code that prog was built for
+	base *code // the deployed code at the time prog was built
 	next *code // base plus scripts
 	prog *program
 
@@ -35,12 +35,12 @@ type rehearsal struct {
 	charged Charges // total charges before the command ran
 }
 
-// Observe reports the outcome of every later call and tick to each.
+// Observe passes the outcome of every later call and tick to the given callback.
 func (m *Machine) Observe(each Rehearsed) { m.rehearsal = &rehearsal{each: each} }
 
 // Rehearse is like Observe, but first runs each call with the given scripts and rolls it
 // back. Both runs start from the same state, so any difference is due to the code. Calls
-// are not tried while Fits is false. The error, if any, is a compile error.
+// are not rehearsed while Fits reports false. The error, if any, is a compile error.
 func (m *Machine) Rehearse(scripts []command.Script, each Rehearsed) error {
 	_, err := recompile(scripts, MachineVersion, nil)
 	if err == nil {
@@ -54,8 +54,8 @@ func (m *Machine) Rehearse(scripts []command.Script, each Rehearsed) error {
 // must neither create an object nor change an object's version, which would run migrate.
 func (m *Machine) Fits() bool { return m.rehearsal != nil && m.rehearsal.prog != nil }
 
-// Modules returns the deployed modules that scripts require, directly or indirectly, except
-// those that are in scripts themselves.
+// Modules returns the deployed modules that the given scripts require, directly or
+// indirectly. It omits modules that are among the given scripts.
 func (m *Machine) Modules(scripts []command.Script) (modules []command.Script) {
 	required := map[string]bool{}
 	for _, s := range scripts {
@@ -73,8 +73,8 @@ func (m *Machine) Modules(scripts []command.Script) (modules []command.Script) {
 }
 
 // FinishMigrations runs stepwise migrations to completion for a rehearsal, bypassing the
-// log. It calls stop before each step and returns its error, if any. It also returns an
-// error if the migration of one of the scripts halts.
+// log. It calls stop before each step, and returns early if stop returns an error. It also
+// returns an error if a migration in one of the given scripts halts.
 func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) error {
 	const stepMs = 20 // a leader's tick interval; steps may wait for the clock
 	defer func(clock int64) { m.clock = clock }(m.clock)

@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// remedies maps the endings of limit errors to advice for the user.
+// remedies maps the suffixes of limit error messages to advice for the user.
 var remedies = []struct{ ending, remedy string }{
 	{errStringBytes.text, "raise the setting string_bytes"},
 	{errCallBytes.text, "raise the setting call_bytes, or create fewer strings and tables in one call"},
@@ -25,7 +25,7 @@ const (
 	remedyDeploy = "raise the setting deploy_instructions, or migrate in steps with the option stepwise"
 )
 
-// advise appends a remedy to a limit error's message, and returns others unchanged.
+// advise appends a remedy to a limit error's message. Other messages are unchanged.
 func (x *exec) advise(message string) string {
 	if x.limits.has(quirkNoRemedies) {
 		return message

@@ -11,9 +11,9 @@ import (
 // ResetClock sets the log clock to toMs, bypassing the log, in a state that will bootstrap
 // a new cluster. Call Rebase first, to end the sessions. Timers keep their remaining time.
 //
-// The machine cannot know which numbers in an object's state are timestamps. times lists
-// them by script name, as paths such as "held.*.expires", where * matches any key. These
-// numbers are shifted with the clock. So is any timer argument that equals one of its
+// The machine cannot know which numbers in an object's state are timestamps. The times map
+// lists them by script name, as paths such as "held.*.expires", where * matches any key.
+// These numbers are shifted with the clock. So is any timer argument that equals one of its
 // object's timestamps.
 func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	byMs := toMs - m.clock
@@ -38,7 +38,8 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	m.commit()
 }
 
-// moveTimes adds seconds to the numbers at a path below t, and records each in moved.
+// moveTimes adds the given seconds to the numbers at a path below t. It records their old
+// and new values in the moved map.
 func moveTimes(t *state.Table, path []string, seconds float64, moved map[float64]float64) {
 	if len(path) == 1 {
 		if at, ok := t.GetString(nil, path[0]).(lua.LNumber); ok {
@@ -93,7 +94,8 @@ func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 	}
 }
 
-// replaceNumbers replaces the numbers in an encoded array according to the map with.
+// replaceNumbers replaces each number in an encoded array that is a key of the given map
+// with the corresponding value.
 func replaceNumbers(array []byte, with map[float64]float64) []byte {
 	r := codec.NewReader(array)
 	n := r.Len()

@@ -8,8 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// roots indexes objects by name and by table. Each version has its own, so cloning must be
-// cheap even with many instances: clones share base and copy only recent.
+// roots indexes objects by name and by table. Each version has its own roots, so cloning
+// must be cheap even with many instances. Clones therefore share the base field and copy
+// only the recent field.
 type roots struct {
 	base   objectIndex // immutable
 	recent objectIndex // overrides base; nil marks a removed object
@@ -95,8 +96,8 @@ func (r *roots) remove(name string) {
 	}
 }
 
-// clone copies r. Once recent has about 3√n entries for n objects, clone merges it into a
-// new base. That threshold keeps the amortised cost of a clone at O(√n).
+// clone copies r. Once r.recent has about 3√n entries for n objects, clone merges them into
+// a new r.base. That threshold keeps the amortised cost of a clone at O(√n).
 func (r *roots) clone() *roots {
 	if n := len(r.recent.byTable); n*n > 8*len(r.base.byName) {
 		clone := *r
@@ -106,7 +107,7 @@ func (r *roots) clone() *roots {
 	return &roots{r.base, objectIndex{maps.Clone(r.recent.byName), maps.Clone(r.recent.byTable)}}
 }
 
-// compact merges recent into base in O(n), releasing the state of removed objects.
+// compact merges r.recent into r.base in O(n), releasing the state of removed objects.
 func (r *roots) compact() {
 	r.base = objectIndex{merged(r.base.byName, r.recent.byName), merged(r.base.byTable, r.recent.byTable)}
 	r.recent = newObjectIndex()

@@ -53,9 +53,9 @@ func init() {
 	maps.Copy(reserved, globalNames)
 }
 
-// plainName returns a function's name without its library prefix, for error messages. It
-// does not search an overlong name for the prefix: no library function has such a name, and
-// a script could otherwise make each error scan 60,000 bytes without being charged.
+// plainName returns a function's name without its library prefix, for error messages. An
+// overlong name cannot belong to a library function, so it is not searched. Otherwise a
+// script could make each error scan 60,000 bytes without being charged.
 func plainName(name string) string {
 	if len(name) > nameBytesMax {
 		return shown(name)
@@ -158,9 +158,9 @@ var globalMeta = func() *lua.LTable {
 	return t
 }()
 
-// alternatives maps standard names (from any Lua version) that replicated code lacks to a
-// suggested replacement. Reading one yields nil, since libraries probe for their Lua
-// version; calling one raises an error with the suggestion.
+// alternatives suggests replacements for the standard names, from any Lua version, that
+// replicated code lacks. Reading such a name yields nil, because libraries probe for names
+// to detect the Lua version. Calling it raises an error with the suggestion.
 var alternatives = map[string]string{
 	"os": "use now()", "os.time": "use now()", "os.clock": "use now()", "os.date": "format now() at the client", "os.getenv": "pass it as an argument", "os.exit": "use error()",
 	"io": "do it in a local method", "debug": "there is nothing in its place", "package": "deploy scripts together", "require": "deploy scripts together",

@@ -29,26 +29,26 @@ import (
 //     change or by a later user of the same name.
 //   - "done" is the serial of the last successful call in an ordered session.
 const (
-	atFloor = 1 // all serials up to this one are acknowledged
+	atFloor = 1 // all sequence numbers up to this one are acknowledged
 	atUsed  = 2 // time of last use, in log clock seconds
 	atBytes = 3 // total size of the large results kept
 	atRing  = 4 // start of the ring; each slot is false or a result (see appendKept)
 )
 
-// hashed is set in a kept result's serial if the request's hash follows it.
+// hashed is a flag in a stored sequence number. It means that a request hash follows.
 const hashed = 1 << 63
 
-// keptHeadBytes is the maximum size of a kept result's header: serial and request hash.
+// keptHeadBytes is the maximum size of a stored result's header; see appendKept.
 const keptHeadBytes = 16
 
 // Session limits, besides the settings session_ttl and sessions.
 const (
-	sessionsDropMax  = 32          // sessions that one entry or one Open may remove
+	sessionsDropMax  = 32          // sessions that one log entry or one Open command may remove
 	resultBytesMax   = 64 << 10    // size of one kept result
 	sessionBytesMax  = 4 << 20     // total size of one session's large results
 	sessionsBytesMax = 256 << 20   // total size of all sessions' large results
 	resultSmallBytes = 64          // results up to this size stay in the ring until overwritten
-	resultTextMax    = 48          // bytes of an oversized error message that are kept
+	resultTextMax    = 48          // length to which the message of an oversized error is truncated
 	serialMax        = 1<<53 - 1   // limit of the integers that Lua numbers hold exactly
 	secondsMax       = int64(1e15) // fits in timeDigits
 )
@@ -112,7 +112,7 @@ func loginOf(t *state.Table) string {
 	return string(login)
 }
 
-// own adds a session to its user's LRU index or, if the last argument is LNil, removes it.
+// own adds a session to its user's LRU index, or removes it if the last argument is LNil.
 func (m *Machine) own(login, key string, is lua.LValue) {
 	if len(login) == userKeyBytes { // otherwise there is no user, or the dump was malformed
 		sure(m.store.Section(sectionOwned).SetString(login+key, is))
@@ -129,7 +129,8 @@ func (m *Machine) dropSession(key string, id uint64) {
 	sure(sessions.SetString(key, lua.LNil), sessions.Set(lua.LNumber(id), lua.LNil))
 }
 
-// sessionBytes adds n, which may be negative, to the sizes of kept large results.
+// sessionBytes adds n, which may be negative, to the size of the stored large results, both
+// for session t and in total.
 func (m *Machine) sessionBytes(t *state.Table, n int) {
 	if n == 0 {
 		return
@@ -140,8 +141,8 @@ func (m *Machine) sessionBytes(t *state.Table, n int) {
 		machine.SetString("session_bytes", max(all+lua.LNumber(n), 0)))
 }
 
-// expireSessions removes up to sessionsDropMax expired sessions. The rest wait for later
-// entries, and enter rejects them in the meantime.
+// expireSessions removes up to sessionsDropMax expired sessions. Later entries remove the
+// rest, and Machine.enter rejects their commands in the meantime.
 func (m *Machine) expireSessions() {
 	defer m.trimSessions(0)
 	for range sessionsDropMax {
@@ -155,7 +156,7 @@ func (m *Machine) expireSessions() {
 	}
 }
 
-// sessionsEvicted is the machine section's counter of sessions evicted by trimSessions.
+// sessionsEvicted is the key of the eviction counter in the "machine" section.
 const sessionsEvicted = "sessions_evicted"
 
 // trimSessions evicts the least recently used sessions, other than inUse (0 for none),
@@ -181,7 +182,7 @@ func (m *Machine) trimSessions(inUse uint64) {
 		machine := m.store.Section(sectionMachine)
 		m.begin()
 		m.dropSession(key, id)
-		m.own(login, key, lua.LNil) // even if a malformed dump has no such session
+		m.own(login, key, lua.LNil) // unindex it even if the session itself is missing, as in a malformed dump
 		sure(machine.SetString(sessionsEvicted, lua.LNumber(numberOf(machine, nil, sessionsEvicted)+1)))
 		m.commit()
 	}
@@ -239,8 +240,8 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 }
 
 // enter looks up a command's session. If the command must not run, enter appends its result
-// and returns true. It only reads the state: remember writes the session afterwards. fields
-// is the command without its header.
+// and returns true. enter only reads the state; Machine.remember updates the session
+// afterwards. fields is the command without its header.
 func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) {
 	if h.Session > serialMax || h.Serial > serialMax || h.Acked > serialMax {
 		return m.refuse(b, command.CodeBadArgument, "numbers of a session end at %d", uint64(serialMax)), true
@@ -292,15 +293,15 @@ func (m *Machine) repeat(b []byte, h command.Head, result string) []byte {
 
 func ringLen(t *state.Table) uint64 { return uint64(max(t.Len(nil)-atRing+1, 0)) }
 
-// ringSlot reads the slot for a serial in a ring of size n. It returns the slot's position,
-// its content, and the serial that the content belongs to.
+// ringSlot reads the slot for a sequence number in a ring of size n. It returns the slot's
+// position, its content, and the sequence number that the content belongs to.
 func ringSlot(t *state.Table, serial, n uint64) (slot int, text string, of uint64) {
 	slot = atRing + int(serial%n)
 	of, text = serialOf(t.GetIndex(nil, slot))
 	return slot, text, of
 }
 
-// serialOf returns the serial and bytes of a ring value, or 0 if the slot is empty.
+// serialOf returns a ring value's sequence number and bytes, or 0 for an empty slot.
 func serialOf(v lua.LValue) (serial uint64, text string) {
 	s, ok := v.(lua.LString)
 	if !ok || len(s) < 8 {
@@ -309,8 +310,8 @@ func serialOf(v lua.LValue) (serial uint64, text string) {
 	return binary.BigEndian.Uint64([]byte(s[:8])) &^ hashed, string(s)
 }
 
-// appendKept appends a ring value: the 8-byte serial, the 8-byte request hash if the hashed
-// bit is set, and the result.
+// appendKept appends a ring value: the 8-byte sequence number, the 8-byte request hash if
+// the "hashed" bit is set, and the result.
 func (m *Machine) appendKept(b []byte, in *inSession, result []byte) []byte {
 	if m.limits.has(quirkRequestUnchecked) {
 		b = binary.BigEndian.AppendUint64(b, in.serial)
@@ -395,7 +396,7 @@ func (m *Machine) renew(t *state.Table, id uint64) {
 	m.own(login, after, lua.LTrue)
 }
 
-// acknowledge marks the serials up to floor as acknowledged, and frees their large results.
+// acknowledge records that the client has the results up to floor, and frees large ones.
 func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	was := sessionNumber(t, atFloor)
 	if floor <= was {
@@ -433,7 +434,7 @@ func (m *Machine) fits(t *state.Table, size int) bool {
 	return size <= resultBytesMax && int(sessionNumber(t, atBytes))+size <= sessionBytesMax && int(all)+size <= m.limits.largeResultsBytes()
 }
 
-// widen grows the ring to hold window results and returns its new length.
+// widen grows a session's result ring to fit the window, and returns its new length.
 func widen(t *state.Table, floor, window uint64) uint64 {
 	var live []lua.LValue
 	for i := range int(ringLen(t)) {

@@ -11,8 +11,9 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// These constants limit a script's complexity. gopher-lua's parser has no limits: it
-// recurses on nesting, and takes quadratic time in the operators of an expression.
+// These constants limit a script's complexity, because gopher-lua's parser has no limits of
+// its own. It recurses into nested constructs, and its time is quadratic in the number of
+// operators in an expression.
 const (
 	tokensMax    = 50_000 // per script; about 5000 lines, which take 100 ms to compile
 	nestingMax   = 100    // nested blocks and brackets
@@ -126,7 +127,7 @@ func syntaxFinding(name string, err error) *Finding {
 	return f
 }
 
-// level is an open bracket or block during scan.
+// level is a bracket or block that is open while a script is scanned.
 type level struct {
 	operators, elseifs int
 	function           bool
@@ -242,8 +243,8 @@ func (p *shape) close(t int) {
 	}
 }
 
-// beyond returns the message format and the value of an exceeded limit, or "" if there is
-// none.
+// beyond returns the error format and the value of the limit that has been exceeded. The
+// format is empty if all limits are met.
 func (p *shape) beyond() (text string, limit int) {
 	switch {
 	case p.top().elseifs > elseifsMax:

@@ -12,16 +12,16 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// A node proposes its startup files every time it starts, which is called an offer. An
-// edited file must be deployed, but a file that a later deploy has superseded must not. To
-// distinguish the two, sectionLineage records for each script the hashes of its earlier
+// Each time a node starts, it proposes its startup files. This proposal is called an offer.
+// An edited file must be deployed, but a file that a later deploy has superseded must not.
+// To distinguish the two, sectionLineage records for each script the hashes of its earlier
 // sources and of each node's last offer.
 const sectionLineage = "lineage"
 
 const (
 	hashBytes  = 8
 	sourcesMax = 4096 // source hashes kept per script
-	offersMax  = 256  // nodes whose last offer is kept
+	offersMax  = 256  // number of nodes whose last offer is kept
 )
 
 // lineage is a script's deploy history.
@@ -42,8 +42,8 @@ func findHash(records, hash string, size int) int {
 	return -1
 }
 
-// withRecord adds or moves a record to the end of records, and drops the oldest records
-// beyond the limit most.
+// withRecord appends record to records, or moves it to the end if it is already present.
+// The argument most limits the number of records; the oldest are dropped.
 func withRecord(records, record string, most int) string {
 	if i := findHash(records, record[:hashBytes], len(record)); i >= 0 {
 		records = records[:i] + records[i+len(record):]
@@ -81,7 +81,8 @@ func (m *Machine) noteDeployed(scripts []command.Script) {
 	}
 }
 
-// stale returns why a node's file must not replace the deployed source, or "" if it may.
+// stale returns the reason why a node's file must not replace the deployed source, or "" if
+// the file may be deployed.
 func (l lineage) stale(node, offered, deployed string) string {
 	last := ""
 	if i := findHash(l.offers, node, 2*hashBytes); i >= 0 {

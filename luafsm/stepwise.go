@@ -13,12 +13,14 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// With the stepwise option, migrate is called repeatedly, each time with the cursor that it
-// last returned, until it returns nothing. The deploy runs the first step and ticks run the
-// rest, one per log entry, so other objects are served in between. The cursor is in the
-// state, so any leader can continue. Meanwhile the object is unavailable except to its own
-// steps; another object's step that uses it waits for the migration to finish. A failed
-// step is rolled back, and the migration halts until a deploy resumes it.
+// With the "stepwise" option, an object's migrate method is called repeatedly until it
+// returns nothing. Each call, or step, receives the cursor that the previous step returned.
+// The deploy runs the first step and ticks run the rest, one per log entry, so other
+// objects are served in between. The cursor is in the state, so any leader can continue.
+//
+// Meanwhile, only the object's own steps may use it. If another object's step uses it, that
+// step waits for the migration to finish. A failed step is rolled back, and the migration
+// halts until a deploy resumes it.
 const (
 	sectionMigrating = "migrating" // object -> migration
 	sectionHalted    = "halted"    // object -> migration whose last step failed
@@ -77,8 +79,8 @@ func (m *Machine) putMigration(object string, g *migration) {
 	}
 }
 
-// Migrations counts the objects whose stepwise migration is running, for which the leader
-// must propose ticks, and those whose migration has halted.
+// Migrations returns the number of stepwise migrations that are running and the number that
+// have halted. The leader must propose ticks while any are running.
 func (m *Machine) Migrations() (running, halted int) {
 	return m.store.Section(sectionMigrating).Count(nil), m.store.Section(sectionHalted).Count(nil)
 }
@@ -158,8 +160,8 @@ func (u *upgrade) closeStepwise(names []string) {
 	}
 }
 
-// explainBlocked rewords the error of a deploy that used an object whose migration it would
-// start. Clients retry on CodeOverloaded, which cannot help here.
+// explainBlocked rewords the error of a deploy that uses an object that it is about to
+// migrate stepwise. The original code, CodeOverloaded, would make clients retry in vain.
 func (u *upgrade) explainBlocked(err error) error {
 	blocker := u.p.x.blocker
 	if blocker == "" || u.m.Migrating(blocker) {
@@ -227,12 +229,12 @@ func (m *Machine) retryMigration(object string, g migration) {
 	m.putMigration(object, &g)
 }
 
-// precedesStep reports whether the timer with a time key was due when the last step ran.
+// precedesStep reports whether a timer was already due at the last migration step.
 func (m *Machine) precedesStep(key string) bool {
 	return key <= textOf(m.store.Section(sectionMachine), nil, keySteppedTimer)
 }
 
-// migrateTick runs the next step, if there is one and this entry has not run any.
+// migrateTick runs the next migration step, if any. It runs at most once per log entry.
 func (m *Machine) migrateTick() bool {
 	machine, running := m.store.Section(sectionMachine), m.store.Section(sectionMigrating)
 	if running.Count(nil) == 0 || numberOf(machine, nil, "stepped") == int64(m.index) {
@@ -256,8 +258,8 @@ func (m *Machine) migrateTick() bool {
 	return true
 }
 
-// nextMigration returns the object whose migration step runs next. That is the first by
-// name or, if it is waiting for other migrations, the last object of its waitChain.
+// nextMigration returns the object whose migration step runs next: the first by name or, if
+// that object waits for other migrations, the last object in its waitChain.
 func (m *Machine) nextMigration() lua.LValue {
 	r := m.store.Section(sectionMigrating).Range(nil, lua.LNil, false)
 	first, _, _ := r.Next()
@@ -267,8 +269,8 @@ func (m *Machine) nextMigration() lua.LValue {
 	return first
 }
 
-// waitChain returns an object, the object that it waits for, and so on, while their
-// migrations are running.
+// waitChain returns the given object, the object that it waits for, and so on. The chain
+// includes only objects whose migration is running.
 func (m *Machine) waitChain(object string) (chain []string) {
 	for !slices.Contains(chain, object) {
 		g, running := readMigration(m.store.Section(sectionMigrating), nil, object)
@@ -326,8 +328,8 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	return over || err != nil
 }
 
-// haltReason returns why a failed step halts its migration, or "" if the step only has to
-// wait for another migration that can finish.
+// haltReason returns the reason why a failed step halts its migration. It returns "" if the
+// step only has to wait for another migration that is able to finish.
 func (m *Machine) haltReason(object, blocker string, err error) string {
 	if blocker == "" || blocker == waitRoom {
 		return cmp.Or(clipError(err.Error()), "an error without a message")

@@ -12,7 +12,7 @@ import (
 // digests are the same as if the session were written after each command.
 type streak struct {
 	session              // as of the last command; t is nil if there is no streak
-	last    uint64       // serial of the last command
+	last    uint64       // sequence number of the last command
 	kept    []lua.LValue // small results that fit in the ring without widening it
 }
 
@@ -23,7 +23,7 @@ type session struct {
 	floor   uint64
 	ring    uint64 // length of the ring
 	ordered bool
-	done    lua.LNumber // serial of the last successful call, if ordered
+	done    lua.LNumber // sequence number of the last successful call, if the session is ordered
 }
 
 // findSession returns a session unless it is unknown or has expired.

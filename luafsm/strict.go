@@ -17,14 +17,14 @@ const (
 	// annotationBytesPerStep is the number of source bytes scanned for annotations per
 	// step.
 	annotationBytesPerStep = 8
-	// aliasDepthMax limits the chain of aliases followed for one value, which may be
-	// cyclic.
+	// aliasDepthMax limits the number of type aliases followed for one value, since aliases
+	// may be cyclic.
 	aliasDepthMax = 16
 )
 
-// A contract holds the argument types that a strict object's method requires of clients.
-// Timers and other methods are trusted. Checking uses only decoded values, not the
-// interpreter.
+// A contract holds the argument types of a strict object's method. Only calls from clients
+// are checked; calls from timers and other methods are trusted. The check examines decoded
+// values and runs no Lua code.
 type contract struct {
 	signature.Contract
 	types signature.Types
@@ -246,7 +246,7 @@ func hasNames(t *state.Table) bool {
 // table checks a table's entries against t. It reads without a version, because arguments
 // are not part of the state.
 func (k *checker) table(t *signature.Type, table *state.Table) bool {
-	known := 0 // entries that the type names
+	known := 0 // number of entries that t declares
 	entry := func(key, v lua.LValue, fits bool) bool {
 		if !fits {
 			k.path = pathStep(key) + k.path
@@ -335,7 +335,7 @@ func pathStep(key lua.LValue) string {
 	return "[" + key.String() + "]"
 }
 
-// rejected describes a rejected value without quoting it.
+// rejected describes a rejected value for an error message, without including its content.
 func rejected(v lua.LValue) string {
 	n, ok := v.(lua.LNumber)
 	switch f := math.Abs(float64(n)); {

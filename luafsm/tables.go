@@ -158,7 +158,7 @@ func tableSort(L *lua.LState) int {
 			wrongType(L, 2, "function")
 		}
 		compare := x.comparator(before)
-		less = func(a, b lua.LValue) (bool, error) { return compare(a, b), nil } // MergeSort charges
+		less = func(a, b lua.LValue) (bool, error) { return compare(a, b), nil } // MergeSort charges for the comparisons
 	}
 	x.must(lualib.MergeSort(x, list, less))
 	for i, v := range list {

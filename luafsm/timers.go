@@ -16,8 +16,8 @@ import (
 )
 
 // Timers are part of the state. Their section has two entries per timer: timeKey(due time,
-// id) maps to the timer, and the numeric id maps to that key. The first string key is thus
-// the next timer due.
+// id) maps to the timer, and the numeric id maps to that timeKey. The smallest string key
+// thus belongs to the next timer due.
 
 const timeDigits = 16
 
@@ -75,8 +75,9 @@ func (x *exec) changing(name string) {
 	x.inMethod(name)
 }
 
-// arguments encodes the running function's arguments, starting at position first, as an
-// array of up to most bytes. name and what are used in error messages.
+// arguments encodes the running function's arguments as an array. It starts at the stack
+// position in first, and the argument most limits the size in bytes. The two strings are
+// used in error messages.
 func (x *exec) arguments(name string, first, most int, what string) []byte {
 	n := max(x.L.GetTop()-first+1, 0)
 	b := codec.AppendArrayLen(x.scratch[:0], n)
@@ -133,7 +134,7 @@ func after(L *lua.LState) int {
 	last, _ := machine.GetString(nil, "timer").(lua.LNumber)
 	id := int64(last) + 1
 	due := x.clock + int64(math.Ceil(seconds*1000))
-	if float64(due)/1000 < float64(x.clock)/1000+seconds { // round up, so that the method sees now() >= the earlier now() + seconds
+	if float64(due)/1000 < float64(x.clock)/1000+seconds { // round up, so that now() shows that the full delay has passed when the timer fires
 		due++
 	}
 	key := timeKey(due, id)
@@ -163,8 +164,8 @@ func cancel(L *lua.LState) int {
 }
 
 // tick runs one migration step or fires the earliest due timer. Each step and each timer
-// thus gets its own log index and call budget. To keep either from starving the other, the
-// next step runs once the timers that were due at the previous step have fired.
+// thus gets its own log index and call budget. To prevent starvation of either kind, the
+// next step runs as soon as the timers that were due at the previous step have fired.
 func (m *Machine) tick(b []byte) []byte {
 	m.wakeForRoom()
 	fired := 0

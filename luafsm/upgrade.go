@@ -68,7 +68,7 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 		m.listOwners()
 	}
 	if noWaits && !m.limits.has(quirkNoWaits) {
-		m.unpark(p, m.roots) // timers blocked by a migration park again, now recording their blocker
+		m.unpark(p, m.roots) // timers that a migration blocks will be parked again, this time with their blocker
 	}
 	m.commit()
 	m.install(p)

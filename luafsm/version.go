@@ -41,9 +41,9 @@ func (m *Machine) Publish() *Version {
 	}
 }
 
-// SetQueryClock advances now() for queries on later versions to ms, which must not exceed
-// any future entry's timestamp. It is not part of the state: commands, digests and dumps
-// ignore it.
+// SetQueryClock advances the time that now() returns to queries on versions published
+// later. ms must not exceed the timestamp of any future entry. The query clock is not part
+// of the state: commands, digests and dumps ignore it.
 func (m *Machine) SetQueryClock(ms int64) { m.queryClock = ms }
 
 // Index returns the last log index that v includes.
@@ -121,7 +121,7 @@ func Restore(r io.Reader, o Options) (m *Machine, err error) {
 	return m, nil
 }
 
-// machineNumbers are the machine section's fields that Restore validates as integers.
+// machineNumbers lists the integer fields of the "machine" section, for Restore to check.
 var machineNumbers = []string{"version", "index", "clock", "timer", "event", "event_first", "event_bytes", "event_lost", "session_bytes"}
 
 // whole reports whether f is an integer in [0, 2^53]. Such a value converts to an integer
@@ -140,8 +140,9 @@ type Querier struct {
 	// query_instructions. Once the query has exceeded that budget, Yield is called every
 	// few milliseconds, and may block. If it returns an error, the query ends.
 	Yield func() error
-	// Lend, if set, is called before a query method allocates n more bytes, beyond a small
-	// allowance. An error ends the query. The bytes are free again when Query returns.
+	// Lend, if set, is called to request n more bytes once a query method has used up a
+	// small allowance. An error ends the query. The bytes are free again when Query
+	// returns.
 	Lend func(n int) error
 	// User is the sender of the queries. Its permissions determine which queries are
 	// allowed and which objects are described, and caller() returns its name. If the name
@@ -262,8 +263,8 @@ func (q *Querier) ready(v *Version) *failure {
 	return nil
 }
 
-// leave drops the references that ready set. Otherwise a replaced machine would stay in
-// memory until the next query.
+// leave drops the references that Querier.ready stored. Otherwise a replaced machine would
+// stay in memory until the next query.
 func (q *Querier) leave() {
 	q.run = queryRun{}
 	if q.prog != nil {
@@ -322,7 +323,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	return out
 }
 
-// runMethod is the part of method that may raise a Lua error.
+// runMethod is the part of Querier.method that may raise a Lua error.
 func (q *Querier) runMethod() {
 	x, r := q.prog.x, &q.run
 	x.L.Push(r.method.fn)

@@ -21,8 +21,8 @@ type vm struct {
 	routines map[*lua.FunctionProto]*routine
 	boxes    luacode.Boxes
 
-	stack []value // always extends at least window slots beyond used
-	used  int     // length of the part of stack that may have been written
+	stack []value // invariant: len(stack) >= used + window
+	used  int     // high-water mark: only stack[:used] may have been written
 	top   int     // first stack position that is free for a call from Go
 
 	frames   [callDepthMax]frame
@@ -92,8 +92,8 @@ type frame struct {
 	replaced int // start of this frame's entries in vm.replaced
 }
 
-// goFrame is the placeholder function in the frame of Go code that calls Lua but was not
-// itself called from Lua, such as an operator.
+// goFrame is a placeholder for the function in a frame. It stands for Go code, such as an
+// operator, that calls Lua but was not itself called as a Lua function.
 var goFrame = &lua.LFunction{IsG: true}
 
 func (m *vm) push(fn *lua.LFunction) *frame {
@@ -106,7 +106,7 @@ func (m *vm) push(fn *lua.LFunction) *frame {
 	return f
 }
 
-// reserve grows the stack to hold at least end values. It may reallocate the stack.
+// reserve makes m.stack[:end] usable. It may reallocate the stack.
 func (m *vm) reserve(end int) {
 	if end > m.used {
 		m.grow(end)
@@ -256,7 +256,8 @@ func (m *vm) enter(code *routine, at, nargs int) (base int) {
 	return base
 }
 
-// replace records the call in f before a tail call reuses the frame, for exec.owner.
+// replace records the call in frame f before a tail call reuses the frame, so that
+// exec.owner can still find the call.
 func (m *vm) replace(f *frame) {
 	f.tails++
 	own := m.replaced[f.replaced:]
@@ -290,7 +291,7 @@ func (m *vm) share(at int) *lua.Upvalue {
 	return &m.open[i].upvalue
 }
 
-// closeVariables closes the open upvalues at stack position from and above, by copying
+// closeVariables closes the open upvalues at or above the given stack position, by copying
 // their values out of the registers.
 func (m *vm) closeVariables(from int) {
 	for n := len(m.open); n > 0 && m.open[n-1].at >= from; n-- {

@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A routine is a function's bytecode, which each vm decodes on the first call. Decoding
-// preserves instruction indexes, so the compiler's line numbers and operand names stay
-// valid.
+// A routine is a function's decoded bytecode. Each vm decodes a function when it is first
+// called. Decoding preserves instruction indexes, so the compiler's line numbers and
+// operand names stay valid.
 type routine struct {
 	proto     *lua.FunctionProto
 	code      []instruction
@@ -41,13 +41,14 @@ func (in *instruction) operands(r *[window]value) (b, c *value) {
 type site struct {
 	field state.Field // opGetField and opSetField
 
-	// fn is the string method with the field's name or, for a call, the expected callee.
+	// fn is the expected callee for a call instruction. For a field access, it is the
+	// string method of the same name.
 	fn        *lua.LFunction
 	intrinsic intrinsic // fn's fast path
 	callee    *routine  // the Lua function that was called last
 
 	record *state.Template // shape built by a table constructor
-	tried  bool            // building record has been attempted
+	tried  bool            // the site has already tried to build the record template
 }
 
 // The opcodes are those of gopher-lua that luacode emits, plus two specialised ones.

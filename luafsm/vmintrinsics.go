@@ -11,8 +11,8 @@ import (
 )
 
 // An intrinsic is a fast path for a frequently called Go function. It handles common
-// arguments in the registers, with identical results and charges, and passes any others to
-// vm.callGo.
+// arguments directly in the registers, with the same results and charges as the Go
+// function. For other arguments it falls back to vm.callGo.
 type intrinsic func(m *vm, s *site, at, nargs int) int
 
 // intrinsics is set by init, after the dialect.
@@ -111,8 +111,8 @@ func (m *vm) construct(s *site, at, nargs int) int {
 	return 1
 }
 
-// fitsTemplate reports whether fields, which alternate between keys and values, form a
-// record with the shape of t.
+// fitsTemplate reports whether fields forms a record with the shape of t. The slice holds
+// alternating keys and values.
 func fitsTemplate(t *state.Template, fields []value) bool {
 	if t == nil {
 		return false

@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// execute calls a Lua function, with the same conventions as invoke, and is the
-// interpreter's dispatch loop. An instruction costs one step. Each case is a fast path for
-// common operands; any others fall out of the switch to the slow path, vm.general.
+// execute is the interpreter's dispatch loop. It calls a Lua function with the same
+// conventions as vm.invoke. An instruction costs one step. Each case is a fast path for
+// common operands. Other operands take the slow path after the switch, vm.general.
 func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 	x, base := m.exec, m.enter(rt, at, nargs)
 	f := m.push(fn)

@@ -124,9 +124,9 @@ func (m *vm) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
 	return fn
 }
 
-// iterate advances a generic for loop whose iterator, state and control variable start at
-// m.stack[at]. It sets the n loop variables after them, and reports whether the loop
-// continues.
+// iterate advances a generic "for" loop, and reports whether the loop continues. The loop's
+// iterator, state and control variable start at m.stack[at], followed by the n loop
+// variables that iterate sets.
 func (m *vm) iterate(at, n int) bool {
 	s := m.stack[at : at+6]
 	generator, _ := s[0].ref.(*lua.LFunction)

@@ -15,13 +15,14 @@ const (
 	sectionTimerWaits = "timer_waits" // ownerKey(blocker, id) -> true, for parked timers
 	waitRoom          = "*"           // not an object name
 
-	// These keys are in the machine section while anything waits for free quota ("room").
+	// These keys exist in the "machine" section while a timer or migration waits for free
+	// quota, which the code calls room.
 	keyRoomSince = "room_since" // log clock of the first failure
-	keyRoomLeast = "room_least" // the least free quota at any failure
+	keyRoomLeast = "room_least" // lowest amount of free quota seen at any failure
 
-	// roomRetryMs is the minimum time between retries. Each parked timer adds a
-	// millisecond, so that retries use a small share of the applier's time however many
-	// timers wait.
+	// roomRetryMs is the minimum time between retries. Each parked timer adds a millisecond
+	// to this interval, so that retries use only a small share of the time spent applying
+	// entries, however many timers are waiting.
 	roomRetryMs = 1000
 )
 

@@ -17,9 +17,9 @@ import (
 // Watched changes are encoded while entries are applied, so these limits bound how much a
 // watcher can slow down other clients.
 const (
-	changeBytesMax   = 1 << 20 // value of one change
-	changeEntriesMax = 10_000  // table entries in that value
-	changesBytesMax  = 4 << 20 // values of all changes of one log entry
+	changeBytesMax   = 1 << 20 // size of the value in one change
+	changeEntriesMax = 10_000  // number of table entries in the value of one change
+	changesBytesMax  = 4 << 20 // total size of the values in all changes of one log entry
 )
 
 // TopicAll is the topic that matches all events.
@@ -30,7 +30,7 @@ const TopicAll = "*"
 type Watch struct {
 	topic string     // empty for a path
 	last  lua.LValue // the current value at the path; nil if that is a table
-	rank  int        // order in Changes among the watches that one command affects
+	rank  int        // sort order in Changes, among the watches affected by one command
 	refs  atomic.Int64
 	of    *watches
 	at    *place // nil for a topic
@@ -78,8 +78,8 @@ type watches struct {
 
 // A place is a node in the tree of watched paths.
 type place struct {
-	watch *Watch // nil if only paths below are watched
-	drop  *Watch // watch for the object's drop, or nil
+	watch *Watch // nil if only descendants of this path are watched
+	drop  *Watch // watch that fires when the object is dropped, or nil
 	below map[lua.LValue]*place
 	order int        // creation order, from 1
 	above *place     // parent; nil for an object
@@ -87,7 +87,7 @@ type place struct {
 }
 
 // WatchPlace returns a watch on a path in an object's state. The path need not exist.
-// Changes includes the watch's changes starting with the next entry.
+// Machine.Changes reports the watch's changes from the next entry on.
 func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	w := m.watching()
 	p := w.object(object)
@@ -258,8 +258,8 @@ func (w *watches) Wants(object string) bool {
 	return w.objects[object] != nil && !w.m.isMigrating(object)
 }
 
-// Changed implements state.Observer. It reports a change to the watches on path and its
-// prefixes, and to the watches below path whose values were replaced.
+// Changed implements state.Observer. It notifies the watches on path and on its prefixes.
+// It also notifies the watches below path whose values were replaced.
 func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 	p := w.objects[string(path[0].(lua.LString))]
 	if p.drop != nil && len(path) == 1 && value == lua.LNil {
@@ -279,8 +279,8 @@ func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 	w.below(p, value)
 }
 
-// below notifies the watches under p, whose value was replaced. It skips those whose scalar
-// value is unchanged; a table is always assumed to have changed.
+// below notifies the watches under p after the value at p was replaced. It skips watches
+// whose scalar value is unchanged; a table is always assumed to have changed.
 func (w *watches) below(p *place, value lua.LValue) {
 	keys := make([]lua.LValue, 0, len(p.below))
 	for k := range p.below {

@@ -18,13 +18,13 @@ const (
 	nodeMax = 31 // chosen so that a node and its items each fill an allocator size class
 	nodeMin = nodeMax/2 - 1
 	// headlessMax is the maximum number of items in a leaf without abbreviated keys
-	// (node.heads). In a small table, they would take a large part of the memory.
+	// (node.heads). Abbreviated keys would take much of a small table's memory.
 	headlessMax = 24
 )
 
-// A node belongs to the B-tree that holds a large table's keys other than indexes. Inner
-// nodes hold items too. epoch is the epoch that created the node: unless it is newer than
-// every held version, the node is copied on write.
+// A node is part of the B-tree that holds a large table's keys, except for positive
+// integers. Inner nodes hold items too. A node records the epoch that created it, and is
+// copied on write unless that epoch is newer than every held version.
 type node struct {
 	epoch uint64
 	items []item
@@ -93,8 +93,8 @@ func (n *node) search(k key) (int, bool) {
 	return lo + i, ok
 }
 
-// rank returns the number of heads less than h. It has no branch to mispredict, so the CPU
-// loads all their cache lines at once.
+// rank returns the number of abbreviated keys less than h. It has no branch to mispredict,
+// so the CPU loads all their cache lines at once.
 func (n *node) rank(h uint64) int {
 	var below uint64
 	for _, head := range n.heads[:len(n.items)] {
@@ -115,7 +115,8 @@ func (n *node) head(k key) (uint64, bool) {
 	return eightBytes(k.s[n.skip:]), true
 }
 
-// shares reports whether k, a string of at least skip bytes, has item i's prefix.
+// shares reports whether k starts with the same n.skip bytes as item i. k must be a string
+// of at least that length.
 func (n *node) shares(k key, i int) bool {
 	return n.items[i].key.s[:n.skip] == k.s[:n.skip]
 }
@@ -140,7 +141,7 @@ func eightBytes(s string) uint64 {
 	return b
 }
 
-// index recomputes skip and heads.
+// index recomputes n.skip and n.heads.
 func (n *node) index() {
 	n.skip = -1
 	if len(n.items) == 0 || n.heads == nil && len(n.items) <= headlessMax {
@@ -150,7 +151,7 @@ func (n *node) index() {
 		n.heads = new([nodeMax]uint64)
 	}
 	first, last := n.items[0].key, n.items[len(n.items)-1].key
-	if first.isString() && last.isString() { // so all keys are strings
+	if first.isString() && last.isString() { // the keys are sorted, so all of them are strings
 		n.skip = 0
 		for n.skip < min(len(first.s), len(last.s)) && first.s[n.skip] == last.s[n.skip] {
 			n.skip++
@@ -178,7 +179,7 @@ func (n *node) replace(i int, it item) item {
 	return old
 }
 
-// rehead updates the heads after item i has changed.
+// rehead updates n.heads after item i has changed.
 func (n *node) rehead(i int) {
 	h, ok := n.head(n.items[i].key)
 	neighbour := i + 1
@@ -300,7 +301,7 @@ func (s *Store) split(n *node, i int, k key) {
 	right, mid := s.newNode(), left.items[at]
 	if at == nodeMax/2 {
 		left.items, right.items = slices.Clone(left.items[:at]), slices.Clone(left.items[at+1:])
-	} else { // right is about to be filled, so it takes over the backing array
+	} else { // the right node is about to be filled, so it takes over the backing array
 		all := left.items
 		left.items = slices.Clone(all[:at])
 		right.items = slices.Delete(all, 0, at+1)
@@ -369,8 +370,8 @@ func (s *Store) removeLast(n *node) item {
 	return n.take(len(n.items) - 1)
 }
 
-// fill raises n's child i above the minimum size, by borrowing an item from a sibling or by
-// merging with it.
+// fill grows n's child i beyond the minimum size, by borrowing an item from a sibling or by
+// merging with that sibling.
 func (s *Store) fill(n *node, i int) {
 	switch {
 	case i > 0 && len(n.kids[i-1].items) > nodeMin:

@@ -13,8 +13,8 @@ type Observer interface {
 	Wants(object string) bool
 	// Changed reports that the call changed the value at path; value is nil if it was
 	// removed. The path starts with the object's name and is valid until Changed returns.
-	// Changes within a table are reported key by key, unless Insert or Remove shifted its
-	// values: then the whole table is reported. Paths below a reported path are omitted.
+	// Changes in a table are reported key by key, but the whole table is reported if Insert
+	// or Remove shifted its values. Paths below a reported path are omitted.
 	Changed(path []lua.LValue, value lua.LValue)
 }
 
@@ -27,7 +27,7 @@ type slot struct {
 	k key
 }
 
-// written is a slot that a call wrote to.
+// written describes a table slot that a call wrote to.
 type written struct {
 	slot
 	old   lua.LValue // before the call

@@ -8,11 +8,11 @@ import (
 )
 
 // A content holds a table's entries during one or more epochs. Once a version can read it,
-// only prev may change. It has two representations, which behave identically:
+// only its prev field may change. It has two representations, which behave identically:
 //
-//   - Compact, for records, short lists and tiny maps: one slice with the values for a
-//     shape's keys, followed by those for 1..n.
-//   - Wide, for all other tables: two trees; see the type trees.
+//   - A compact content is one slice: the values for the keys of its shape, then the values
+//     for 1..n. It is used for records, short lists and tiny maps.
+//   - A wide content is a pair of trees. It is used for all other tables.
 type content struct {
 	epoch uint64
 	prev  atomic.Pointer[content] // an older content that a version still needs
@@ -22,7 +22,7 @@ type content struct {
 
 // A layout describes where a content's values are stored.
 type layout struct {
-	shape  // the keys of a compact content, whose layout is immutable and may be shared
+	shape  // keys of a compact content; such a layout is immutable and may be shared
 	*trees // nil for a compact content
 }
 
@@ -39,7 +39,7 @@ func wideLayout(t trees) *layout {
 // trees holds the entries of a table that is too large or irregular for a single slice.
 // Such a table's content is called wide.
 type trees struct {
-	ints   *intNode // all indexes, in the sequence or not; nil if none
+	ints   *intNode // all positive integer keys, inside or outside the sequence; nil if none
 	tree   *node    // all other keys; nil if none
 	named  int      // number of items in tree
 	length int      // length of the sequence
@@ -192,8 +192,8 @@ func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	return old
 }
 
-// setItem sets index i, which is in or just after the sequence, in a slice-backed content.
-// It reports false if the content must first be converted to trees.
+// setItem sets index i in a slice-backed content. i must be in the sequence or just after
+// it. setItem reports false if the content must first be converted to trees.
 func (c *content) setItem(i int, v lua.LValue) (old lua.LValue, ok bool) {
 	n := c.len()
 	switch {
@@ -265,9 +265,9 @@ func (s *Store) widen(c *content) {
 	c.layout, c.vals = l, nil
 }
 
-// narrow moves c's entries from trees back into a single slice, if there are few. Its
-// threshold is lower than widen's, so that a table near the limit is not converted on every
-// write.
+// narrow moves c's entries from trees back into a single slice, if there are few enough.
+// Its threshold is lower than that of Store.widen, so that a table near the limit is not
+// converted on every write.
 func (c *content) narrow() {
 	n := c.count()
 	if !c.wide || n > smallKeysMax-2 {
@@ -287,9 +287,9 @@ func (c *content) narrow() {
 	c.layout, c.vals = l, vals
 }
 
-// setIndex sets index i in a tree-backed content. Filling or making a hole can change the
-// sequence's length by many entries. They stay where they are in the tree, but are counted
-// in Store.Moves.
+// setIndex sets index i in a tree-backed content. Filling or making a hole can make many
+// entries join or leave the sequence. Those entries stay where they are in the tree, but
+// are counted in Store.Moves.
 func (s *Store) setIndex(c *content, i int, v lua.LValue) lua.LValue {
 	old := s.intsSet(c.layout, i, v)
 	switch {
@@ -327,8 +327,8 @@ func (c *content) moves(i int, clear bool, most int) int {
 	return run
 }
 
-// run returns a writable slice of the values that start at index from and are stored
-// contiguously. It ends at index to or earlier. All indexes in that range must be present.
+// run returns a writable slice of the first contiguously stored values in the index range
+// from..to. All indexes in that range must be present.
 func (s *Store) run(c *content, from, to int) []lua.LValue {
 	if !c.wide {
 		return c.vals[c.width()+from-1 : c.width()+to]
@@ -339,8 +339,8 @@ func (s *Store) run(c *content, from, to int) []lua.LValue {
 	return leaf.vals[j:min(len(leaf.vals), j+to-from+1)]
 }
 
-// shiftUp moves the values at from..to up by one and stores v at from. It returns the
-// displaced last value.
+// shiftUp moves the values in the range from..to up by one index, and stores v at the start
+// of the range. It returns the displaced last value.
 func (s *Store) shiftUp(c *content, from, to int, v lua.LValue) lua.LValue {
 	for from <= to {
 		run := s.run(c, from, to)
@@ -352,7 +352,8 @@ func (s *Store) shiftUp(c *content, from, to int, v lua.LValue) lua.LValue {
 	return v
 }
 
-// shiftDown moves the values at from+1..to down by one. The value at to is unchanged.
+// shiftDown moves the values in the range from+1..to down by one index. The last slot of
+// the range keeps its value.
 func (s *Store) shiftDown(c *content, from, to int) {
 	for from < to {
 		run := s.run(c, from, to)
@@ -401,8 +402,8 @@ func without[T any](l []T, j int) []T {
 	return l
 }
 
-// withoutValue removes element j of content.vals. It differs from without because that
-// slice grows by doubling.
+// withoutValue removes element j of content.vals. That slice grows by doubling, so it needs
+// a different shrinking rule from a node's slice.
 func withoutValue(l []lua.LValue, j int) []lua.LValue {
 	if l = slices.Delete(l, j, j+1); len(l) == 0 || cap(l) > 2*len(l)+len(l)/2+2 {
 		return withRoom(l, 0)

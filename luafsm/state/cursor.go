@@ -14,9 +14,9 @@ type cursor struct {
 	skip    int // indexes up to skip are omitted; 0 in reverse
 	reverse bool
 
-	of    *layout // with edits, identifies the trees that the positions below refer to
+	of    *layout // together with edits, identifies the trees that the cached positions refer to
 	edits uint64
-	node  *node // holds the next non-index key, at item; nil if a search is needed
+	node  *node // node with the next non-index key; nil if a search is needed
 	leaf  *intNode
 	item  int
 	pos   int  // position of the next index in leaf
@@ -54,7 +54,7 @@ func (u *cursor) next(c *content) item {
 
 func (u *cursor) peekCompact(c *content) (named, indexed item) {
 	u.of = nil
-	lo, hi := 0, c.width() // the keys before lo are less than at
+	lo, hi := 0, c.width() // invariant: the keys before position lo are less than u.at
 	for lo < hi {
 		if m := int(uint(lo+hi) >> 1); c.keys()[m].less(u.at) {
 			lo = m + 1

@@ -78,9 +78,9 @@ func (a key) hash() uint64 {
 	return scramble(a.n + tagNumber)
 }
 
-// scalar returns the hash and size that an entry with a boolean, number or string value
-// adds to its table's total. It returns zero for other values; for tables, see
-// contribution.
+// scalar returns an entry's contribution to the hash and size of its table, if v is a
+// boolean, number or string. It returns zero for other values; for tables, see
+// Table.contribution.
 func scalar(at place, v lua.LValue) total {
 	bits, tag := valueBits(v)
 	if tag == 0 {
@@ -90,8 +90,8 @@ func scalar(at place, v lua.LValue) total {
 	return total{mix(at.hash(), bits, tag), int64(EntryBytes + len(at.s) + len(s))}
 }
 
-// rehashed returns the change in a table's total when v moves from one key to another. from
-// and to are the keys' hashes. A long string is hashed only once.
+// rehashed returns the change in a table's total when v moves from one key to another. The
+// keys are given as hashes. A long string is hashed only once.
 func rehashed(from, to uint64, v lua.LValue) total {
 	if bits, tag := valueBits(v); tag != 0 {
 		return total{hash: mix(to, bits, tag).sub(mix(from, bits, tag))}

@@ -20,7 +20,8 @@ const (
 	// dumpChunk is the length at which a chunk is written out. It bounds the memory that a
 	// dump needs, except for one long string, and the time between writes (about 0.5 ms).
 	dumpChunk = 64 << 10
-	// dumpChunkMax limits a chunk, which one long string can extend beyond dumpChunk.
+	// dumpChunkMax is the maximum length of a chunk. A chunk can exceed dumpChunk if it
+	// ends with a long string.
 	dumpChunkMax = 1 << 30
 )
 
@@ -34,7 +35,7 @@ var (
 type dumper struct {
 	w    io.Writer
 	view *Version
-	buf  []byte // four bytes for the length, then the chunk
+	buf  []byte // a four-byte length, followed by the chunk
 	err  error
 }
 
@@ -137,9 +138,9 @@ func (rs *restorer) scalar() (lua.LValue, error) {
 	return *slot, nil
 }
 
-// Restore reads a dump from r, and nothing beyond it. For any input, it returns either an
-// error or a state that matches the dump's digest, and it allocates memory in proportion to
-// the bytes read.
+// Restore reads a dump from r, without reading past its end. For any input, it returns
+// either an error or a state that matches the dump's digest. It allocates memory in
+// proportion to the bytes read.
 func Restore(r io.Reader) (*Store, error) {
 	s, want, err := restore(r)
 	if err != nil {

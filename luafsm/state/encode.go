@@ -17,8 +17,8 @@ type Limits struct {
 	// error aborts the operation.
 	Charge func(n int) error
 
-	// Spend, if not nil, is called before encoding a key or value that is a string of n >=
-	// longMin bytes. An error aborts the operation.
+	// Spend, if not nil, is called before a long string is encoded as a key or value. n is
+	// the string's length, at least longMin. An error aborts the operation.
 	Spend func(n int) error
 
 	// KeepForm makes a decoded table remember that it was an empty array, or a map with the
@@ -55,15 +55,15 @@ type encoder struct {
 	lim   Limits
 	start int
 	all   lua.LValue // the top-level value
-	sized bool       // the buffer has been sized for all of it
+	sized bool       // the buffer has been sized for the whole value
 	path  []key      // path of the current value, for errors
 	few   [4]key
 }
 
 // AppendValue appends v to dst as msgpack. A table with exactly the keys 1..n, n >= 1,
-// becomes an array and any other a map in canonical order, unless its form says otherwise.
-// A table that is referenced twice is written twice. On error, AppendValue returns dst with
-// any capacity that it has gained.
+// becomes an array. Any other table becomes a map in canonical order. A table decoded with
+// Limits.KeepForm can override this rule. A table that is referenced twice is written
+// twice. On error, AppendValue returns dst, possibly with a larger capacity.
 func AppendValue(dst []byte, view *Version, v lua.LValue, lim Limits) ([]byte, error) {
 	if _, ok := v.(lua.LString); !ok { // fast path: most values are not tables
 		if out, ok := appendScalar(dst, v); ok {
@@ -74,7 +74,7 @@ func AppendValue(dst []byte, view *Version, v lua.LValue, lim Limits) ([]byte, e
 	e.path = e.few[:0]
 	out, err := e.value(dst, v)
 	if err == nil && len(out)-e.start > e.lim.Bytes {
-		err = ErrBytes // exceeded by the last key or number
+		err = ErrBytes // the last key or number exceeded the limit
 	}
 	if err != nil {
 		return out[:e.start], err
@@ -236,8 +236,8 @@ type sizer struct {
 	left int // values that may still be visited
 }
 
-// sizeMax limits the values that a sizer visits, to about as many as a call's budget can
-// encode. A limit is needed because a table is visited once for every reference to it.
+// sizeMax limits a sizer to about as many values as a call can afford to encode. A limit is
+// needed because a table is visited once for every reference to it.
 const sizeMax = 1 << 20
 
 // value counts v and reports whether to continue.
@@ -293,9 +293,9 @@ type decoder struct {
 }
 
 // These constants estimate the memory of a decoded value, which is limited to memoryFactor
-// times Limits.Bytes. The encoded length is no bound: an empty table is one byte of msgpack
-// but about 250 bytes of memory. The estimates are fixed so that all replicas reject the
-// same values.
+// times Limits.Bytes. Limiting the encoded length is not enough: an empty table is one byte
+// of msgpack but about 250 bytes of memory. The estimates are fixed so that all replicas
+// reject the same values.
 const (
 	tableMemory  = 256
 	entryMemory  = 48

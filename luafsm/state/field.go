@@ -2,9 +2,9 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
-// This file has faster variants of Get, Set and NewTable, for an interpreter that knows
-// more about the key. They behave identically. Any number passed as a value must come from
-// Number.
+// This file contains faster variants of Get, Set and NewTable, for an interpreter that
+// knows a key's type or value in advance. They behave like the originals. Any number passed
+// as a value must come from the Number function.
 
 // Number returns f in the form in which tables store it.
 func Number(f float64) lua.LValue { return number(f) }
@@ -12,7 +12,7 @@ func Number(f float64) lua.LValue { return number(f) }
 // A Field is a string key with an inline cache of its position in the last record accessed.
 // It is not safe for concurrent use.
 type Field struct {
-	layout *layout // the cached layout; never a private one, because the cache would keep its keys alive
+	layout *layout // the cached layout; never a private layout, whose keys the cache would keep alive
 	slot   int
 	key    key
 }
@@ -74,7 +74,8 @@ type Template struct {
 	layout *layout
 }
 
-// Template returns t's template if t is a record with exactly these distinct keys, or nil.
+// Template returns t's template if t is a record with exactly the given keys, which must be
+// distinct. Otherwise it returns nil.
 func (t *Table) Template(keys []lua.LValue) *Template {
 	c := t.at(nil)
 	if c.wide || c.private || c.width() != len(keys) || len(c.vals) != len(keys) {

@@ -3,8 +3,9 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 // A fork makes a store a copy-on-write branch of a version. Its writes are private, and it
-// never blocks the writer. It is built lazily: the fork creates its own Table for a table
-// of the version on first access, and shares the content until the first write.
+// never blocks the writer. A fork is built lazily. When one of the version's tables is
+// first accessed, the fork creates its own Table, which shares the original's content until
+// the first write.
 //
 // Table headers belong to the writer, so a fork builds its own. Their keys and heights are
 // correct for the tables accessed so far; digests and sizes are meaningless.
@@ -17,9 +18,9 @@ type fork struct {
 // read its tables. The caller must hold v while it uses either, and must not call Publish
 // on the store.
 func (v *Version) Fork() (*Store, *Version) {
-	// Use the epoch after v's, which Publish reserves for forks. The fork's contents are
-	// then newer than v's and older than the writer's, so one view can read both v's and
-	// the fork's.
+	// Use epoch v.epoch+1, which Publish reserves for forks. The fork's contents are then
+	// newer than v's contents and older than the writer's, so a single view can read both v
+	// and the fork.
 	s := &Store{epoch: v.epoch + 1, live: v.epoch, changed: true}
 	s.fork = &fork{made: map[*Table]*Table{}}
 	s.fork.view = &Version{store: s, epoch: s.epoch, fork: s.fork}
@@ -31,8 +32,8 @@ func (v *Version) Fork() (*Store, *Version) {
 	return s, s.fork.view
 }
 
-// reach returns the fork's counterpart of the version's table t, which is at key k of up.
-// up is nil for a section.
+// reach returns the fork's counterpart of the version's table t. The argument up is t's
+// parent, or nil for a section, and k is t's key in that parent.
 func (s *Store) reach(t, up *Table, k key) *Table {
 	if own := s.fork.made[t]; own != nil {
 		return own
@@ -48,8 +49,8 @@ func (s *Store) reach(t, up *Table, k key) *Table {
 	return own
 }
 
-// out returns v, the value at key k of t, as callers see it: in a fork, a table is replaced
-// by the fork's counterpart.
+// out prepares v, the value at t[k], to be returned to a caller. In a fork, it replaces a
+// table with the fork's counterpart.
 func (t *Table) out(k key, v lua.LValue) lua.LValue {
 	if !t.is(forked) {
 		return v
@@ -64,8 +65,8 @@ func (t *Table) reached(k key, v lua.LValue) lua.LValue {
 	return v
 }
 
-// tableIn returns v as a table, or nil. In a fork, it returns nil for tables not yet
-// reached.
+// tableIn returns v as a table, or nil. In a fork, it also returns nil for a table that the
+// fork has not accessed yet.
 func (s *Store) tableIn(v lua.LValue) *Table {
 	t, ok := TableOf(v)
 	if ok && s.fork != nil && t.store != s {

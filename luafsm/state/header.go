@@ -3,15 +3,16 @@ package state
 import lua "github.com/yuin/gopher-lua"
 
 // A header records a table's position in the state. All headers are accurate after each
-// Commit. During a call, only scalar writes update sum; Commit updates everything else.
+// Commit. During a call, writes of scalar values update the sum field. All other updates
+// wait for Commit.
 type header struct {
 	parent *Table
 	sum    total // sum of all entries' contributions
 	place  place // key in parent, or the name of a section
 }
 
-// A place is a table's key in its parent. It caches the hash of a string key, which may be
-// long: if s is not empty, n holds the hash instead of the key's sort prefix.
+// A place is a table's key in its parent. A string key may be long, so its hash is cached:
+// if the field s is not empty, the field n holds the hash instead of the key's sort prefix.
 type place key
 
 func placeOf(k key) place {
@@ -35,7 +36,7 @@ func (p place) hash() uint64 {
 	return key(p).hash()
 }
 
-// extra holds the fields that few tables need. A record of scalars has none.
+// extra holds the fields that few tables need. A record of scalars has no extra.
 type extra struct {
 	kids heights
 	meta *Table

@@ -2,12 +2,12 @@ package state
 
 import "slices"
 
-// heights counts a table's child tables by height; a table without any has height 1. This
-// keeps the state's nesting depth exact however tables are moved, so that every replica
-// enforces the depth limit identically.
+// heights counts a table's child tables by height. A table with no child tables has height
+// 1. The counts keep the state's nesting depth exact when tables are moved, so that every
+// replica enforces the depth limit identically.
 type heights struct {
 	low  [3]uint32 // counts for heights 1, 2 and 3
-	deep *[]tally  // see tall; a pointer because it is nil for most tables
+	deep *[]tally  // counts for greater heights; a pointer to save space, as it is usually nil
 }
 
 type tally struct{ height, count uint32 }
@@ -34,7 +34,7 @@ func (h *heights) top() int {
 	return 0
 }
 
-// count adds by, which is 1 or -1, to the count for the given height.
+// count increments (by = 1) or decrements (by = -1) the count for the given height.
 func (h *heights) count(height, by int) {
 	if height <= len(h.low) {
 		h.low[height-1] += uint32(by)
@@ -53,9 +53,9 @@ func (h *heights) count(height, by int) {
 	}
 }
 
-// Most tables that have child tables have either a few shallow ones or a single deep one.
-// To save memory, such tables share these immutable values unless they need another field
-// of extra.
+// Most tables with child tables have either a few shallow children or a single deep child.
+// To save memory, such tables share these immutable extra structs, unless they need one of
+// the struct's other fields.
 var (
 	fewKids [8][4][4]extra
 	onlyKid [DepthMax + 1]extra
@@ -71,7 +71,7 @@ func init() {
 	}
 }
 
-// shared returns the shared extra with these counts, or nil if there is none.
+// shared returns the shared extra struct with the same counts as h, or nil.
 func (h *heights) shared() *extra {
 	switch tall := h.tall(); {
 	case tall == nil && h.low[0] < 8 && h.low[1] < 4 && h.low[2] < 4:
@@ -116,8 +116,8 @@ func (s *Store) countKid(t *Table, height, by int) {
 	}
 }
 
-// touchKids saves t's header for rollback, if a transaction is open. There may be none in a
-// fork, which also builds headers between calls.
+// touchKids saves t's header for rollback, if a transaction is open. A fork also builds
+// headers between calls, when no transaction is open.
 func (s *Store) touchKids(t *Table) {
 	if len(s.frames) > 0 {
 		s.touch(t)

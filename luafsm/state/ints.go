@@ -17,7 +17,7 @@ const (
 // An intNode is a node of the B+tree that holds a large table's indexes (positive integer
 // keys). Nodes count their entries, so the first hole is found in logarithmic time. Without
 // holes the tree works like a chunked array: leaves store no keys, and positions are
-// computed rather than searched for. Like the type node, it is copied on write.
+// computed rather than searched for. Nodes are copied on write, as in btree.go.
 type intNode struct {
 	epoch uint64
 	first int   // smallest index in the subtree

@@ -5,10 +5,10 @@ import lua "github.com/yuin/gopher-lua"
 // Next returns the entry after k in canonical order, or the first entry if k is nil; ok is
 // false at the end.
 //
-// The caller may remove k before calling Next, and every entry is still visited once.
-// However, if k is in the sequence and an earlier element of the sequence is removed while
-// k is kept, Next can skip boolean keys and numeric keys below k. Iter does not have this
-// limitation.
+// The caller may remove k before calling Next, and every entry is still visited once. There
+// is one exception. If k is in the sequence, and the caller removes an earlier element but
+// keeps k, then Next can skip boolean keys and numeric keys below k. Iter does not have
+// this limitation.
 func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok bool, err error) {
 	c := t.at(view)
 	after, i := noKey, 0
@@ -21,7 +21,7 @@ func (t *Table) Next(view *Version, k lua.LValue) (key, value lua.LValue, ok boo
 	if (after == noKey || i > 0) && i < n {
 		return number(float64(i + 1)), t.out(indexKey(i+1), c.index(i+1)), true, nil
 	}
-	if i > 0 && i <= n+1 { // k was the last of the sequence, or has been removed
+	if i > 0 && i <= n+1 { // k is the last index of the sequence, or has been removed from it
 		after = noKey
 	}
 	u := cursor{at: after, skip: n}
@@ -40,15 +40,15 @@ func (t *Table) entry(it item) (k, v lua.LValue, ok bool) {
 // noKey sorts before all keys.
 var noKey key
 
-// An Iter visits a table's entries in the canonical order as of its creation, the sequence
-// first. An entry that is not removed is visited exactly once, whatever else changes. An
-// added entry is visited if it sorts after the current one; a key that extends the sequence
-// sorts among the numbers.
+// An Iter visits a table's entries in the canonical order that applied at its creation,
+// starting with the sequence. An entry that is not removed is visited exactly once,
+// whatever else changes. An added entry is visited if it sorts after the current entry; a
+// key that extends the sequence is ordered like any other number.
 type Iter struct {
 	t    *Table
 	view *Version
 	i    int    // last visited index in the sequence
-	rest cursor // skips the original sequence
+	rest cursor // iterates over the entries outside the original sequence
 }
 
 // Iter starts a traversal.

@@ -35,7 +35,7 @@ func (a key) less(b key) bool {
 	return a.s < b.s
 }
 
-// same reports whether a == b. It skips comparing strings that fit entirely in n.
+// same reports whether a == b. Strings that fit entirely in key.n are not compared again.
 func (a key) same(b key) bool {
 	return a.n == b.n && len(a.s) == len(b.s) && (len(a.s) <= 6 || a.s == b.s)
 }
@@ -130,8 +130,8 @@ var smallNumber = func() (out [smallNumbers]lua.LValue) {
 }()
 
 // number returns f as a separately allocated LNumber, with -0 and NaN normalised.
-// gopher-lua allocates numbers in blocks of 32, so storing one of those would keep its
-// whole block alive.
+// gopher-lua allocates numbers in blocks of 32, so storing a number that it allocated would
+// keep the whole block alive.
 func number(f float64) lua.LValue {
 	if f >= 0 && f < smallNumbers {
 		if i := int(f); float64(i) == f {

@@ -10,9 +10,9 @@ const (
 	uncachedMin = 1 << 15
 )
 
-// Prefetch loads entries of the most recently written large table into the CPU cache. list
-// supplies their keys, and is not called if no such table was written since the last
-// Prefetch.
+// Prefetch loads entries of the most recently written large table into the CPU cache. The
+// list callback supplies their keys. It is not called if no large table was written since
+// the last Prefetch.
 //
 // A lookup in a large table is a chain of cache misses. Prefetch descends the tree for all
 // keys together, one level at a time, so that their misses overlap. It compares only

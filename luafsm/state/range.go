@@ -13,9 +13,9 @@ type Range struct {
 	started bool // if false, the cursor's own key is returned first, if present
 }
 
-// Range starts an iteration at the key from, or at the next key in the direction of
-// iteration. If from is not an ordered key (nil, for example), it starts at the first key,
-// or at the last if reverse is set.
+// Range starts an iteration at the given key or, if it is absent, at the next key in the
+// direction of iteration. If the given key is nil or has no order, Range starts at the
+// first key, or at the last if reverse is set.
 func (t *Table) Range(view *Version, from lua.LValue, reverse bool) Range {
 	at, _, err := t.keyOf(from)
 	open := err != nil || at == noKey || at.isRef()

@@ -7,12 +7,13 @@ import (
 )
 
 // This file accounts for data that the writer has replaced but that held versions can still
-// see. The versions that see a piece of data are consecutive. Its size is attributed to the
-// newest of them, as a share that also records the epoch of the oldest. When a version is
-// released, its shares pass to the previous version if that one sees the data too.
+// see. Each piece of data is visible to a consecutive range of versions. Its size is
+// attributed to the newest version in the range, in a record called a share. When a version
+// is released, each of its shares passes to the previous version, if that version sees the
+// data too.
 
-// A share is an amount of memory that is visible to a range of versions, starting at the
-// epoch from and ending with the version that holds the share.
+// A share is an amount of memory that is visible to a range of versions. The range starts
+// at the epoch in the from field, and ends with the version that holds the share.
 type share struct {
 	from  uint64
 	bytes int64
@@ -35,7 +36,7 @@ func (s *Store) Retained() int64 {
 	return s.retained
 }
 
-// retain accounts for data that was created in epoch and has been replaced by a copy.
+// retain accounts for data, created in the given epoch, that a copy has replaced.
 func (s *Store) retain(epoch uint64, bytes int) {
 	s.retainFor(int64(bytes), func(v *Version) bool { return v.epoch >= epoch })
 }
@@ -73,8 +74,8 @@ func (s *Store) bequeath(v *Version, older []*Version) {
 
 // retainOverwritten accounts for the strings and tables that a call removed from the state.
 func (s *Store) retainOverwritten() {
-	// For a short string, assume that the newest version sees it instead of looking it up.
-	// The error is small, because a node nearly always holds only one version, and briefly.
+	// For a short string, skip the lookup and assume that the newest version sees it. The
+	// error is small, because a node nearly always holds just one version, and briefly.
 	const assumedBytesMax = 1 << 10
 	newest := s.versions[len(s.versions)-1]
 	for i := range s.log {

@@ -18,23 +18,25 @@ type shape struct {
 	wide    bool   // the enclosing layout has trees instead of keys
 }
 
-// keys returns the shape's keys. They are stored as a pointer and a count because a slice
-// would put a layout into the next allocator size class. A table with an unshared key would
-// then use more than 1.3 times the size that the quota counts for it.
+// keys returns the shape's keys. They are stored as a pointer and a count, because a slice
+// header would push the layout struct into the next allocator size class. A table with a
+// key that no other table shares would then use more than 1.3 times the size that it counts
+// against the quota.
 func (s *shape) keys() []key { return unsafe.Slice(s.first, s.n) }
 
 func (s *shape) width() int { return int(s.n) }
 
 const (
-	shapeKeysMax  = nodeMax // keys are searched linearly, and widen puts them in one node
+	shapeKeysMax  = nodeMax // keys are searched linearly, and must fit in one tree node for Store.widen
 	shapeKeyBytes = 64      // longer keys are data, not field names
 	// shapeMissesMax is the number of cache misses after which a table switches to trees.
 	// It catches small maps whose keys keep changing: no other table would share their
 	// shapes, and a tree is cheaper to update.
 	shapeMissesMax = shapeKeysMax + 16
 	shapeWays      = 4
-	// smallKeysMax limits the keys of a private or sparse shape. Such shapes exist because,
-	// for so few keys, trees would use more memory than the quota counts for the table.
+	// smallKeysMax limits the number of keys in a private or sparse shape. Such shapes
+	// exist to save memory: with so few keys, trees would use more than the table counts
+	// against the quota.
 	smallKeysMax = 8
 	// shapeIndexMax is the largest index that is treated as a field name.
 	shapeIndexMax = 64
@@ -43,9 +45,9 @@ const (
 // noKeys is the layout of empty tables and plain lists.
 var noKeys layout
 
-// shapes caches recent shapes by id for all stores in the process. It only saves memory: an
-// evicted shape stays valid for its tables, and no result or charge depends on which of two
-// equal shapes a table uses.
+// shapes caches recent shapes by id for all stores in the process. Its only purpose is to
+// save memory. An evicted shape stays valid for its tables, and no result or charge depends
+// on which of two equal shapes a table uses.
 var shapes [1024][shapeWays]atomic.Pointer[layout]
 
 func (s *shape) find(k key) int {
@@ -58,9 +60,9 @@ func (s *shape) find(k key) int {
 	return -1
 }
 
-// toggled returns the layout that results from removing k at position j or, if j is -1,
-// from adding k. It also returns k's position. The layout is nil if the resulting keys are
-// unsuitable for a shape.
+// toggled returns the layout that results from adding or removing k, and k's position. It
+// adds k if j is -1, and otherwise removes k from position j. The layout is nil if the
+// resulting keys are unsuitable for a shape.
 func (s *shape) toggled(k key, j int) (*layout, int) {
 	next, added, rest := *s, 0, j+1
 	switch {

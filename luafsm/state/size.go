@@ -9,8 +9,8 @@ import (
 )
 
 // A state's size depends only on its content, so replicas agree on it regardless of
-// architecture, build or history. It is TableBytes per table, EntryBytes per entry, plus
-// the length of every string key and value, which approximates typical memory use.
+// architecture, build or history. It approximates typical memory use as TableBytes per
+// table, plus EntryBytes per entry, plus the length of every string key and value.
 const (
 	TableBytes = 128
 	EntryBytes = 64
@@ -23,9 +23,9 @@ func (s *Store) Size() int64 { return s.sum.bytes }
 // Commit. Only the writer may call it.
 func (t *Table) Size() int64 { return TableBytes + t.h.sum.bytes }
 
-// Measure reads a dump in constant memory. For each entry of a section, it calls yield with
-// the entry's contribution to the section's Size and the size of its value alone. It
-// verifies neither the key order nor the digest.
+// Measure reads a dump in constant memory. It calls yield for each entry of each section,
+// with two sizes: the entry's contribution to the section's Size, and the size of its value
+// alone. Measure verifies neither the key order nor the digest.
 func Measure(dump io.Reader, yield func(section string, k lua.LValue, entry, value int64)) error {
 	if err := readDumpHead(dump); err != nil {
 		return err

@@ -15,9 +15,9 @@ const ObjectsSection = "objects"
 
 // A Store holds the tables and versions of one state machine.
 type Store struct {
-	// Bytes sums the lengths of long strings stored in tables as keys or values, and of the
-	// strings they replace in the state. A string counts each time it is stored, because
-	// each occurrence is hashed, encoded and dumped separately.
+	// Bytes is the total length of the long strings written to tables as keys or values,
+	// and of the strings that they replace in the state. A string counts each time it is
+	// stored, because each occurrence is hashed, encoded and dumped separately.
 	Bytes uint64
 	// Overwritten is the part of Bytes that was already in the state and needs no new
 	// memory.
@@ -32,8 +32,8 @@ type Store struct {
 	//     machine version 1 charges for them.
 	Slots, Work, Moves uint64
 
-	// Fresh, if not nil, is called by Commit with the number of entries of each table that
-	// is new to the state. An error aborts the commit.
+	// Fresh, if not nil, is called by Commit for each table that is new to the state, with
+	// the table's number of entries. An error aborts the commit.
 	Fresh func(entries int) error
 
 	// Admit, if not nil, is called at the end of Commit, when the sizes include the call's
@@ -47,17 +47,17 @@ type Store struct {
 	sections []root // sorted by name; never modified in place
 	sum      total
 
-	// epoch is the epoch of current writes, and live that of the newest held version. No
-	// version sees anything newer than live. Invariant: live < epoch.
+	// epoch is the epoch of current writes. live is the epoch of the newest held version,
+	// so no version sees anything newer. Invariant: live < epoch.
 	epoch, live uint64
 	changed     bool // modified since the last Publish
 	versions    []*Version
-	retained    int64       // sum of the versions' shares
-	released    atomic.Bool // a version was released since the last reap
+	retained    int64       // bytes kept alive only by held versions; see retained.go
+	released    atomic.Bool // a version was released since the last call to reap
 	shadow      []*Table    // tables with an old content that only versions see
-	sweep       []*Table    // tables taken from shadow that Sweep has yet to visit
-	stale       bool        // a version was released since shadow was last swept
-	added       int         // tables added to shadow since the last Begin or Publish
+	sweep       []*Table    // tables from the shadow list that Sweep has yet to visit
+	stale       bool        // a version was released since the shadow list was last swept
+	added       int         // tables added to the shadow list since the last Begin or Publish
 
 	frames  []frame
 	log     []entry
@@ -174,7 +174,7 @@ func (s *Store) end() {
 
 // dropAll empties a slice for reuse by the next call, or frees it if it has grown large.
 func dropAll[T any](l []T) []T {
-	const keepMax = 1 << 14 // about what a call writes in a third of the default budget
+	const keepMax = 1 << 14 // roughly the number of writes that use a third of a call's default budget
 	if cap(l) > keepMax {
 		return nil
 	}

@@ -25,11 +25,11 @@ var (
 	errPosition = errors.New("position out of bounds")
 )
 
-// A Table is a Lua table as scripts see it. Readers with a version access only ud, cur,
-// traits and extra.refs; all other fields belong to the writer.
+// A Table is a Lua table as scripts see it. Readers that hold a version access only the
+// fields ud, cur, traits and extra.refs; all other fields belong to the writer.
 //
-// A Table exactly fills the 128-byte size class, and every record has one, so fields that
-// most tables do not need belong in extra or touched.
+// Every record needs a Table, and a Table exactly fills the 128-byte size class. Fields
+// that most tables do not need therefore belong in the extra or touched struct.
 type Table struct {
 	ud    lua.LUserData
 	store *Store
@@ -49,7 +49,7 @@ type trait uint8
 
 const (
 	section trait = 1 << iota // a top-level table of the state
-	forked                    // belongs to a fork, so values must be returned through out
+	forked                    // belongs to a fork, so values must be returned through Table.out
 	// The two highest bits are the table's form: see form.go.
 )
 
@@ -135,8 +135,8 @@ func (t *Table) keyOf(v lua.LValue) (k key, i int, err error) {
 	return key{}, 0, nil
 }
 
-// refWork is the cost in Store.Work of a new reference key, which takes a map entry that is
-// never freed.
+// refWork is the amount added to Store.Work when a table or function first becomes a key.
+// Such a key needs a map entry that is never freed.
 const refWork = 16
 
 // newRef assigns v the next position in insertion order.
@@ -243,8 +243,8 @@ func stored(v lua.LValue) lua.LValue {
 	return v
 }
 
-// Moves returns the amount that Set would add to Store.Moves. The number of entries that
-// would join the sequence is capped at most.
+// Moves returns the amount that Set would add to Store.Moves. The last argument caps the
+// number of entries that are counted as joining the sequence.
 func (t *Table) Moves(k, v lua.LValue, most int) int {
 	f, ok := k.(lua.LNumber)
 	if !ok {
@@ -276,12 +276,12 @@ func (t *Table) put(k key, i int, v lua.LValue) error {
 		return ErrNoCall
 	}
 	moved := s.Moves
-	old := t.out(k, t.set(k, i, v)) // set leaves the header unchanged, so touch can still save it
+	old := t.out(k, t.set(k, i, v)) // t.set leaves the header unchanged, so it can still be saved for rollback afterwards
 	s.Moves += s.Moves - moved
 	s.Bytes += longBytes(old)
 	s.Overwritten += longBytes(old)
 	if old == v {
-		if longBytes(v) > 0 { // the strings are equal, but a version may keep the old copy alive
+		if longBytes(v) > 0 { // keep the old copy of an equal string, since a version may keep that copy alive anyway
 			t.set(k, i, old)
 		}
 		return nil

@@ -13,11 +13,13 @@ import (
 
 // This file implements the check that the state is still a tree when a call commits.
 //
-// The undo log records every parent-child edge that the call removed or added. These cut
-// the old tree into pieces: a piece starts at a section, or at a table that lost or gained
-// a parent, and ends where other pieces start. Each table that is new to the state is a
-// piece of its own. The check follows the edges between pieces from the sections. A piece
-// that is reached twice has two parents; one that is never reached is garbage, whatever it
+// The undo log records every parent-child edge that the call removed or added. These edges
+// cut the old tree into pieces. A piece starts at a section, or at a table that lost or
+// gained a parent, and ends where other pieces start. Each table that is new to the state
+// is a piece of its own.
+//
+// The check starts at the sections and follows the edges between pieces. A piece that is
+// reached twice has two parents. A piece that is never reached is garbage, whatever it
 // holds. Only written tables, new tables and their ancestors are examined.
 
 // ErrTree is wrapped by the error that Commit returns when the state is no longer a tree of
@@ -116,7 +118,7 @@ func (s *Store) checked(t *Table) *checkNode {
 	return nil
 }
 
-// collect gathers edges from the undo log and reports whether it found any, or any faults.
+// collect gathers edges and invalid values from the undo log. It reports whether any exist.
 func (s *Store) collect(f *frame) bool {
 	c := &s.check
 	c.reset()
@@ -377,7 +379,7 @@ func tooDeep(path string) error {
 	return treeError("%s: tables are nested deeper than %d", path, DepthMax)
 }
 
-// highest returns the path of the first table in a section that is nested too deeply.
+// highest returns the path of the first table in sec that is nested too deeply.
 func (s *Store) highest(sec *Table) (path string) {
 	sec.at(nil).eachValue(func(k key, v lua.LValue) bool {
 		if sub := s.tableIn(v); sub != nil && sub.h.parent == sec && sub.height() > DepthMax {
@@ -438,7 +440,7 @@ func (s *Store) rekeyRange(t *Table, from, to int) {
 }
 
 func (s *Store) rekeyOne(t *Table, k key) {
-	if t.h.place.key() != k { // if the key is unchanged, any recounting is left to climb
+	if t.h.place.key() != k { // if the key is unchanged, Store.climb updates the sums instead
 		s.touch(t)
 		t.h.place = placeOf(k)
 		s.recount(t)
@@ -503,8 +505,8 @@ func (t *Table) find(sub *Table, nth int) (found key) {
 // pathDepthMax limits the number of keys in an error's path.
 const pathDepthMax = DepthMax + 2
 
-// pathOf returns the path of t[k], or of t if k is noKey, as section.key.key. The objects
-// section is omitted.
+// pathOf returns the path of t[k], or of t if k is noKey, in the form section.key.key. The
+// section name is omitted for the "objects" section.
 func (s *Store) pathOf(t *Table, k key) string {
 	var keys []key
 	if k != noKey {

@@ -119,8 +119,9 @@ func (s *Store) tidy() {
 	s.added = 0
 }
 
-// Sweep frees the contents that only released versions needed, in up to max tables, and
-// reports whether work remains. Begin sweeps a little; an idle caller may do more.
+// Sweep frees the contents that were kept for versions that have since been released. It
+// visits at most max tables, and reports whether work remains. Each Begin sweeps a few
+// tables; an idle caller may call Sweep to do more.
 func (s *Store) Sweep(max int) bool {
 	s.reap()
 	for ; max > 0; max-- {
@@ -143,8 +144,8 @@ func (s *Store) Sweep(max int) bool {
 	return len(s.sweep) > 0 || s.stale
 }
 
-// prune unlinks the contents that no version sees from c's chain. A content p that was
-// replaced by q is visible to versions with epochs from p.epoch to q.epoch-1.
+// prune unlinks c's older contents if no version sees them. A content p that was replaced
+// by q is visible to versions with epochs from p.epoch to q.epoch-1.
 func (s *Store) prune(c *content) {
 	i := len(s.versions) // versions[i:] see a newer content
 	for q := c; ; {
