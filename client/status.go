@@ -348,7 +348,7 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 	case s.Cluster == "":
 		worst = append(worst, "no cluster yet: "+waits)
 	case dataLost:
-		worst = append(worst, "writes are refused: a quorum has lost its data directories (run 'syncsh backup' before any node stops)")
+		worst = append(worst, "writes are refused: a majority of the voters have lost their data directories (run 'syncsh backup' before any node stops)")
 	case s.Leader == "":
 		worst = append(worst, "no leader")
 	case slices.ContainsFunc(s.Nodes, func(n StatusNode) bool { return n.Name == s.Leader && n.LogMissing != "" }):

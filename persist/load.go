@@ -499,7 +499,7 @@ func (r *replay) lacks(found []SnapshotInfo) error {
 		}
 		led := slices.ContainsFunc(r.entries, func(e raft.Entry) bool { return e.Index == at.Index && e.Term == at.Term })
 		if !led {
-			return errors.Join(s.Err, damage(s.Name, 0, "the log (up to index %d) cannot replace this snapshot, so its data is lost", r.last.end))
+			return errors.Join(s.Err, damage(s.Name, 0, "this snapshot cannot be rebuilt from the log (up to index %d), so its data is lost", r.last.end))
 		}
 	}
 	return nil

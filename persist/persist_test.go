@@ -544,7 +544,7 @@ func TestDamagedSnapshotBehindTheLog(t *testing.T) {
 			must(t, d.Close())
 			must(t, m.FlipBit(filepath.Join(testPath, bad), 8*100))
 			_, _, err := openLoad(testOptions(m))
-			wantErr(t, err, ErrDamage, bad+"@0: the log (up to index 60) cannot replace this snapshot, so its data is lost")
+			wantErr(t, err, ErrDamage, bad+"@0: this snapshot cannot be rebuilt from the log (up to index 60), so its data is lost")
 			c, err := Inspect(testPath, InspectOptions{FS: m, Deep: true})
 			must(t, err)
 			if len(c.Stops()) != 1 {

@@ -44,7 +44,7 @@ across a raise of an object's version.`,
 	var o deployFlags
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
 	cmd.Flags().BoolVar(&o.diff, "diff", false, "first print a unified diff against the deployed sources")
-	cmd.Flags().BoolVar(&o.previous, "previous", false, "deploy the sources that the last deploy of these scripts replaced")
+	cmd.Flags().BoolVar(&o.previous, "previous", false, "roll these scripts back to their previously deployed sources")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if o.previous {
 			return f.completeDeployed(cmd, args, word)

@@ -203,9 +203,9 @@ func (l *logView) String() string {
 	case l.AtLeast && l.Last == 0:
 		return "unknown"
 	case l.AtLeast:
-		return fmt.Sprintf("no readable entries, ends at %d or later", l.Last)
+		return fmt.Sprintf("no readable entries; the log ends at index %d or later", l.Last)
 	}
-	return fmt.Sprintf("no entries, ends at %d", l.Last)
+	return fmt.Sprintf("no entries; the log ends at index %d", l.Last)
 }
 
 type segmentView struct {

@@ -185,7 +185,7 @@ func memberError(err error, m client.Member) error {
 	case m.Name == "":
 		text = "no other voter is responding to the leader"
 	case m.Role == "voter":
-		text = m.Name + " is already the leader, or is not responding to it"
+		text = m.Name + " is already the leader, or is not responding to the leader"
 	default:
 		text = fmt.Sprintf("%s is not a voter (its role is %s), so it can't become the leader", m.Name, m.Role)
 	}

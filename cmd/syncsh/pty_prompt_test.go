@@ -168,7 +168,7 @@ func TestPromptOnCluster(t *testing.T) {
 		t.Errorf("saved %q, %v", text, err)
 	}
 	p.types(".edit price\r")
-	p.sees("Overwrite the deploy made since you began this edit? [y/N] ")
+	p.sees("The script was redeployed while you were editing. Overwrite it? [y/N] ")
 	p.enters("y", "deployed price.lua\n")
 	p.enters("price:get()", "\n1\n")
 	p.leave(cmd)

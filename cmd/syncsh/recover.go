@@ -151,7 +151,7 @@ func writePlan(w io.Writer, c *persist.Contents) {
 	fmt.Fprintf(w, "recover will make this node the only voter of a new cluster, with a new cluster id and a new node id:\n")
 	fmt.Fprintf(w, "  - all entries up to %d are kept and treated as committed, even those that never were\n", last)
 	fmt.Fprintf(w, "  - entries stored only on other members are lost, even if they were acknowledged\n")
-	fmt.Fprintf(w, "  - sessions end, and the log index skips ahead of any that the old cluster issued\n")
+	fmt.Fprintf(w, "  - sessions end, and the log index jumps past all indexes that the old cluster used\n")
 	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
 }
 

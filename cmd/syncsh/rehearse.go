@@ -84,7 +84,7 @@ be compared.
 				err = buffered(func(w io.Writer) error { return writeRehearsal(w, r) })
 			}
 			if err == nil && r.Calls() == 0 {
-				return errors.New("no call was compared, so the scripts are untested; choose a period with calls that they can run")
+				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
 			return failUnless(!failsNow(r), err)
 		})

@@ -37,7 +37,7 @@ cursors from after the backup get an error.
 Users are left out, because a login removed since the backup would work again.
 --users keeps them.
 
---reset-clock sets a log clock that is ahead back to this host's clock. Timers
+--reset-clock sets the log clock back to this host's time if it is ahead. Timers
 and the bundled objects keep their remaining time. Times that your own scripts
 stored are not changed.`,
 		Example: `  syncsh restore backup.snap --data ./n1 --name n1
@@ -107,13 +107,13 @@ stored are not changed.`,
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7400", "address that the node will be started with")
 	cmd.Flags().BoolVar(&users, "users", false, "keep the old cluster's users and their credentials")
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&o.ResetClock, "reset-clock", false, "set a log clock that is ahead back to this host's clock")
+	cmd.Flags().BoolVar(&o.ResetClock, "reset-clock", false, "if the log clock is ahead, set it back to this host's time")
 	addAfterIndexFlag(cmd, &o)
 	return cmd
 }
 
 func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
-	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "continue after at least this index; needed if an older backup of the cluster was restored and used before")
+	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "start the new log above this index; needed if the cluster has already been restored from an older backup and used")
 }
 
 // clockReport describes any reset or skew of the log clock, or returns "".

@@ -27,8 +27,8 @@ func newTimers() *cobra.Command {
 		Long: `Counts the pending timers and lists those whose call failed, up to 1,000.
 
 A timer is retried automatically once a deploy restores its missing method, or
-the migration that blocked it has finished. Any other waits until you retry or
-discard it.`,
+the migration that blocked it has finished. Other failed timers wait until you
+retry or discard them.`,
 		Example: "  syncsh timers\n  syncsh timers retry 17\n  syncsh timers discard all",
 		Args:    cobra.NoArgs,
 	}

@@ -65,7 +65,7 @@ your permissions; all other requests are rejected.`,
 				who = "an administrator"
 			}
 			fmt.Fprintf(tty.Stdout, "page:     http://%s/#%s\nprograms: http://:%s@%s\n", l.Addr(), secret, secret, l.Addr())
-			fmt.Fprintf(tty.Stdout, "Both act as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
+			fmt.Fprintf(tty.Stdout, "Requests to both URLs run as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
 			if err := s.Serve(l); ctx.Err() == nil {
 				return err
 			}

@@ -13,10 +13,10 @@ func alarm(name, remedy string) string {
 // metrics, so they must never change. A new alarm also needs a row in docs/MONITORING.md.
 var (
 	AlarmApplyLag        = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
-	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete there; it keeps retrying")
+	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete files there; the node keeps retrying")
 	AlarmCertificate     = alarm("certificate", "install a valid certificate; the node reloads it")
 	AlarmClockSkew       = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")
-	AlarmDiskFull        = alarm("disk_full", "free space on the full disks; a node with log_missing counts as full")
+	AlarmDiskFull        = alarm("disk_full", "free space on the full disks; a node with the log_missing alarm counts as full")
 	AlarmDiverged        = alarm("diverged", "the node repairs itself from a snapshot; if it does not, keep its data directory and report a bug")
 	AlarmKeyFile         = alarm("key_file", "restore the key file; the node cannot restart without it")
 	AlarmLogMissing      = alarm("log_missing", "if a majority of the voters still have their data, restart this node with an empty directory; otherwise run 'syncsh backup' before any node stops")

@@ -249,7 +249,7 @@ func number(v any) (float64, bool) {
 // value reads the counter. If the final check must be skipped, skip gives the reason.
 func (r *run) value(ctx context.Context) (v float64, skip string) {
 	if r.step == 0 {
-		return 0, fmt.Sprintf("%s.%s is not inc with a positive integer step", r.o.Object, r.o.Method)
+		return 0, fmt.Sprintf("%s.%s is not an 'inc' call with a positive integer step", r.o.Object, r.o.Method)
 	}
 	values, err := r.workers[0].c.Query(ctx, r.o.Object, "get")
 	if err != nil {

@@ -214,7 +214,7 @@ func TestCheckSkipped(t *testing.T) {
 		o.Addrs, o.Object, o.Duration = []string{addr}, "counter", 20*time.Millisecond
 		o.Clients, o.Pipeline = ClientsDefault, PipelineDefault
 		r, err := Run(context.Background(), o)
-		if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "is not inc with a positive integer step") || r.Acknowledged == 0 {
+		if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "is not an 'inc' call with a positive integer step") || r.Acknowledged == 0 {
 			t.Errorf("%s%v: %+v, %v", o.Method, o.Args, r, err)
 		}
 	}

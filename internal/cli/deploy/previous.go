@@ -69,7 +69,7 @@ func Previous(ctx context.Context, c *client.Client, d *command.Description, nam
 		undone := last[s.Name]
 		if undone.Previous == "" {
 			return nil, &command.Error{Code: command.CodeNotFound, Message: "no previous source of " + s.Name +
-				" is kept: it is new, was deployed before machine version 3, or was evicted by later deploys"}
+				" is kept: the script is new, it was deployed before machine version 3, or later deploys evicted the old source"}
 		}
 		scripts = WithRequired(scripts, command.Script{Name: s.Name, Source: undone.Previous}, func(module string) (command.Script, bool) {
 			l := last[module]

@@ -66,7 +66,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, reach(ctx, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes))
 	for _, b := range s.UpgradeHeldBy {
-		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "the machine version rises once every member runs the new build: upgrade or remove this one"})
+		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
 	if s.FailedTimers > 0 {
 		checks = append(checks, Check{"timers", "", Warn, fmt.Sprintf("%d failed", s.FailedTimers), "'syncsh timers' lists them, and retries or discards them"})
@@ -102,7 +102,7 @@ func health(s *client.Status) Check {
 	case s.Health == client.Degraded:
 		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "calls still succeed; see below for what is wrong"
 	case s.Health != client.Healthy:
-		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "see below; calls need a quorum: a majority of the voters that are up, connected and have disk space"
+		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "see below; calls need a quorum: a majority of the voters must be up, be connected and have disk space"
 	case s.Tolerates == 0 && s.Voters > 1:
 		c.Status, c.Advice = Warn, "the next failure stops the cluster: start the nodes that are down, or promote others"
 	}
@@ -118,7 +118,7 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 	return checks
 }
 
-const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; if others may know the key, replace it"
+const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; rotate the cluster key if it may have leaked"
 
 // reach checks that each member is reachable over TCP, UDP and gossip. The TCP results are
 // taken from the status s.

@@ -169,7 +169,7 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	case d.text == cmp.Or(script.Source, template):
 		fmt.Fprintln(c.out, "no changes; nothing was deployed")
 		return nil
-	case d.base != script.Source && (c.confirm == nil || !c.confirm("Overwrite the deploy made since you began this edit?")):
+	case d.base != script.Source && (c.confirm == nil || !c.confirm("The script was redeployed while you were editing. Overwrite it?")):
 		fmt.Fprintf(c.err, "not deployed; the next .edit will open the currently deployed script; %s\n", saveDraft(file, d))
 		return nil
 	case script.Source == "":

@@ -517,7 +517,7 @@ func (s *Session) luaHelp(l *lua.LState) int {
 		name = cmp.Or(s.methodName(v), s.builtinName(v))
 	}
 	if name == "" && l.GetTop() > 0 {
-		l.ArgError(1, "an object, a method or a built-in function expected, such as help(counter) or help(counter.inc)")
+		l.ArgError(1, "expected an object, a method or a built-in function, such as help(counter) or help(counter.inc)")
 	}
 	s.must(l, s.help(l, name))
 	return 0

@@ -339,7 +339,7 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 		p := s.conf.Pretty
 		switch {
 		case p == nil:
-			return &UsageError{"this command requires a terminal; elsewhere results are never truncated"}
+			return &UsageError{"this command requires a terminal; without one, results are always printed in full"}
 		case len(s.results) == 0:
 			return &UsageError{"no results yet"}
 		}

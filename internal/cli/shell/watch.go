@@ -178,11 +178,11 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 		} else if keys, ok := path.(*lua.LTable); ok && topic == lua.LNil {
 			o, err = watchKeys(v.RawGetString("object"), keys)
 		} else {
-			l.ArgError(1, "a table with topic, path, or object and path expected")
+			l.ArgError(1, "expected a table with 'topic', 'path', or both 'object' and 'path'")
 		}
 		if from, ok := v.RawGetString("from").(lua.LNumber); ok {
 			if !(from >= 0 && from <= 1<<53) {
-				l.ArgError(1, "from must be a non-negative log index")
+				l.ArgError(1, "'from' must be a non-negative log index")
 			}
 			o.Resume, o.From = true, uint64(from)
 		}

@@ -190,7 +190,7 @@ func (c *column) number(text string) (float64, error) {
 	}
 	switch {
 	case c.decimal == "" && groupedOrDecimal.MatchString(text):
-		return 0, errors.New("may have a decimal or a thousands separator; pass --decimal . or --decimal , and save numbers without thousands separators")
+		return 0, errors.New("may have a decimal or a thousands separator; pass --decimal '.' or --decimal ',' and save numbers without thousands separators")
 	case c.decimal == "," && strings.Contains(text, "."):
 		return 0, errors.New("contains a period, but --decimal is a comma; save numbers without thousands separators")
 	case c.decimal != ".":
@@ -199,7 +199,7 @@ func (c *column) number(text string) (float64, error) {
 	n, err := strconv.ParseFloat(text, 64)
 	switch {
 	case err != nil || !decimalNumber.MatchString(text):
-		return 0, errors.New("is not a number; save numbers without units and thousands separators, and pass --decimal , for decimal commas")
+		return 0, errors.New("is not a number; save numbers without units and thousands separators, and pass --decimal ',' for decimal commas")
 	case lualib.CheckInteger(text) != nil:
 		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
 	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):

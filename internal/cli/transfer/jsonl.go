@@ -77,7 +77,7 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 		return typedArgs(o, row)
 	case exported && (o.Key == "" || o.Key == keyField || o.Key == keyColumn):
 	case column == nil:
-		return nil, fmt.Errorf("the row has no field %q, which --key names", o.Key)
+		return nil, fmt.Errorf("the row has no field %q (required by --key)", o.Key)
 	default:
 		key = column
 	}
@@ -147,7 +147,7 @@ func convert(v any, f signature.Field, declared signature.Types) (any, error) {
 		fits = c.typ == typeJSON
 	}
 	if !fits {
-		return nil, fmt.Errorf("%q is not of the type that the method declares, %s", c.name, f.Type)
+		return nil, fmt.Errorf("%q has the wrong type: the method expects %s", c.name, f.Type)
 	}
 	return v, nil
 }

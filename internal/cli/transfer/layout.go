@@ -137,9 +137,9 @@ func (l *layout) take(records []record, at int) bool {
 func (l *layout) check(sample []byte, o *Options) error {
 	switch {
 	case l.header == nil && o.HeaderLine != 0:
-		return fmt.Errorf("--header-line %d: no row starts there, within the first %d rows and %d KiB", o.HeaderLine, sampleRecords, sampleBytes>>10)
+		return fmt.Errorf("--header-line %d: no row starts on that line (only the first %d rows and %d KiB are searched)", o.HeaderLine, sampleRecords, sampleBytes>>10)
 	case l.header == nil && len(sample) == sampleBytes:
-		return fmt.Errorf("no header row ends within the first %d KiB", sampleBytes>>10)
+		return fmt.Errorf("no complete header row in the first %d KiB", sampleBytes>>10)
 	case l.header == nil:
 		return errors.New("the input is empty; CSV needs a header row")
 	case !utf8.ValidString(strings.Join(l.header, " ")):

@@ -157,9 +157,9 @@ func (c *Config) complete() error {
 	}
 	if c.Durability == "memory" && c.Data != "" {
 		if _, err := os.Stat(filepath.Join(c.Data, persist.IdentityFile)); err == nil {
-			return badConfig("Durability", "data directory %s contains a log, which durability memory would ignore; omit %s, or use fsync or async", c.Data, c.Names.Data)
+			return badConfig("Durability", "data directory %s contains a log, which durability 'memory' would ignore; omit %s, or use fsync or async", c.Data, c.Names.Data)
 		}
-		c.Logger.Warn("the data directory is not used with durability memory", "data", c.Data)
+		c.Logger.Warn("the data directory is not used with durability 'memory'", "data", c.Data)
 		c.Data = ""
 	}
 	if c.Addr == "" && !c.Single {

@@ -237,7 +237,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	}
 	if at := n.duplicateOf(h); at != "" {
 		if n.incoming.refusedBefore(h.From, h.Run) { // alarm only the second time: the first may be a late hello from a process that has exited
-			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s is running at %s; refused a copy of it at %s", h.Name, at, h.Addr))
+			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s is running at %s; refused a second instance at %s", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)
 	}

@@ -240,7 +240,7 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 		return command.AppendError(nil, index, command.CodeBadArgument, text, "", nil)
 	}
 	if before, after, skipped := v.Skipped(raft.Index(w.spec.After)); skipped && w.spec.Start == wire.WatchAfterIndex {
-		text := fmt.Sprintf("index %d was lost in a restore: the cluster was restored to index %d, and continues after index %d", w.spec.After, before, after)
+		text := fmt.Sprintf("index %d was lost in a restore: the cluster was restored to index %d, and new entries have indexes above %d", w.spec.After, before, after)
 		return command.AppendError(nil, index, command.CodeNotFound, text, "", nil)
 	}
 	if !complete {

@@ -75,7 +75,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		// yet has one more node that can fail. So it is allowed only as the target or as a
 		// passing step.
 		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
-			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter, which makes %d of the %d voters wanted", best.Name, n, r.voters)
+			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter; the cluster will have %d of its target of %d voters", best.Name, n, r.voters)
 		}
 	}
 
@@ -83,7 +83,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		// Remove a demoted voter that is still down once a healthy node has taken its name.
 		replaces := func(m standing) bool { return m.Name == l.Name && m.Name != "" && m.healthyMs >= replaceAfterMs }
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
-			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v), whose name a new node has taken", l.Name, l.ID)
+			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v) because a new node has taken its name", l.Name, l.ID)
 		}
 		// After a full outage, wait for the member as long as for a voter (deadAfterMs).
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {

@@ -249,7 +249,7 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 			p.Status = http.StatusMisdirectedRequest
 			writeProblem(w, p)
 		case !isClean(r.URL.EscapedPath()): // ServeMux would redirect to a different path
-			writeProblem(w, badArgument("invalid path %s: write an empty, . or .. segment as a JSON string: %%22%%22, %%22.%%22 or %%22..%%22", r.URL.Path))
+			writeProblem(w, badArgument("invalid path %s: a segment that is empty, '.' or '..' must be written as a JSON string: %%22%%22, %%22.%%22 or %%22..%%22", r.URL.Path))
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -40,7 +40,7 @@ func TestConsole(t *testing.T) {
 	for _, theme := range themes {
 		t.Run(theme.name, func(t *testing.T) {
 			b := openBrowser(t, s.URL+"/#"+secret, theme.width, theme.height, theme.dark)
-			b.until(`document.querySelector("#say p")?.textContent.includes("is the leader, 3 voters, 1 may fail")`)
+			b.until(`document.querySelector("#say p")?.textContent.includes("is the leader. The cluster has 3 voters, tolerates 1 failure")`)
 			b.run(`for i = 1, 100 do counter:inc() kv:set("key" .. i % 7, i) end return counter:set(7)`)
 			b.until(answers)
 			b.until(`[...document.querySelectorAll("#calls td")].some(e => e.textContent === "counter:inc")`)
@@ -64,7 +64,7 @@ func TestConsole(t *testing.T) {
 				}
 				b.run(`counter:inc()`)
 				b.until(`document.querySelector("#out pre:last-child").textContent === "17"`)
-				b.until(`document.querySelector(".node.off") && document.querySelector("#say p").textContent.includes("0 may fail")`)
+				b.until(`document.querySelector(".node.off") && document.querySelector("#say p").textContent.includes("tolerates 0 failures")`)
 			}
 			b.clean()
 		})
