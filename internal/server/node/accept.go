@@ -19,9 +19,9 @@ const (
 	// log segment stops the node.
 	clientsMax    = 12_000
 	filesReserved = 96
-	// unprovenMax bounds the unauthenticated connections in each of the queues fromAnywhere
-	// and fromMember. It is large because a program may open hundreds before it writes to
-	// any. A connection that stalls in its handshake uses 33 KB.
+	// unprovenMax bounds the unauthenticated connections in each of two queues,
+	// fromAnywhere and fromMember. It is large because a client may open hundreds before it
+	// writes to any. A connection that stalls in its handshake uses 33 KB.
 	unprovenMax = 1024
 	// streamersMax bounds the unauthenticated HTTP/2 connections. Each may have a hundred
 	// rejected requests in flight and never read the responses.
@@ -35,11 +35,12 @@ func (n *Node) clientsLimit() int {
 	return max(4, min(clientsMax, n.connectionsMax(), FilesMax()-filesReserved-2*unprovenLimit()))
 }
 
-// usersLimit returns the number of clients beyond which users and HTTP connections are
-// rejected. The remaining slots are reserved, so that a user can't lock out administrators.
+// Beyond usersLimit clients, the node rejects users and HTTP connections. The remaining
+// slots are reserved, so that a user can't lock out administrators.
 func (n *Node) usersLimit() int { return n.clientsLimit() - max(n.clientsLimit()/8, 1) }
 
-// countClient takes a client slot, unless at usersLimit. n.clients.Add(-1) frees it.
+// countClient takes a client slot, or returns false if the node has reached usersLimit. The
+// caller frees the slot with n.clients.Add(-1).
 func (n *Node) countClient() bool {
 	if n.clients.Add(1) <= int64(n.usersLimit()) {
 		return true
@@ -49,12 +50,12 @@ func (n *Node) countClient() bool {
 	return false
 }
 
-// admitClient takes a client slot for a native protocol connection until leave is called.
-// If the slots reserved for administrators are full too, the oldest of them is evicted,
-// since without a cluster key every client is an administrator.
+// admitClient takes a client slot for a native protocol connection; calling leave frees it.
+// Administrators may also use reserved slots. If those are full, their oldest connection is
+// evicted, since without a cluster key every client is an administrator.
 func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	switch _, inProcess := c.socket.(pipeEnd); {
-	case inProcess: // uses no file descriptor, and HTTP probes depend on it
+	case inProcess: // takes no slot: it uses no file descriptor, and HTTP probes need it
 		return func() {}, nil
 	case n.countClient():
 		return func() { n.clients.Add(-1) }, nil
@@ -70,9 +71,9 @@ func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	}, nil
 }
 
-// unprovenLimitNow returns the current limit on unauthenticated connections. In a cluster
-// without a key they use only 5 KB and are probably clients, so they may also use free
-// client slots.
+// unprovenLimitNow returns the current limit on unauthenticated connections. If the cluster
+// has no key, such a connection uses only 5 KB and is probably a client, so free client
+// slots raise the limit.
 func (n *Node) unprovenLimitNow() int {
 	limit := unprovenLimit()
 	if n.keys() == nil {
@@ -114,9 +115,9 @@ func (u *unproven) add(conn net.Conn, which, most int) {
 	*queue = append(*queue, conn)
 }
 
-// stream moves a connection to the HTTP/2 queue, and reports whether it did. If that queue
-// is full, its oldest connection is evicted only if must is set or all have had time to log
-// in.
+// stream moves a connection to the HTTP/2 queue, and reports whether it did. If the queue
+// is full, stream evicts the oldest connection, but only if the must argument is true or
+// every queued connection has had time to log in.
 func (u *unproven) stream(conn net.Conn, must bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -167,8 +168,8 @@ func (n *Node) accept() {
 	}
 }
 
-// serve authenticates a connection and serves it. An in-process connection is not
-// authenticated; within is then its user.
+// serve authenticates a connection and serves it. For an in-process connection, the within
+// argument supplies the user, and authentication is skipped.
 func (n *Node) serve(conn net.Conn, within *access.User) {
 	release := context.AfterFunc(n.ctx, func() { conn.Close() })
 	given := false // the connection was handed off, and its new owner closes it
@@ -232,7 +233,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 type caller struct {
 	net.Conn
 	socket net.Conn    // the connection beneath TLS
-	user   access.User // the user as of login; empty for a member, a key holder, or anyone if there is no key
+	user   access.User // the user at login time; empty for a member or key holder, or if the cluster has no key
 	known  func()      // called when the handshake is complete
 }
 

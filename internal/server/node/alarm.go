@@ -18,8 +18,8 @@ const (
 	alarmLogged = time.Minute
 )
 
-// conditions lists the alarms that the loop checks on every tick. A check returns a
-// description of the problem, or "" to clear its alarm.
+// conditions lists the alarms that the loop checks on every tick. Each check returns a
+// description of the problem, or "" to clear the alarm.
 var conditions = []struct {
 	alarm string
 	check func(*loop) string
@@ -94,7 +94,7 @@ func (n *Node) raise(kind, text string, held bool) {
 		}
 		n.alarms.kind[kind] = a
 	}
-	if !a.held { // a condition counts once, however often it is checked
+	if !a.held { // a lasting condition is counted only once
 		a.Count++
 	}
 	a.Text, a.last, a.held = text, now, held
@@ -108,7 +108,7 @@ func (n *Node) raise(kind, text string, held bool) {
 	}
 }
 
-// addAlarms adds the raised alarms to s, plus those that follow from its other fields.
+// addAlarms adds to s the raised alarms and any alarms implied by the fields of s.
 func (n *Node) addAlarms(s *wire.NodeStatus) {
 	n.alarms.mu.Lock()
 	for _, a := range n.alarms.kind {

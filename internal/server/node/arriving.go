@@ -11,9 +11,9 @@ import (
 
 var errTooManyRequests = &command.Error{Code: command.CodeOverloaded, Message: "the node is receiving too many large requests; nothing happened"}
 
-// countArriving charges the memory of r's incomplete frames to the holder all, until end is
-// called. Frames that fit in the read buffer are free. If a frame exceeds the holder's
-// limit, r returns a *command.Error.
+// countArriving charges the memory of r's incomplete frames to the given Holder until end
+// is called. Frames that fit in the read buffer are not charged. If a frame exceeds the
+// Holder's limit, r returns a *command.Error.
 func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
 	held := 0
 	r.SetHold(func(n, whole int) error {

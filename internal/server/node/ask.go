@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// askTimeout is how long a join address has to respond at startup. It delays startup
-	// only if no member of this node's cluster responds first.
+	// askTimeout is how long a join address has to respond at startup. The wait ends early
+	// if a member of this node's cluster responds.
 	askTimeout = 3 * time.Second
 	// askPatience is how long to wait for members of this node's cluster, which may still
 	// be starting, after a node of another cluster has responded.
@@ -39,9 +39,9 @@ type answer struct {
 // errNoKey means that the remote node has a cluster key and this node has none.
 var errNoKey = errors.New("requires a cluster key")
 
-// askAround probes the join addresses to check that this node can join their cluster. Nodes
-// that don't respond are ignored. The check runs only at startup, before anything is
-// written or served: another cluster taking over an address must not stop a running member.
+// askAround probes the join addresses to check that this node can join the cluster there.
+// It ignores nodes that don't respond. It runs only at startup, before anything is written
+// or served: a running member must not stop if another cluster takes over an address.
 func (n *Node) askAround() error {
 	for began := time.Now(); ; {
 		answers, silent := n.askAll()
@@ -96,8 +96,8 @@ func (n *Node) askAll() (answers []answer, silent int) {
 	return answers, silent
 }
 
-// foreign returns ErrRefused if a node of another cluster, or with another key, responded
-// and no node of this cluster did.
+// foreign returns ErrRefused if no node of this cluster responded, but a node with a
+// different cluster id or key did.
 func (n *Node) foreign(answers []answer) error {
 	var err error
 	for _, a := range answers {
@@ -116,8 +116,8 @@ func (n *Node) foreign(answers []answer) error {
 	return err
 }
 
-// nameTaken returns ErrRefused if another node with this name responds. The check is
-// skipped if this node already has a cluster, where it may own the name.
+// nameTaken returns ErrRefused if another node with this name responded. It skips the check
+// if this node already belongs to a cluster, since this node may then be the name's owner.
 func (n *Node) nameTaken(answers []answer) error {
 	if n.Cluster() != "" {
 		return nil
@@ -172,9 +172,9 @@ func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 	return a, nil
 }
 
-// refusalsMax is how often the leader may reject this node's name, per second of election
-// timeout, before the node gives up. Rejections arrive twice a second, and may be
-// temporary: a dead member with that name still counts as live for one election timeout.
+// The node gives up after its name is rejected refusalsMax times per second of the election
+// timeout. The leader's rejections arrive twice a second and may be temporary, because a
+// dead member with that name counts as live for one election timeout.
 const refusalsMax = 6
 
 // joinRefused handles the leader's report that the name is taken or the cluster is full.

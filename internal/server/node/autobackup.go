@@ -66,7 +66,7 @@ func (n *Node) BackupFailed(err error) {
 	n.setAlarm(wire.AlarmBackupFailed, err.Error())
 }
 
-// backupStatus returns nil if the node has no backup schedule.
+// backupStatus returns the status of scheduled backups, or nil if there is no schedule.
 func (n *Node) backupStatus() *wire.BackupStatus {
 	newest := n.backups.newest.Load()
 	if newest == nil || newest.Location == "" {

@@ -33,7 +33,7 @@ type backups struct {
 	open map[uint64]openBackup
 }
 
-// A backupAsk is a Replier that counts its request in backups.asks until the response.
+// A backupAsk is a Replier whose request counts in backups.asks while it is in flight.
 type backupAsk struct {
 	replica.Replier
 	of *backups
@@ -89,8 +89,8 @@ type beginBackup struct {
 	to    replica.Replier
 	req   wire.Request
 	taken func() // runs on a separate goroutine once the snapshot exists
-	// least is the index that the snapshot must reach. A snapshot that was already in
-	// progress when the backup was requested may fall short.
+	// The snapshot's index must be at least this. A snapshot that was already in progress
+	// when the backup was requested may be older.
 	least   raft.Index
 	dumping bool
 }
@@ -185,8 +185,8 @@ func (b *backups) closeAll() {
 }
 
 // makeRoom frees memory before a node without a data directory stores another snapshot. It
-// closes each backup that leaves no room for a new snapshot of equal size. Its client then
-// starts over.
+// closes every open backup that is too large for a second snapshot of that size to fit. The
+// client of such a backup starts over.
 func (b *backups) makeRoom(budget *replica.Budget) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -200,7 +200,7 @@ func (b *backups) makeRoom(budget *replica.Budget) {
 	}
 }
 
-// readBackup sends a chunk of a snapshot. A read at the end closes the snapshot.
+// readBackup sends a chunk of a snapshot. A read at the end of the file closes it.
 func (n *Node) readBackup(to replica.Replier, id uint64, read wire.BackupRead) {
 	b := &n.backups
 	b.mu.Lock()

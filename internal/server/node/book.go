@@ -13,7 +13,7 @@ import (
 type book struct {
 	mu        sync.Mutex
 	gossip    map[raft.ID]gossip.Member
-	known     map[raft.ID]raft.Member // names and addresses from other sources
+	known     map[raft.ID]raft.Member // names and addresses that did not come from gossip
 	committed raft.Configuration
 }
 
@@ -91,9 +91,9 @@ func hostOf(addr string) string {
 	return host
 }
 
-// wasRemoved reports whether id is a former member. Only committed removals count, because
-// until then the node may be needed for a majority. A former member may never have received
-// the entry that removed it, so it is notified when it connects.
+// wasRemoved reports whether id is a former member. A removal counts only once it is
+// committed, because until then the node may be needed for a majority. A former member may
+// never have received the entry that removed it, so it is notified when it connects.
 func (b *book) wasRemoved(id raft.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,8 +22,7 @@ import (
 const bootstrapFile = "bootstrap"
 
 // lookDir determines the node's identity. It locks an existing data directory, which must
-// belong to this node. It does not create a new one, so that a failed start leaves nothing
-// behind.
+// belong to this node. It creates nothing, so that a failed start leaves no trace.
 func (n *Node) lookDir() error {
 	n.id = raft.ID(random64())
 	if n.durability().Forgets() {
@@ -90,7 +89,8 @@ func (n *Node) loadDir() error {
 	return nil
 }
 
-// durability is Memory if there is no data directory; see Config.complete.
+// durability returns the node's durability setting, which is Memory if there is no data
+// directory; see Config.complete.
 func (n *Node) durability() replica.Durability {
 	return map[string]replica.Durability{"fsync": replica.Fsync, "async": replica.Async, "memory": replica.Memory}[n.cfg.Durability]
 }
@@ -210,7 +210,8 @@ func (l *loop) findCluster() error {
 	}
 }
 
-// answerUnfounded serves status requests, and rejects the rest, while there is no cluster.
+// answerUnfounded handles requests while the node has no cluster. It serves status requests
+// and rejects all others.
 func (l *loop) answerUnfounded(in *inputs) {
 	for _, q := range in.requests {
 		if q.req.Op == wire.OpStatus {
@@ -248,9 +249,9 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	return gossip.DecodeState(b)
 }
 
-// machineOptions returns options that log the output of replicated code and the errors of
-// calls and timers. If Config.Print is set, it receives the output instead, but only on the
-// leader.
+// machineOptions returns the state machine's options. They log the output of replicated
+// code and the errors of calls and timers. If Config.Print is set, the output goes there
+// instead, but only on the leader.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
 		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed, Failed: n.callFailed}
@@ -352,7 +353,7 @@ func (l *loop) announceReady() {
 		return
 	}
 	st := l.replica.Status()
-	if applied := l.replica.Applied().Index; !l.progress.caughtUp && (applied < st.Commit || l.replica.Full() == nil) { // on a full disk it may never catch up
+	if applied := l.replica.Applied().Index; !l.progress.caughtUp && (applied < st.Commit || l.replica.Full() == nil) { // a node with a full disk may never catch up
 		l.isBehind("catching up", "applied", applied, "commit", st.Commit)
 		return
 	}

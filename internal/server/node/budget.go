@@ -38,8 +38,8 @@ func (h *Holder) Take(n int64) bool {
 	return false
 }
 
-// Admits reports whether n already allocated bytes may be added. A holder that is less than
-// a quarter full admits any size, so that no item is rejected forever.
+// Admits reports whether the holder can accept n bytes that are already allocated. A holder
+// that is less than a quarter full admits any size, so that no item is rejected forever.
 func (h *Holder) Admits(n int) bool {
 	if used := h.Load(); used+int64(n) <= h.Limit() || used < h.Limit()/4 {
 		return true
@@ -48,7 +48,7 @@ func (h *Holder) Admits(n int) bool {
 	return false
 }
 
-// holders tracks the use of the parts of replica.Budget that the node enforces itself.
+// holders tracks memory use against the replica.Budget limits that the node enforces.
 type holders struct {
 	budget    replica.Budget
 	arriving  Holder                        // limited by Budget.Requests
@@ -77,8 +77,9 @@ const (
 	connectionBytes = 32 << 10
 	// requestsBytesMin ensures that the smallest node can receive the largest deploy.
 	requestsBytesMin = 8 << 20
-	// enteringBytesMax only guards against faulty members. It does not scale with the
-	// memory limit, because a follower must accept every entry that its leader has.
+	// enteringBytesMax bounds partially received peer messages, as a guard against faulty
+	// members. It does not scale with the memory limit, because a follower must accept
+	// every entry that its leader has.
 	enteringBytesMax = 256 << 20
 )
 

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// callKeysMax bounds the methods that are counted individually, at about 2 KiB each.
-	// Calls of other methods share one counter.
+	// callKeysMax bounds the number of methods that have their own counter, which takes
+	// about 2 KiB. All other methods share one counter.
 	callKeysMax = 256
 	// callSweep is how often idle methods may be evicted to make room for others.
 	callSweep = time.Minute
-	// The slow list holds the slowKept slowest calls of the last slowWindow.
+	// The list of slow calls holds at most slowKept calls, none older than slowWindow.
 	slowKept   = 16
 	slowWindow = time.Minute
 	failedKept = 32
@@ -37,14 +37,14 @@ const (
 	openCallsMax = 1024
 )
 
-// calls collects call statistics for `syncsh top`. It is on the path of every call, so
-// counting neither locks nor allocates, except for a new method, a slow call or a failure.
+// calls collects call statistics for `syncsh top`. Every call is counted, so counting takes
+// no lock and allocates nothing, except for a new method, a slow call or a failure.
 type calls struct {
 	began time.Time
 	// counts is keyed by the encoded object and method names. The map is copied on write.
 	counts atomic.Pointer[map[string]*callCount]
 	other  callCount
-	// A call may enter the slow list if it takes longer than slowLeast, or if it ends after
+	// A call qualifies as slow if it takes longer than slowLeast. Any call qualifies after
 	// slowUntil, when the oldest sample expires. Both are in nanoseconds.
 	slowLeast, slowUntil atomic.Int64
 
@@ -60,7 +60,7 @@ type callCount struct {
 	object, method string
 	calls, failed  atomic.Uint64
 	latency        [wire.LatencyBuckets]atomic.Uint64
-	swept          uint64 // value of calls at the last eviction sweep
+	swept          uint64 // the call count at the last eviction sweep
 }
 
 // A callSample records one slow or failed call.
@@ -114,7 +114,7 @@ func (c *openCall) used() bool { return c.count != nil || c.names != nil }
 // now returns the time since c.began, the time base of this file.
 func (c *calls) now() time.Duration { return time.Since(c.began) }
 
-// arrive appends an openCall to arrived for each call in burst.
+// arrive appends an openCall for each call in burst, and returns the extended slice.
 func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) []openCall {
 	counts := *c.counts.Load()
 	for i := range burst {
@@ -135,7 +135,7 @@ func (c *calls) arrive(arrived []openCall, burst []request, now time.Duration) [
 	return arrived
 }
 
-// begin records the arrived calls as open. If its slot is taken, a call is not timed.
+// begin records new calls as open. A call whose slot is taken is counted but not timed.
 func (c *calls) begin(open *openCalls, arrived []openCall) {
 	for _, call := range arrived {
 		switch {
@@ -209,8 +209,8 @@ func resultCode(result []byte) command.Code {
 	return command.Code(code)
 }
 
-// count returns the counter of a method that had none when the call arrived. It creates one
-// only if the method ran, so that nonexistent names take no space.
+// count returns the counter for a method that had no counter when the call arrived. It
+// creates the counter only if the method ran, so that nonexistent names take no space.
 func (c *calls) count(names []byte, code command.Code, now time.Duration) *callCount {
 	if known := (*c.counts.Load())[string(names)]; known != nil {
 		return known

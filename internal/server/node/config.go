@@ -46,19 +46,19 @@ type Config struct {
 	// Cert and CertKey name the certificate and private key files for HTTPS. They are
 	// reloaded when they change.
 	Cert, CertKey string
-	// Insecure accepts unauthenticated connections even if there is a key. This is needed
-	// while a key is being rolled out to an open cluster.
+	// Insecure makes the node accept unauthenticated connections even if it has a key. This
+	// is needed while a key is being added to a cluster that had none.
 	Insecure bool
 
-	SnapshotEntries  int           // default: adapts to cost; 100000 for a small state and cheap calls
+	SnapshotEntries  int           // by default adapts to cost: 100000 if the state is small and calls are cheap
 	SnapshotInterval time.Duration // default 10 min
 
 	// Memory is how many bytes the process may use, or 0 for no limit. The leader derives
 	// the state's default quota from it.
 	Memory int64
 
-	// History is how much old log and how many old snapshots to retain in the data
-	// directory, beyond what the node needs.
+	// History sets how much old log and how many old snapshots the data directory retains
+	// in addition to those that the node needs.
 	History persist.History
 
 	Build  string       // version of the binary, for status
@@ -72,9 +72,9 @@ type Config struct {
 	// Link, if set, reports whether traffic to and from a peer may pass. Tests and syncsh
 	// dev use it to simulate partitions.
 	Link func(peer raft.ID) bool
-	// Print receives the output of local queries, and of replicated code while this node is
-	// the leader, so that only one node reports it. If Print is nil, the output is logged.
-	// It may be called concurrently.
+	// Print receives the output of local queries. It also receives the output of replicated
+	// code, but only on the leader, so that just one node reports it. If Print is nil, the
+	// output is logged. Print may be called concurrently.
 	Print func(object, text string)
 
 	// FS and Now, if set, replace the operating system's file system and wall clock. Test
@@ -116,7 +116,7 @@ const snapshotEntries = 100_000
 // ErrConfig is returned, wrapped, when the configuration is invalid.
 var ErrConfig = errors.New("invalid configuration")
 
-// A ConfigError is an ErrConfig that names the invalid field of syncsh.Config.
+// A ConfigError is an ErrConfig that also says which field of syncsh.Config is invalid.
 type ConfigError struct{ Field, Text string }
 
 func (e *ConfigError) Error() string { return ErrConfig.Error() + ": " + e.Text }
@@ -258,8 +258,8 @@ func Loopback(addr string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// checkHostPort validates a host:port whose port must be at least least. If least is 0, the
-// host may be empty, and port 0 lets the system choose.
+// checkHostPort validates a host:port and checks the port against the given minimum. If the
+// minimum is 0, the host may be empty, and port 0 lets the system choose a port.
 func checkHostPort(field, what, addr string, least uint64) error {
 	if len(addr) > gossip.AddrBytesMax {
 		return badConfig(field, "%s of %d bytes exceeds the limit of %d", what, len(addr), gossip.AddrBytesMax)

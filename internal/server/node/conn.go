@@ -22,23 +22,23 @@ const (
 	deadlineSlack = time.Second
 	// writeBytesMax bounds a single write, so that a slow link does not hit writeTimeout.
 	writeBytesMax = 1 << 20
-	// arrivingTimeout is how long a client has to double the received part of a large
-	// request. Without it, a client that stalls in mid-request would hold memory forever.
+	// arrivingTimeout bounds the wait for a large request: the number of bytes received
+	// must double within this time. Otherwise a client that stalls in mid-request would
+	// hold memory forever.
 	arrivingTimeout = time.Minute
 	// connBytesMax bounds a client's unread responses. Beyond it, the connection is closed.
 	connBytesMax = 256 << 20
-	// largeBytes is the size above which a response is sent at once, not with its batch.
+	// A response larger than largeBytes is sent at once, without waiting for its batch.
 	//
-	// While Budget.Responses is exhausted, a large response is replaced by an error, and a
+	// While Budget.Responses is exhausted, such a response is replaced by an error, and a
 	// client with more than largeBytes of unread responses is disconnected.
 	largeBytes = 64 << 10
-	// These bound the capacity of an output buffer that is reused. The limit is lower for
-	// client connections, of which there may be thousands.
+	// An output buffer is reused only if its capacity is within these limits. The limit is
+	// lower for client connections, since there may be thousands.
 	keepBytesMax       = 1 << 20
 	clientKeepBytesMax = 32 << 10
-	// directBytesMax is the largest write that bypasses the connection's writer goroutine.
-	// Waking that goroutine costs more than a small write, but little compared with a large
-	// one.
+	// directBytesMax is the largest write that bypasses the writer goroutine. Waking that
+	// goroutine costs more than a small write, but little compared with a large one.
 	directBytesMax = 16 << 10
 )
 
@@ -62,8 +62,9 @@ func newOutbox() outbox { return outbox{wake: newSignal(), keep: keepBytesMax} }
 // waiting returns the number of unwritten bytes. The caller holds mu.
 func (o *outbox) waiting() int { return len(o.buf) + o.writing }
 
-// flush sends the buffered bytes. If directly is set, the buffer is small and the writer is
-// idle, it writes as much as the kernel accepts. It wakes the writer for the rest.
+// flush sends the buffered bytes. If the caller allows a direct write, the buffer is small
+// and the writer goroutine is idle, flush itself writes as much as the kernel accepts. It
+// wakes the writer goroutine for the rest.
 func (o *outbox) flush(directly bool) {
 	o.mu.Lock()
 	n := 0
@@ -82,8 +83,8 @@ func (o *outbox) flush(directly bool) {
 	}
 }
 
-// take removes the buffered bytes, up to the point where the connection is to end. The
-// writer owns them until it calls written.
+// take removes and returns the buffered bytes, stopping at o.last if that is set. The
+// writer goroutine owns the bytes until it calls o.written.
 func (o *outbox) take(spare []byte) (out []byte, ends bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -103,7 +104,7 @@ func (o *outbox) written() {
 	o.mu.Unlock()
 }
 
-// use sets the function with which flush writes directly; nil disables direct writes.
+// use sets the function that flush calls for direct writes; nil disables them.
 func (o *outbox) use(direct func([]byte) int) {
 	o.mu.Lock()
 	o.direct = direct
@@ -211,9 +212,8 @@ func (c *clientConn) Reply(id uint64, result []byte) {
 	}
 }
 
-// congested reports whether the client must read its responses before another of its
-// queries runs. This reserves half of Budget.Responses for the results of calls, which
-// can't be rerun.
+// congested reports whether the client's next query must wait until it has read its
+// responses. This reserves half of Budget.Responses for calls, which can't be rerun.
 func (c *clientConn) congested() bool {
 	all := &c.node.unfetched
 	if all.Load() < all.Limit()/2 {
@@ -228,7 +228,7 @@ func (c *clientConn) congested() bool {
 	return true
 }
 
-// tooMuchWaits replaces a response that does not fit in the budget.
+// tooMuchWaits is the error sent in place of a response that does not fit in the budget.
 var tooMuchWaits = command.AppendError(nil, 0, command.CodeTimeout,
 	"the response was dropped: too many responses are waiting for clients to read them; outcome unknown", "", nil)
 
@@ -255,8 +255,8 @@ func (c *clientConn) Gone() bool {
 	return c.out.closed
 }
 
-// flushReplies wakes the writers of all connections that got responses since the last call,
-// so that each is woken once per batch.
+// flushReplies wakes the writer of every connection that has new responses. Each writer is
+// thus woken only once per batch.
 func (n *Node) flushReplies() { n.flushClients(false) }
 
 // flushClients is like flushReplies, but may write to sockets directly, which saves waking

@@ -10,9 +10,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// An open cursor keeps the old contents of all overwritten data in memory, within the bound
-// enforced in pins.go. If a client or the node has too many cursors, the least recently
-// used one is closed.
+// An open cursor keeps overwritten data in memory; pins.go bounds the amount. If a client
+// or the node has too many cursors, the least recently used one is closed.
 const (
 	clientCursorsMax = 128
 	cursorsMax       = 1024
@@ -32,7 +31,8 @@ type cursor struct {
 	idle   *time.Timer
 }
 
-// query is like Querier.Query, but runs a Page query on its cursor's version, if any.
+// query is like Querier.Query, but a Page query with an open cursor runs on that cursor's
+// version of the state.
 func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm.Version, query, dst []byte) []byte {
 	d := codec.NewDecoder(query)
 	switch kind, _ := command.DecodeQueryKind(&d); kind { // the querier reports errors

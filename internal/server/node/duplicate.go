@@ -19,9 +19,9 @@ const (
 	duplicateText = "node %s is already running at %s; can't start a copy of its data directory"
 	removedText   = "node %s (%s) was removed from the cluster; rejoining requires an empty data directory"
 
-	// At startup, a node waits up to duplicatePatience for another run of itself to exit.
-	// That run counts as gone after duplicateSilence without a response. duplicateAsk
-	// bounds a probe.
+	// At startup, a node waits up to duplicatePatience for any other process with its id to
+	// exit. That process counts as gone once it has not responded for duplicateSilence.
+	// duplicateAsk is the timeout of one probe.
 	duplicatePatience = 5 * time.Second
 	duplicateSilence  = 2 * time.Second
 	duplicateAsk      = 2500 * time.Millisecond // allows for the four round trips of an authenticated probe
@@ -42,8 +42,8 @@ func (n *Node) duplicateOf(h wire.PeerHello) string {
 	return known
 }
 
-// answersAt reports whether a different run of the member responds at addr, and whether the
-// probe timed out.
+// answersAt reports whether another process with the member's id responds at addr, and
+// whether the probe timed out.
 func (n *Node) answersAt(addr string, id raft.ID, run uint64) (another, late bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, duplicateAsk)
 	defer cancel()
@@ -51,8 +51,8 @@ func (n *Node) answersAt(addr string, id raft.ID, run uint64) (another, late boo
 	return err == nil && a.welcome.NodeID == id && a.welcome.Run != run, err != nil && ctx.Err() != nil
 }
 
-// awaitNoDuplicate waits until no other run of this node responds at its address in the
-// cluster's configuration.
+// awaitNoDuplicate waits until no other process with this node's id responds at the address
+// that the cluster's configuration lists for this node.
 func (n *Node) awaitNoDuplicate() error {
 	config := n.recovered.Configuration()
 	me, _ := config.Member(n.id)
@@ -91,7 +91,7 @@ func (l *loop) refused(by raft.ID, why wire.Refusal) {
 	}
 }
 
-// unwanted acts on a rejection by a majority of the other members.
+// unwanted handles this node's rejection by a majority of the other members.
 func (l *loop) unwanted(why wire.Refusal) {
 	switch why.Reason {
 	case wire.RefusedRemoved:
@@ -128,8 +128,8 @@ type laneID struct {
 type incoming struct {
 	mu         sync.Mutex
 	conns      map[laneID]net.Conn
-	runs       map[raft.ID]uint64 // each member's last accepted run
-	duplicates map[raft.ID]uint64 // each member's last run that was rejected as a copy
+	runs       map[raft.ID]uint64 // the run id last accepted from each member
+	duplicates map[raft.ID]uint64 // the run id last rejected as a copy of each member
 }
 
 // refusedBefore records that a run was rejected as a copy, and reports whether the member's

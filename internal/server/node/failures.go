@@ -11,17 +11,16 @@ import (
 )
 
 const (
-	// redactedMax bounds the argument values that redact searches for. If a call has more,
-	// its whole error message is redacted.
+	// redactedMax bounds the number of argument values that redact searches for. If a call
+	// has more values, its whole error message is redacted.
 	redactedMax = 200
 	// A long string is matched by its first redactedPrefix bytes, since a message may
 	// contain only its start.
 	redactedPrefix = 32
 )
 
-// callFailed logs the script error of a client's call or query. The rate limit, one line
-// per timerWindow, applies to each method and source line, so a frequent error can't hide a
-// new one.
+// callFailed logs a script error in a client's call or query. Each method and source line
+// is logged at most once per timerWindow, so a frequent error can't hide a new one.
 func (n *Node) callFailed(f luafsm.Failure) {
 	if f.Clock != 0 && f.Clock < n.started.UnixMilli() {
 		return // replayed after a restart
@@ -42,8 +41,9 @@ func (n *Node) callFailed(f luafsm.Failure) {
 // position matches the source position at the start of a script's error message.
 var position = regexp.MustCompile(`^[^\s:]+(:\d+)+: `)
 
-// redact replaces each string and number of the encoded args with "?" in an error message,
-// and drops the source position. Values that the script has transformed are not recognized.
+// redact removes argument values from an error message. It replaces each string and number
+// found in the encoded args with "?", and drops the source position. It does not recognize
+// values that the script has transformed.
 func redact(message string, args []byte) string {
 	message = position.ReplaceAllString(message, "")
 	d := codec.NewDecoder(args)

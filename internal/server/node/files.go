@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// filesTicks is how often the node checks that its files exist: 0.1 s. Calls can be
-	// acknowledged for that long after a deletion.
+	// filesTicks is how often the node checks that its files exist (0.1 s). After a file is
+	// deleted, the node may keep acknowledging calls for that long.
 	filesTicks = 5
-	// repairTicks (1 min) is how often a snapshot is attempted to replace missing files.
+	// repairTicks is how often the node tries to replace lost files with a snapshot (1
+	// min).
 	repairTicks = 3000
 )
 
-// fileWatch detects files being deleted from the data directory of a running node. The node
-// then rejects writes but does not stop, since its memory may hold the last copy of the
-// state.
+// fileWatch detects when files are deleted from the data directory. The node then rejects
+// writes but does not stop, since its memory may hold the last copy of the state.
 type fileWatch struct {
 	missing    error
 	repairedAt uint64 // tick of the last repair attempt
@@ -36,7 +36,8 @@ type rescue struct {
 	backupsWaiting atomic.Int64
 }
 
-// watchFiles checks the data directory every filesTicks, and starts a repair or a rescue.
+// watchFiles checks the data directory every filesTicks. If files are missing, it starts a
+// snapshot, either to replace them or to hold the state in memory for a backup.
 func (l *loop) watchFiles() error {
 	f := &l.files
 	if f.missing = l.replica.CheckFiles(); f.missing == nil {
@@ -87,7 +88,7 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 	return meta, nil
 }
 
-// rescued reports whether there is an in-memory snapshot at index least or later.
+// rescued reports whether there is an in-memory snapshot at or after the given index.
 func (n *Node) rescued(least raft.Index) bool {
 	rescue := n.rescue.dir.Load()
 	if rescue == nil {

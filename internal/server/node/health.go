@@ -12,8 +12,8 @@ import (
 const (
 	// lagMax is how far a node may trail the log and still count as caught up.
 	lagMax = 5 * time.Second
-	// lagAlarmAfter is the lag that raises an alarm. It is longer than a burst of calls or
-	// a normal snapshot transfer would explain.
+	// lagAlarmAfter is the lag that raises an alarm. It exceeds the lag caused by a burst
+	// of calls or a normal snapshot transfer.
 	lagAlarmAfter = 30 * time.Second
 	// barrierTimeoutMs is the timeout of the barrier read; see the type progress.
 	barrierTimeoutMs = 2000
@@ -21,16 +21,17 @@ const (
 
 // progress tracks whether the state machine keeps up with the log. The loop owns it.
 //
-// The node's own commit index can't show that: after a restart or a partition it is as
+// The node's own commit index is no guide, because after a restart or a partition it is as
 // stale as the state. So a node counts as caught up only once it has served a linearizable
-// read, called the barrier, which waits for everything that the cluster had committed.
+// read, called the barrier. That read waits until the node has applied everything that the
+// cluster had committed.
 type progress struct {
 	caughtUp bool
 	reading  bool // the barrier read is in flight
 
 	target    raft.Index    // commit index at sampledAt
 	sampledAt time.Duration // on the monotonic clock
-	lag       time.Duration // how long target has been waiting to be applied
+	lag       time.Duration // how long the target index has been waiting to be applied
 
 	transferErr error // why the leader's last snapshot was not installed
 }

@@ -10,11 +10,11 @@ import (
 
 const (
 	// inboxRequestsMax bounds the number of requests waiting for the loop; Budget.Queue
-	// bounds their size. The connection's goroutine rejects any more as overloaded.
+	// bounds their size. Further requests are rejected as overloaded on arrival.
 	inboxRequestsMax = 1 << 16
-	// inboxOwnMax bounds the waiting requests of one connection. At the limit, the
-	// connection is not read until the loop has taken them. Otherwise one client could fill
-	// the inbox and cause the requests of all others to be rejected.
+	// inboxOwnMax bounds the waiting requests of one connection. At the limit, the node
+	// stops reading the connection until the loop has taken those requests. Otherwise one
+	// client could fill the inbox and cause all other clients' requests to be rejected.
 	inboxOwnMax = 4096
 	// One connection may use at most 1/inboxOwnShare of the inbox's bytes.
 	inboxOwnShare = 8
@@ -73,7 +73,7 @@ type peerInput struct {
 	at  time.Time // arrival time; set only for forwarded calls that are timed
 }
 
-// inputs is what the loop drains at once. The fields are in processing order.
+// inputs is one batch of inputs for the loop. The fields are in processing order.
 type inputs struct {
 	peers    []peerInput
 	calls    []func(*loop) // functions to run on the loop goroutine
@@ -90,7 +90,7 @@ type inbox struct {
 	taken  chan struct{} // closed at the next drain; nil if nobody is waiting
 	wake   signal
 
-	bytesMax int // bounds all requests together, and each peer's messages
+	bytesMax int // limit on the total size of the requests, and of each peer's messages
 }
 
 func newInbox(b *replica.Budget) *inbox { return &inbox{wake: newSignal(), bytesMax: b.Queue()} }
@@ -101,8 +101,8 @@ type ownInputs struct {
 	drains uint64 // inbox.drains when n was counted
 }
 
-// count adds n to a connection's count. If the count reaches most, it returns a channel
-// that is closed at the next drain; otherwise it returns nil.
+// count adds n to a connection's count. If the count reaches the given limit, it returns a
+// channel that is closed at the next drain; otherwise it returns nil.
 func (b *inbox) count(own *ownInputs, n, most int) (wait <-chan struct{}) {
 	if own.drains != b.drains {
 		*own = ownInputs{drains: b.drains}
@@ -116,7 +116,7 @@ func (b *inbox) count(own *ownInputs, n, most int) (wait <-chan struct{}) {
 	return b.taken
 }
 
-// await blocks until taken is closed or the node stops. A nil channel does not block.
+// await blocks until the channel is closed or the node stops, unless the channel is nil.
 func (n *Node) await(taken <-chan struct{}) error {
 	if taken != nil {
 		select {
@@ -135,13 +135,13 @@ func (b *inbox) add(change func(*inputs)) {
 	b.wake.set()
 }
 
-// do schedules call to run on the loop goroutine.
+// do schedules a function to run on the loop goroutine.
 func (b *inbox) do(call func(*loop)) {
 	b.add(func(in *inputs) { in.calls = append(in.calls, call) })
 }
 
-// addPeers adds a burst of peer messages of the given total size. If wait is not nil, the
-// connection must not be read until it is closed.
+// addPeers adds a burst of peer messages of the given total size. If it returns a channel,
+// the caller must stop reading the connection until that channel is closed.
 func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		in.peers = append(in.peers, burst...)
@@ -150,8 +150,8 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 	return wait
 }
 
-// addRequests adds a burst of requests from one connection and returns how many fit. If
-// wait is not nil, the connection must not be read until it is closed.
+// addRequests adds a burst of requests from one connection and returns how many fit. If it
+// returns a channel, the caller must stop reading until that channel is closed.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
 		bytes := 0
@@ -169,7 +169,7 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 // smallBatch is the batch size above which an fsync costs little per call.
 const smallBatch = 256
 
-// hasSmallBatch reports whether some requests, but fewer than smallBatch, are waiting.
+// hasSmallBatch reports whether between 1 and smallBatch-1 requests are waiting.
 func (b *inbox) hasSmallBatch() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -35,8 +35,9 @@ type localConn struct {
 // queriers is a pool of Queriers for ReadStale, which runs on its caller's goroutine.
 type queriers struct{ sync.Pool }
 
-// ReadStale implements wire.Local. It bypasses the loop, the applier and the readers if the
-// state has not changed since the last stale read that went through them.
+// ReadStale implements wire.Local. It runs the query on the caller's goroutine, bypassing
+// the loop, the applier and the readers. This works only if the state has not changed since
+// the last stale read that took the normal path.
 func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	if !c.member {
 		return nil, false // only the normal request path checks permissions

@@ -30,7 +30,7 @@ type guard struct {
 	unread  string // last error reading the key file; owned by watchKeys
 
 	mu    sync.Mutex
-	conns map[net.Conn]access.User // each connection's user as of its login
+	conns map[net.Conn]access.User // each connection's user at login time
 }
 
 func (n *Node) loadKeys() error {
@@ -95,8 +95,8 @@ func (n *Node) rereadKeys() {
 	n.log.Info("cluster keys reloaded", "keys", keys.Marks())
 	n.guard.keys.Store(&keys)
 	n.guard.packets.SetKeys(keys)
-	// Renew the outbound connections with the new keys first, so that no message is lost
-	// when the old connections close.
+	// Reconnect to the peers with the new keys first, so that no message is lost when the
+	// old connections close.
 	n.inbox.do(func(l *loop) {
 		for _, p := range l.peers {
 			p.renew()
@@ -118,7 +118,7 @@ func (n *Node) endForeign() {
 	}
 }
 
-// valid reports whether a connection's key is still valid and its user, if any, unchanged.
+// valid reports whether a connection's key is still accepted and its user is unchanged.
 func valid(c net.Conn, was access.User, keys secure.Keys, users access.Users) bool {
 	proven, fromOutside := c.(*secure.Conn)
 	return (!fromOutside || proven.Holds(keys)) && (was.Name == "" || sameUser(was, users[was.Name]))
@@ -135,7 +135,8 @@ func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err 
 		delete(g.conns, c)
 		g.mu.Unlock()
 	}
-	// Check for changes since the handshake; endForeign catches only later ones.
+	// The keys or users may have changed since the handshake. endForeign catches only
+	// changes made after the connection was registered.
 	if !valid(c, user, n.keys(), n.users()) {
 		err = errors.New("the key or login changed during authentication")
 	}
@@ -267,15 +268,16 @@ const (
 	usersPause = 100 * time.Millisecond
 )
 
-// knownUsers rate limits the reads that bring the users up to date.
+// knownUsers limits the rate of the reads that bring this node's list of users up to date.
 type knownUsers struct {
 	mu    sync.Mutex
 	asked time.Time
 	err   error
 }
 
-// findUser returns the named user if check accepts its verifier. An unknown user or a wrong
-// secret may mean that this node is lagging, so it catches up before it rejects the login.
+// findUser returns the named user if the check function accepts the user's verifier. An
+// unknown user or a wrong secret may only mean that this node is lagging, so the node
+// catches up before it rejects the login.
 func (n *Node) findUser(name string, check func(secure.Verifier) bool) (access.User, error) {
 	since := time.Now()
 	for {

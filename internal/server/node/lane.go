@@ -15,8 +15,8 @@ import (
 const (
 	// A dial may take dialTimeout plus three round trips, for TCP, TLS and authentication.
 	dialTimeout = 3 * time.Second
-	// silenceMax is how long a peer may go without a keepalive before it is redialled.
-	// After a period of packet loss, TCP alone may wait minutes before it retransmits.
+	// silenceMax is how long the node waits for a peer's keepalive before it redials. After
+	// a period of packet loss, TCP alone may wait minutes to retransmit.
 	silenceMax = 5 * aliveEvery
 )
 
@@ -25,12 +25,12 @@ type lane struct {
 	peer *peer
 	bulk bool
 	out  outbox
-	// version is the negotiated protocol version, or 0 while the lane is down and drops
-	// messages. It is guarded by out.mu.
+	// version is the negotiated protocol version. It is 0 while the lane is down, and
+	// messages are then dropped. It is guarded by out.mu.
 	version int
 }
 
-// peerConn is a connection whose hello the peer has accepted.
+// A peerConn is an outbound connection on which the peer has accepted this node's hello.
 type peerConn struct {
 	net.Conn
 	frames  *wire.Reader

@@ -8,16 +8,17 @@ import (
 )
 
 // Log lines are rate limited per message, because remote parties could otherwise fill the
-// disk. The next line written reports how many were suppressed.
+// disk. The next line that is written reports how many were suppressed.
 //
-// If the first attribute is "what", each of its values has its own limit, so that nobody
-// can suppress the audit line of a backup by flooding the log with other actions.
+// If a line's first attribute has the key "what", each value of that attribute has its own
+// limit. Flooding the log with other actions therefore can't suppress the audit line of a
+// backup.
 const (
 	linesMax    = 20
 	linesWindow = 10 * time.Second
 	// timerWindow is the minimum interval between logged errors of one method.
 	timerWindow = time.Minute
-	// textsMax bounds the tracked messages, since there may be one for every object.
+	// textsMax bounds the distinct messages tracked, since each object may have its own.
 	textsMax = 1000
 )
 
@@ -44,7 +45,7 @@ func limitLines(l *slog.Logger) *slog.Logger {
 	return slog.New(fewLines{l.Handler(), &seenLines{most: linesMax, window: linesWindow}})
 }
 
-// timerFailed logs the error of a timer's call, which has no caller to report it to.
+// timerFailed logs an error in a timer's call, since there is no caller to receive it.
 func (n *Node) timerFailed(object, method, message string) {
 	if leftOut, write := n.timers.count(object+":"+method, time.Now()); write {
 		n.log.Warn("timer failed", "object", object, "method", method, "err", message, "times", leftOut+1)

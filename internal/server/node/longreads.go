@@ -12,9 +12,9 @@ import (
 // longReadsMax bounds the long queries in progress. Each pins a version of the state.
 const longReadsMax = 16
 
-// longReads tracks long queries: those that have exceeded the instruction budget of a call.
-// For each, the reader pool starts a replacement worker, so short reads never queue behind
-// it. Long queries take turns on at most half of the CPUs.
+// longReads tracks long queries, which are those that have exceeded a call's instruction
+// budget. The reader pool starts an extra worker for each one, so that short queries never
+// wait behind it. Long queries take turns on at most half of the CPUs.
 type longReads struct {
 	turns chan struct{} // semaphore that bounds how many run at once
 
@@ -28,9 +28,8 @@ type longRead struct {
 	hasTurn   bool
 }
 
-// add registers a long query, or returns nil if there are too many. Each query keeps its
-// own copy of the scripts' constants, and copies is how many of those fit in the memory
-// budget.
+// add registers a long query, or returns nil if there are too many. Each query copies the
+// scripts' constants; the last argument is how many copies fit in the memory budget.
 func (ls *longReads) add(t replica.Ticket, copies int64) *longRead {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

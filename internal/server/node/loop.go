@@ -14,13 +14,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loop holds the state that is private to the goroutine that feeds the replica. Other
-// goroutines have only the Node, and reach the loop through inbox.do.
+// loop holds the private state of the goroutine that feeds the replica. Other goroutines
+// have access only to the Node, and reach the loop through inbox.do.
 type loop struct {
 	*Node
 	replica *replica.Driver // nil until there is a cluster
 	peers   map[raft.ID]*peer
-	direct  bool // write to peers from the loop around an fsync; see flushPeers
+	direct  bool // the loop itself writes to peers before and after an fsync; see flushPeers
 	ticks   uint64
 	failed  error         // the error that stopped the applier
 	leaving chan struct{} // during shutdown, closed when leadership has been transferred
@@ -44,7 +44,7 @@ type loop struct {
 	pace       pace
 	distrusted bool   // the log may be missing acknowledged entries
 	isFull     bool   // the disk was full at the last report
-	offered    uint64 // tick of the last leadership transfer attempted for lack of space
+	offered    uint64 // tick at which a full disk last prompted a leadership transfer
 }
 
 func newLoop(n *Node) *loop {
@@ -87,7 +87,7 @@ func (l *loop) drive() error {
 // feed passes the drained inputs to the replica.
 func (l *loop) feed(in *inputs, tick bool) error {
 	r := l.replica
-	r.SetClocks(l.cfg.Now().UnixMilli(), uint64((monotonic() - l.startedAt).Milliseconds())) // must be read after the inputs were taken
+	r.SetClocks(l.cfg.Now().UnixMilli(), uint64((monotonic() - l.startedAt).Milliseconds())) // read the clocks only after taking the inputs
 	for i := range in.peers {
 		p := &in.peers[i]
 		if m := p.msg.JoinRefused; m != nil {
@@ -113,7 +113,7 @@ func (l *loop) feed(in *inputs, tick bool) error {
 			l.log.Warn("peer message rejected", "peer", l.nameOf(p.msg.From), "err", err)
 		}
 	}
-	for _, do := range in.calls { // after the peer messages, so that a lost connection is reported after them
+	for _, do := range in.calls { // run these after the peer messages, so that a connection's loss follows its last message
 		do(l)
 	}
 	if l.failed != nil {
@@ -169,9 +169,8 @@ func (l *loop) carryOut() error {
 		}
 		l.received(out)
 		l.readers.submitted(out.Work)
-		// If there is work but nothing to save, don't spend time on direct writes. A caller
-		// may be waiting for the applier, which may not be scheduled until the loop is
-		// idle.
+		// Skip direct writes if there is work but nothing to save. A caller may be waiting
+		// for the applier, which may not be scheduled until the loop is idle.
 		l.flushPeers(!out.Save.Empty() || len(out.Work) == 0)
 		l.dispatch(out.Work)
 		l.flushReplies()
@@ -273,14 +272,15 @@ func (l *loop) peer(id raft.ID) *peer {
 	return p
 }
 
-// lost handles a broken connection to or from a peer. If the peer is not a member, the link
-// to it is closed too, since it may have existed only to reject a join request.
+// lost handles a broken connection to or from a peer. If the peer is not a member, lost
+// also closes the outbound link, which may have been opened only to reject a join request.
 func (l *loop) lost(id raft.ID) {
 	l.replica.LostPeer(id)
 	l.leaveOthers(func(p *peer) bool { return p.id == id })
 }
 
-// leaveOthers closes the links to selected peers that are neither members nor the leader.
+// leaveOthers closes the link to each peer that matches the predicate and is neither a
+// member nor the leader.
 func (l *loop) leaveOthers(which func(*peer) bool) {
 	config := l.replica.Configuration()
 	for id, p := range l.peers {
@@ -293,8 +293,8 @@ func (l *loop) leaveOthers(which func(*peer) bool) {
 }
 
 // flushPeers sends the queued messages, either directly or by waking the writer goroutines.
-// With durability fsync, messages just before and after a log write are sent directly. A
-// writer goroutine would start late, and so delay the peer's own log write.
+// In fsync mode, the loop sends directly just before and after a log write, because a
+// writer goroutine would start late and so delay the peer's own log write.
 func (l *loop) flushPeers(directly bool) {
 	for _, p := range l.peers {
 		p.flush(directly && l.direct)

@@ -21,13 +21,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A Node is a running member. It holds the state that its goroutines share; state that is
-// private to the loop goroutine is in type loop.
+// A Node is a running cluster member. It holds the state that its goroutines share. The
+// loop type holds the state that is private to the loop goroutine.
 type Node struct {
 	cfg       Config
 	log       *slog.Logger
 	id        raft.ID
-	run       uint64 // random id of this run; see wire.Welcome
+	run       uint64 // random id, new at each start; see wire.Welcome
 	advertise string
 	started   time.Time
 	startedAt time.Duration // on the monotonic clock
@@ -62,7 +62,7 @@ type Node struct {
 	saveTook    atomic.Int64 // duration of the last log write, in ns
 	leads       atomic.Bool  // whether this node is the leader; for machineOptions
 	backlogged  atomic.Bool  // see Replica.Backlogged
-	applyBegan  atomic.Int64 // when the applier began its current entry, in ns since started
+	applyBegan  atomic.Int64 // when the applier began its current entry, in ns since n.started
 
 	holders
 	pins   pins
@@ -83,7 +83,7 @@ type Node struct {
 	done          chan struct{}
 	err           error // why the loop ended; valid after done is closed
 	gossipChanged signal
-	// gossipStarted is closed once n.gossip is set or is known to stay nil.
+	// gossipStarted is closed once n.gossip is set, or once it is certain to stay nil.
 	gossipStarted chan struct{}
 }
 
@@ -91,8 +91,8 @@ type Node struct {
 // cluster. It does not wait for the cluster; use Ready for that.
 func Start(cfg Config) (*Node, error) { return StartContext(context.Background(), cfg) }
 
-// StartContext is like Start, but gives up if the context is cancelled. Once it has
-// returned, the context has no effect on the node.
+// StartContext is like Start, but gives up if the context is cancelled. After StartContext
+// returns, the context has no effect on the node.
 func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	if err := cmp.Or(cfg.complete(), starting.Err()); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (n *Node) open() error {
 		return err
 	}
 	n.group.Go(n.watchKeys)
-	n.group.Go(n.accept) // accept first, since other nodes that are starting probe this one
+	n.group.Go(n.accept) // start accepting first, since other starting nodes probe this one
 	if err := n.askAround(); err != nil {
 		return err
 	}
@@ -207,8 +207,8 @@ func (l *loop) closeLog() error {
 	return l.unmark()
 }
 
-// release stops all goroutines and frees the node's resources. On a clean shutdown it calls
-// stop, if not nil, before it closes the directory.
+// release stops all goroutines and frees the node's resources. On a clean shutdown, it
+// calls the given function, if not nil, before it closes the directory.
 func (n *Node) release(stop func() error) {
 	n.cancel()
 	if n.listener != nil {
@@ -231,8 +231,9 @@ func (n *Node) release(stop func() error) {
 	}
 }
 
-// Ready returns a channel that is closed once the node belongs to a cluster with a leader
-// and has applied everything that was committed when it first heard from that leader.
+// Ready returns a channel that is closed once the node is ready. A node is ready when its
+// cluster has a leader, and the node has applied everything that was committed when it
+// first heard from that leader.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Done returns a channel that is closed when the node has stopped for any reason.

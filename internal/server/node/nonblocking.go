@@ -11,8 +11,8 @@ import (
 )
 
 // A nonblockingConn is the TCP connection beneath TLS. It lets the loop write to a peer
-// without blocking if the peer is not reading. A TLS record can't be partly written and
-// retried, so a goroutine writes the bytes that the kernel has no room for.
+// without blocking, even if the peer is not reading. TLS can't resume a partly written
+// record, so a goroutine writes any bytes that the kernel has no room for.
 type nonblockingConn struct {
 	net.Conn
 	direct  func(b []byte) int // see directWrite; nil if unsupported
@@ -52,7 +52,7 @@ type sealed struct {
 	under *nonblockingConn
 }
 
-// writeNow writes all of b without blocking, or nothing.
+// writeNow writes either all of b or none of it, and does not block.
 func (s sealed) writeNow(b []byte) int {
 	if len(b) == 0 || !s.under.writing.TryLock() {
 		return 0

@@ -8,27 +8,27 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A healthy disk may still be much slower than those of the other members. Every call waits
-// for the leader's disk, but not for a slow follower's. So the leader compares its save
-// latency, or pace, with those that the others publish, and transfers leadership if it is
-// too slow. A stalled disk needs no handling: the loop blocks, heartbeats stop, and another
-// node is elected.
+// A healthy disk may still be much slower than the other members' disks. Every call waits
+// for the leader's disk, but not for a slow follower's. So the leader compares its log
+// write latency, called its pace, with the latencies that the others publish, and transfers
+// leadership if its disk is too slow. A stalled disk needs no handling: the loop blocks,
+// heartbeats stop, and another node is elected.
 const (
-	// paceFloor is the latency below which a leader is never replaced. Disks on shared
-	// hosts are occasionally this slow.
+	// A leader whose latency is below paceFloor is never replaced, because disks on shared
+	// hosts are occasionally that slow.
 	paceFloor = 16 * time.Millisecond
-	// The leader steps down if its disk is paceFactor times slower than the slowest disk in
-	// the fastest majority of the other voters. A transfer costs an election, so the wide
-	// margin ensures that the next leader does not transfer again.
+	// The leader steps down if the other voters can form a majority in which every disk is
+	// at least paceFactor times faster than its own. A transfer costs an election, so the
+	// margin is wide enough that the next leader does not transfer again.
 	paceFactor = 8
-	// The leader checks its latency every paceEvery, and acts after paceLooks consecutive
-	// slow results. The interval is not in ticks, because a loop that waits for its disk
-	// misses most.
+	// The leader checks its latency once per paceEvery, and acts after paceLooks
+	// consecutive slow results. The interval is not counted in ticks, because the loop
+	// misses most ticks while it waits for a slow disk.
 	paceEvery = time.Second
 	paceLooks = 3
 	// paceOfferEvery is the minimum interval between transfer attempts.
 	paceOfferEvery = 10 * time.Second
-	// paceSamples is how many saves are kept between checks. Their median is used.
+	// Each check uses the median of at most paceSamples recent latencies.
 	paceSamples = 64
 )
 
@@ -47,7 +47,8 @@ func (p *pace) add(d time.Duration) {
 	p.n++
 }
 
-// look updates and returns the typical latency, which is unchanged if there were no saves.
+// look updates and returns the typical latency. It stays the same if nothing was saved
+// since the last check.
 func (p *pace) look() time.Duration {
 	if p.n == 0 {
 		return p.typical
@@ -59,7 +60,7 @@ func (p *pace) look() time.Duration {
 	return p.typical
 }
 
-// roundPace rounds d down to a power of two in ms, so that it rarely needs gossiping.
+// roundPace rounds d down to a power of two in ms, so the gossiped value rarely changes.
 func roundPace(d time.Duration) time.Duration {
 	ms := uint64(d / time.Millisecond)
 	if ms == 0 {
@@ -68,8 +69,8 @@ func roundPace(d time.Duration) time.Duration {
 	return time.Duration(uint64(1)<<(bits.Len64(ms)-1)) * time.Millisecond
 }
 
-// tooSlow reports whether a leader with save latency own should transfer leadership, given
-// the latencies of all other voters.
+// tooSlow reports whether the leader should transfer leadership, given its own latency and
+// those of all other voters.
 func tooSlow(own time.Duration, others []time.Duration) bool {
 	if own < paceFloor || len(others) == 0 {
 		return false

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// peerBytesMax bounds the data queued for a peer that is not reading. Beyond it
-	// messages are dropped, and raft resends them.
+	// peerBytesMax bounds the data queued for a peer that is not reading. Further messages
+	// are dropped, and raft resends them.
 	peerBytesMax = 64 << 20
-	// peerBytesMin bytes may be queued even if other peers have used up the budget.
+	// Every peer may queue peerBytesMin bytes, even if others have used up the budget.
 	peerBytesMin = 256 << 10
 	redialMin    = 20 * time.Millisecond
 	redialMax    = time.Second
 )
 
-// A peer is the outbound link to another member. That member's responses arrive on the
-// connections that it dials.
+// A peer is the outbound link to another member. That member responds on its own outbound
+// connections.
 //
-// There are two lanes, each a TCP connection. Entries, snapshots and forwarded calls take
-// the bulk lane, in order. Heartbeats, votes and acknowledgements take the control lane, so
+// The link has two lanes, each a TCP connection. Entries, snapshots and forwarded calls use
+// the bulk lane, in order. Heartbeats, votes and acknowledgements use the control lane, so
 // that they don't wait behind seconds of buffered data. A peer that speaks protocol 4
-// accepts only one connection, and gets everything on the control lane.
+// accepts only one connection, so everything is sent to it on the control lane.
 type peer struct {
 	node          *Node
 	id            raft.ID
@@ -116,7 +116,7 @@ func (p *peer) run(ctx context.Context) {
 	}
 }
 
-// connect brings the lanes up and sends until one of them breaks, which closes both.
+// connect opens both lanes and sends messages. When either lane breaks, it closes both.
 func (p *peer) connect(ctx context.Context) error {
 	n := p.node
 	conn, err := p.control.dial(ctx)
@@ -211,9 +211,9 @@ func appendAlive(b []byte) []byte {
 	return wire.EndFrame(wire.AppendAlive(b), mark)
 }
 
-// checkHello decides whether to accept a peer; if so, why.Text is empty. It rejects a peer
-// that has another cluster id or an incompatible version, expects another node at this
-// address, was removed, or is a second process with a member's id.
+// checkHello decides whether to accept a peer; why.Text is empty if the peer is accepted. A
+// peer is rejected if it has another cluster id or an incompatible version, expects a
+// different node at this address, was removed, or is a second process with a member's id.
 func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 	refuse := func(reason uint64, format string, args ...any) (int, wire.Refusal) {
 		return 0, wire.Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
@@ -236,7 +236,7 @@ func (n *Node) checkHello(h wire.PeerHello) (version int, why wire.Refusal) {
 		return refuse(wire.RefusedRemoved, removedText, h.Name, h.From)
 	}
 	if at := n.duplicateOf(h); at != "" {
-		if n.incoming.refusedBefore(h.From, h.Run) { // alarm only the second time: the first may be a late hello from a process that has exited
+		if n.incoming.refusedBefore(h.From, h.Run) { // the first rejection raises no alarm: it may be a late hello from a process that has exited
 			n.alarm(wire.AlarmSecondRun, fmt.Sprintf("node %s is running at %s; refused a second instance at %s", h.Name, at, h.Addr))
 		}
 		return refuse(wire.RefusedDuplicate, duplicateText, h.Name, at)

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// pins tracks the versions of the state that are retained between requests. Each keeps
-// overwritten data in memory, so the node evicts them when that exceeds its budget.
+// pins tracks the versions of the state that are retained between requests. They keep
+// overwritten data in memory, so they are evicted when that data exceeds its budget.
 type pins struct {
 	mu   sync.Mutex
 	open []*pin
@@ -23,7 +23,7 @@ type pins struct {
 
 	// Owned by the applier goroutine:
 	applier *replica.Applier
-	dump    struct { // the most recently started snapshot, if done is not nil
+	dump    struct { // the most recently started snapshot; valid if dump.done is not nil
 		index raft.Index
 		done  chan struct{}
 	}
@@ -32,7 +32,7 @@ type pins struct {
 // A pin retains a version until it is closed or evicted. It is safe for concurrent use.
 type pin struct {
 	of      *pins
-	version *luafsm.Version // nil once it is released; guarded by of.mu
+	version *luafsm.Version // nil after release; guarded by the mutex of the owning pins
 }
 
 // pin retains v. The caller must hold a reference to v.
@@ -45,7 +45,7 @@ func (ps *pins) pin(v *luafsm.Version) *pin {
 	return p
 }
 
-// use returns the version, retained for the caller, or nil if the pin was evicted or closed.
+// use retains and returns the version, or returns nil if the pin was evicted or closed.
 func (p *pin) use() *luafsm.Version {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
@@ -87,7 +87,7 @@ func (ps *pins) evictOldest(upTo raft.Index) bool {
 	return true
 }
 
-// errOutdated aborts a query whose version the node has no memory to retain.
+// errOutdated aborts a query when the node lacks the memory to retain the query's version.
 var errOutdated = &command.Error{Code: command.CodeOverloaded, Message: "too much data has changed since the query began; retry, or read less at a time"}
 
 // outdated reports whether queries on the version at index must be aborted.
@@ -101,9 +101,9 @@ func (n *Node) outdated(index raft.Index) bool {
 
 // The functions below run on the applier goroutine.
 
-// boundVersions keeps the memory retained by old versions within its limit. Going from
-// oldest to newest, it evicts pins and waits for any snapshot that is being written. If
-// that is not enough, it aborts the queries on old versions.
+// boundVersions keeps the memory retained by old versions within its limit. It frees
+// versions from oldest to newest, by evicting a pin or by waiting for the snapshot in
+// progress to finish. If that is not enough, it aborts the queries on old versions.
 func (n *Node) boundVersions(a *replica.Applier) {
 	ps, over := &n.pins, false
 	for n.retained.Store(a.Retained()); n.retained.Load() > n.retained.Limit(); n.retained.Store(a.Retained()) {

@@ -19,8 +19,8 @@ const (
 	// The pool has at most one reader per readerBytes of Budget.Queries, since each reader
 	// may build a large response that the budget does not count.
 	readerBytes = 8 << 20
-	// readCloneMax is the size up to which the loop copies a query. Otherwise a small query
-	// would retain the whole 64 KiB read buffer that it arrived in.
+	// The loop copies a query of up to readCloneMax bytes. Otherwise a small query would
+	// retain the whole 64 KiB read buffer that it arrived in.
 	readCloneMax = 16 << 10
 	// readsTurnMax and readsTurn bound one client's turn. Its remaining queries wait until
 	// the other clients have had their turns.
@@ -78,8 +78,8 @@ func (r *readers) start() {
 	})
 }
 
-// admit reports whether the loop may accept a query, and rejects the query otherwise. It
-// bounds the bytes queued by clients that send queries faster than they are served.
+// admit reports whether the loop may accept a query; if not, it rejects the query. This
+// bounds the memory used when clients send queries faster than the node can serve them.
 func (r *readers) admit(q *request) bool {
 	size := len(q.req.Payload)
 	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
@@ -99,7 +99,7 @@ var (
 	unreadWaits    = command.AppendError(nil, 0, command.CodeOverloaded, "too many responses are waiting for this client to read them", "", nil)
 )
 
-// submitted adds the queries that the loop dispatches to r.bytes; ended subtracts them.
+// submitted adds the size of the dispatched queries to r.bytes; r.ended subtracts it.
 func (r *readers) submitted(works []replica.Work) {
 	for i := range works {
 		for j := range works[i].Queries {
@@ -178,8 +178,8 @@ func (r *readers) put(c *clientReads, done int, left []read) {
 	r.wake.Signal()
 }
 
-// run is a worker. It exits when the node stops, or after finishing a long query, by which
-// time another worker has replaced it.
+// run is a worker goroutine. It exits when the node stops. It also exits after a long
+// query, because another worker has replaced it by then.
 func (r *readers) run() {
 	var (
 		buf  []byte

@@ -37,7 +37,7 @@ func (l *loop) relayStatus(to replica.Replier, id uint64, login string, ask uint
 	}
 	timeout := relayTimeout
 	if p := l.peers[member]; p != nil {
-		timeout += 5 * p.roundTrip() // one each for TCP, TLS, authentication, hello and request
+		timeout += 5 * p.roundTrip() // one round trip each for TCP, TLS, authentication, hello and request
 	}
 	l.relays.Add(1)
 	l.group.Go(func() {
@@ -87,7 +87,7 @@ func (n *Node) greet(conn net.Conn) (*wire.Reader, wire.Welcome, error) {
 	return r, welcome, err
 }
 
-// requestStatus sends an OpStatus after greet and reads the response.
+// requestStatus sends an OpStatus and reads the response. The caller must call greet first.
 func requestStatus(conn net.Conn, r *wire.Reader, payload []byte) (*wire.NodeStatus, error) {
 	b, mark := wire.BeginFrame(nil)
 	b = wire.AppendRequest(b, wire.Request{ID: 1, Op: wire.OpStatus, Mode: wire.Stale, TimeoutMs: uint32(askTimeout.Milliseconds()), Payload: payload})

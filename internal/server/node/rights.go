@@ -16,7 +16,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 	switch req.Op {
 	case wire.OpPropose, wire.OpDeploy:
 		return access.OfCommand(head.Command, req.Payload[head.Bytes:])
-	case wire.OpCheck: // also for a call, since repeated dry runs could probe the state without leaving a trace
+	case wire.OpCheck: // required even for a call, since repeated dry runs could probe the state without a trace
 		return access.Need{Right: access.Deploy}, nil
 	case wire.OpQuery:
 		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
@@ -37,8 +37,8 @@ func needOf(req *wire.Request) (access.Need, error) {
 	return access.Need{Right: access.Nobody}, nil
 }
 
-// admit attaches the login to a request and checks its permissions. It responds to a denied
-// request itself, and otherwise returns the Replier for the response.
+// admit attaches the login to a request and checks the user's permissions. If the request
+// is allowed, admit returns the Replier for it. Otherwise admit sends the error itself.
 func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed bool) {
 	n := c.node
 	head, _ := req.ReadHead() // needOf reports the error
@@ -59,9 +59,9 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	return c, true
 }
 
-// denied rechecks the permissions of a forwarded request, because the forwarding node may
-// be lagging and not know that the user was removed or changed. Commands are not checked
-// here, but when they are applied.
+// denied rechecks the permissions of a forwarded request. The forwarding node may be
+// lagging, and so may not know that the user was removed or changed. Commands are an
+// exception: they are checked when they are applied.
 func (l *loop) denied(req *wire.Request) (command.Code, string) {
 	if req.Login == "" || req.Op != wire.OpMember && req.Op != wire.OpTransfer || !l.replica.IsLeader() {
 		return command.CodeOK, ""
@@ -71,15 +71,14 @@ func (l *loop) denied(req *wire.Request) (command.Code, string) {
 	switch {
 	case err == nil && known && u.Rights.Allow(need):
 		return command.CodeOK, ""
-	case l.replica.Applying(): // the user may be in an entry that is not applied yet
+	case l.replica.Applying(): // an unapplied entry may define the user
 		return command.CodeOverloaded, "the leader has not applied the latest permissions yet"
 	}
 	return command.CodeDenied, u.Rights.Denied(command.UserOf(req.Login), need)
 }
 
-// isAct reports whether a privileged request belongs in the audit log, because it changes
-// something or starts a backup. Other requests are frequent, and would use up the rate
-// limit.
+// isAct reports whether a privileged request belongs in the audit log. Only changes and the
+// start of a backup do; other requests are frequent and would use up the rate limit.
 func isAct(req *wire.Request) bool {
 	if req.Op == wire.OpBackup {
 		read, err := wire.DecodeBackupRead(req.Payload)
@@ -97,8 +96,8 @@ func what(req *wire.Request) string {
 	return head.Command.String()
 }
 
-// rights returns the user's current permissions, or none if the user's secret has been
-// replaced. In that case the connection is about to close, and must not inherit the new
+// rights returns the user's current permissions. It returns none if the user's secret has
+// been replaced: the connection is then about to close, and must not inherit the new
 // login's permissions.
 func (c *clientConn) rights() access.Rights {
 	u, known := c.node.users().Of(c.login)

@@ -11,14 +11,14 @@ import (
 
 const (
 	pingEvery = 500 * time.Millisecond
-	// greetEvery is how often the round trip to a peer without ping support is measured.
+	// greetEvery is how often the node measures the round trip if a peer can't be pinged.
 	greetEvery = 5 * time.Second
 	// roundTripSamples is how many recent samples are kept. Their minimum estimates the
 	// network's latency, so that a busy host does not lengthen the timeouts.
 	roundTripSamples = 4
 	// roundTripMax bounds a peer's effect on this node's timeouts.
 	roundTripMax = 2 * time.Second
-	// roundTripTicks is how often the replica is given the measurements: 200 ms.
+	// roundTripTicks is how often the loop passes the measurements to the replica (200 ms).
 	roundTripTicks = 10
 )
 
@@ -44,7 +44,7 @@ func (p *peer) roundTrip() time.Duration {
 }
 
 // ping measures round trips until ctx is done. The peer echoes pings without involving its
-// loop, so neither its disk nor a large entry delays them.
+// loop, so a slow disk or a large entry does not delay the echo.
 func (p *peer) ping(ctx context.Context) {
 	repeat(ctx, pingEvery, func() {
 		p.control.send(wire.PeerMessage{Ping: &wire.Ping{Sent: uint64(time.Since(p.node.started))}})

@@ -34,8 +34,8 @@ func (l *loop) watchSpace() {
 	l.offerLead()
 }
 
-// othersFull returns the reason for rejecting calls if this node is the leader and so many
-// other disks are full that no majority could store them. Otherwise it returns "".
+// othersFull returns a reason to reject calls, or "" if there is none. The leader rejects
+// calls when so many other members have full disks that no majority could store them.
 func (l *loop) othersFull(config raft.Configuration) string {
 	if !l.replica.IsLeader() {
 		return ""
@@ -55,7 +55,7 @@ func (l *loop) othersFull(config raft.Configuration) string {
 }
 
 // offerLead transfers leadership from a node with a full disk to a voter that has space. If
-// there is none, the leader stays and keeps serving reads.
+// no voter has space, this node remains the leader and keeps serving reads.
 func (l *loop) offerLead() {
 	if l.replica.Full() == nil || !l.replica.IsLeader() || l.offered != 0 && l.ticks-l.offered < handOverTicks {
 		return

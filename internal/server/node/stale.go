@@ -9,14 +9,13 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// staleWait is how long a stale read waits for a busy applier, so that it normally sees
-// every call that this node has acknowledged.
+// staleWait is how long a stale read waits for a busy applier. The wait means that the read
+// normally sees every call that this node has acknowledged.
 const staleWait = 20 * time.Millisecond
 
-// An entry with at least batchedCalls calls indicates that clients are pipelining.
-// Publishing a version forces the applier to copy the tables that it writes next, which
-// costs throughput. So while such entries arrive, a version is published only every
-// staleWait/2.
+// An entry with at least batchedCalls calls indicates that clients are pipelining. While
+// such entries arrive, the applier publishes a version only once per staleWait/2.
+// Publishing costs throughput, since the applier must then copy each table it modifies.
 const batchedCalls = 16
 
 // If there has been no stale read for staleInterest, the applier stops publishing versions
@@ -24,8 +23,8 @@ const batchedCalls = 16
 const staleInterest = 10 * time.Second
 
 // staleReads keeps stale reads out of the applier's queue. The applier serves them after
-// its current batch of work. If that takes long, the loop serves them from the last
-// published version.
+// its current batch of work. If the batch takes too long, the loop serves them from the
+// last published version.
 type staleReads struct {
 	mu      sync.Mutex
 	waiting []replica.Query
@@ -34,7 +33,7 @@ type staleReads struct {
 	pending   int             // number of work items that the applier has not finished
 	busy      bool            // the applier is working
 	version   *luafsm.Version // the state before the applier's current work
-	idle      *luafsm.Version // the current state, if it was read since the last work
+	idle      *luafsm.Version // the current state, if a read has used it since the applier last ran
 	published time.Time
 	batchedAt time.Time // time of the last entry with at least batchedCalls calls
 }
@@ -60,7 +59,7 @@ func (n *Node) readStale(q replica.Query) {
 	}
 }
 
-// before keeps version up to date. The applier calls it before each work item.
+// before keeps s.version up to date. The applier calls it ahead of each work item.
 func (s *staleReads) before(w *replica.Work, a publisher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +88,7 @@ func (s *staleReads) release() {
 }
 
 // serveStale serves the waiting reads from the current state. The applier calls it after
-// finishing a batch of works.
+// each batch of work.
 func (n *Node) serveStale(a publisher, works []replica.Work) {
 	s := &n.stale
 	s.mu.Lock()
@@ -108,8 +107,8 @@ func (n *Node) serveStale(a publisher, works []replica.Work) {
 	effects{n}.Read(v, queries)
 }
 
-// dispatch passes works to the applier. If they consist only of queries, and the applier is
-// idle and has published the current state, they go straight to the readers.
+// dispatch passes work items to the applier. They go straight to the readers instead if
+// they are all queries and the applier is idle and has published the current state.
 func (n *Node) dispatch(works []replica.Work) {
 	watches := func(q replica.Query) bool {
 		_, is := q.Ticket.To.(replica.Watcher) // only the applier can register a watch
@@ -129,7 +128,7 @@ func (n *Node) dispatch(works []replica.Work) {
 	n.works.push(works...)
 }
 
-// setIdle replaces idle. The caller holds mu.
+// setIdle replaces s.idle. The caller holds mu.
 func (s *staleReads) setIdle(v *luafsm.Version) {
 	if s.idle != nil {
 		s.idle.Release()
@@ -137,7 +136,7 @@ func (s *staleReads) setIdle(v *luafsm.Version) {
 	s.idle = v
 }
 
-// current retains and returns the idle version, or returns nil if there is none.
+// current retains and returns s.idle, which may be nil.
 func (s *staleReads) current() *luafsm.Version {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,7 @@ type seen struct {
 
 // role returns the node's role as shown in its status and log.
 func (l *loop) role() string {
-	if l.removed { // peers ignore a removed node, so it would appear as a candidate forever
+	if l.removed { // peers ignore a removed node, so its raft role would stay "candidate" forever
 		return "removed"
 	}
 	switch l.replica.State() {
@@ -89,8 +89,8 @@ type reportAsk struct {
 	status *wire.NodeStatus
 }
 
-// reportCalls serves reportAsks. A report costs as much as several calls, so it is built on
-// a separate goroutine, once for all waiting requests.
+// reportCalls serves the requests for call statistics. A report costs as much as several
+// calls, so it is built on a separate goroutine and shared by all waiting requests.
 func (n *Node) reportCalls() {
 	for {
 		select {

@@ -7,17 +7,17 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// The longest plausible time per call, per instruction and per allocated byte. Each is
-// about ten times the usual value.
+// These are the longest plausible times per call, per instruction and per allocated byte.
+// Each is about ten times the usual value.
 const (
 	callTimeMax = 100 * time.Microsecond
 	stepTimeMax = 200 * time.Nanosecond
 	byteTimeMax = 10 * time.Nanosecond
 )
 
-// A stopwatch times calls for admission control, capping each reading at the longest time
-// that the calls' work could plausibly take. On a busy host the applier may be descheduled
-// during a cheap call, which would otherwise be classified as expensive.
+// A stopwatch times calls for admission control. It caps each reading at the longest time
+// that the calls could plausibly take. Without the cap, a cheap call would be classified as
+// expensive if a busy host descheduled the applier during the call.
 type stopwatch struct {
 	at      time.Duration // time of the last reading
 	charged luafsm.Charges
@@ -30,7 +30,7 @@ func (n *Node) newStopwatch() replica.Stopwatch {
 	}
 }
 
-// lap returns how long the calls since the last reading took.
+// lap returns the time spent on calls since the last reading.
 func (s *stopwatch) lap(now time.Duration, calls int, charged luafsm.Charges) time.Duration {
 	explained := time.Duration(calls)*callTimeMax +
 		time.Duration(charged.Steps-s.charged.Steps)*stepTimeMax + time.Duration(charged.Bytes-s.charged.Bytes)*byteTimeMax

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// timed is the Replier of a call whose latency breakdown was requested. The replica has no
+// timed is the Replier for a call that asks for a latency breakdown. The replica has no
 // clock, so the breakdown uses the node's measurements: when the loop took the call, how
 // long the latest log write took, and when the applier began the call's entry.
 type timed struct {
@@ -19,7 +19,7 @@ type timed struct {
 	taken time.Time // when the loop took the call; zero if this node was not the leader
 }
 
-// measured wraps to in a timed Replier if the request asks for timing.
+// measured wraps a Replier in a timed one if the request asks for timing.
 func (n *Node) measured(to replica.Replier, req *wire.Request) replica.Replier {
 	if req.Mode != wire.Timed {
 		return to

@@ -8,14 +8,13 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// asyncFile contains the host's boot id. It exists while acknowledged entries may not be on
-// disk: while a node with durability async runs, and after a crash until the node has
-// caught up.
+// asyncFile contains the host's boot id. It exists whenever acknowledged entries might not
+// be on disk: in async mode, and after a crash until the node has caught up.
 const asyncFile = "async"
 
-// mayLack reports whether the log may be missing acknowledged entries, because the host
-// crashed under a node with durability async. A crash of only the process loses nothing,
-// since the operating system has the data. A changed boot id identifies a host crash.
+// mayLack reports whether the log may be missing acknowledged entries because the host
+// crashed while the node ran in async mode. A changed boot id indicates a host crash. If
+// only the process crashes, nothing is lost, since the operating system has the data.
 func (n *Node) mayLack() bool {
 	was, err := n.dir.ReadNote(asyncFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -26,7 +25,7 @@ func (n *Node) mayLack() bool {
 }
 
 // distrust reports whether raft must treat the log as possibly incomplete. A sole voter has
-// no leader to recover from, so it accepts the loss, as durability async allows.
+// no leader to recover from, so it accepts the loss, which async mode allows.
 func (n *Node) distrust(rec *persist.Recovered) bool {
 	if !n.mayLack() {
 		return false
@@ -39,9 +38,9 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 	return true
 }
 
-// markTrusted writes the current boot id to asyncFile, or removes the file if durability is
-// not async. It must not be called while the log may be incomplete, so that another restart
-// still finds the old boot id.
+// markTrusted writes the current boot id to asyncFile, or removes the file if the node is
+// not in async mode. It must not be called while the log may be incomplete, because the
+// next restart must still find the old boot id.
 func (n *Node) markTrusted() error {
 	if n.cfg.Durability != "async" {
 		return n.unmark()
@@ -56,13 +55,13 @@ func (n *Node) markTrusted() error {
 // unmark removes asyncFile. The whole log must be on disk.
 func (n *Node) unmark() error { return n.dir.RemoveNote(asyncFile) }
 
-// watchTrust marks the log as trusted once the leader has refilled it.
+// watchTrust marks the log as trusted once the leader has resent any missing entries.
 func (l *loop) watchTrust() error {
 	if !l.distrusted || l.replica.Status().Untrusted {
 		return nil
 	}
 	if l.replica.Full() != nil {
-		return nil // entries may still be unwritten, or the marker may not fit
+		return nil // entries may still be unwritten, or the disk may have no room for asyncFile
 	}
 	l.distrusted = false
 	if err := l.store.Sync(); err != nil {

@@ -13,8 +13,8 @@ import (
 const (
 	// quotaAlarmPercent is the quota usage at which an alarm is raised.
 	quotaAlarmPercent = 80
-	// Listing the largest objects visits every object. The applier does so at most every
-	// censusEvery, and spends at most 1/censusShare of its time on it.
+	// Listing the largest objects requires a scan of all objects. The applier scans at most
+	// once per censusEvery, and spends at most 1/censusShare of its time on scans.
 	censusEvery = 10 * time.Millisecond
 	censusShare = 200
 )
@@ -28,7 +28,7 @@ type census struct {
 	due  <-chan time.Time // non-nil while a census is postponed
 }
 
-// changed refreshes the list, either now or when due fires.
+// changed refreshes the list, either now or when c.due fires.
 func (c *census) changed(a *replica.Applier) {
 	if c.due != nil {
 		return

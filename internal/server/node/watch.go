@@ -20,12 +20,12 @@ import (
 const (
 	// watchesMax bounds a node's open watches, native and HTTP together.
 	watchesMax = 10_000
-	// watchPathBytesMax bounds the payload of an OpWatch, which the node retains, along
-	// with the decoded keys, while the watch is open.
+	// watchPathBytesMax bounds the payload of an OpWatch. The node retains the payload and
+	// its decoded keys while the watch is open.
 	watchPathBytesMax = 4 << 10
-	// A watch is lagging when its queued updates exceed backlogBytes plus backlogPerValue
-	// times the size of its initial value. A smaller backlog is faster to send than a new
-	// initial value.
+	// A watch is lagging when its queued updates exceed backlogBytes + backlogPerValue*n
+	// bytes, where n is the size of its initial value. Below that limit, sending the
+	// backlog is faster than sending a new initial value.
 	backlogBytes    = 4 << 20
 	backlogPerValue = 4
 	// batchBytes is the size at which Next stops adding updates to its result.
@@ -35,8 +35,8 @@ const (
 // A Watch is a subscription to a path or a topic. A single goroutine consumes it by calling
 // Start, then Load (for a path), then Next until it fails, and finally Close.
 //
-// The replica sees a Watch as the sender of a query, which fixes its position in the log:
-// earlier changes are in the initial value, and later ones arrive as updates.
+// To the replica, a Watch is the sender of a query. That query fixes the watch's position
+// in the log: earlier changes are in the initial value, and later ones arrive as updates.
 type Watch struct {
 	s         *watches
 	user      access.User
@@ -52,23 +52,25 @@ type Watch struct {
 	// Guarded by s.mu.
 	handles      []*luafsm.Watch
 	version      *pin      // the state version of the initial value, pinned while more pages remain
-	held, loaded int       // bytes of the initial value that are in memory, and that were loaded in total
-	queue, taken []*Update // the updates that Next has yet to return, and those it returned last
-	queued       int       // bytes in queue
-	allowance    int       // limit on queued
+	held, loaded int       // bytes of the initial value: currently in memory, and loaded so far
+	queue, taken []*Update // updates not yet returned by Next, and those returned by its last call
+	queued       int       // size of the queued updates, in bytes
+	allowance    int       // limit on the size of the queued updates
 	reported     time.Time // time of the last heartbeat
 	idle         bool      // Next should return even without an update
 	end          wire.WatchEnd
 	closed       bool
 }
 
-// An Update is one call's changes, an event, or a progress report. Watches share it.
+// An Update holds one call's changes, an event or a progress report. One Update may be
+// shared by many watches.
 type Update struct {
 	Index   uint64
 	Changes []wire.Change
 	Event   *wire.Event
-	// In a progress report, everything up to Index and event number Seq has been delivered,
-	// and a quorum has confirmed that this includes everything committed as of Current.
+	// A progress report says that everything up to Index and event number Seq was
+	// delivered. A quorum has confirmed that this covers all commits before the time in
+	// Current.
 	Seq     uint64
 	Current time.Time
 
@@ -81,8 +83,8 @@ type Update struct {
 	texts [2][]byte
 }
 
-// Text returns the update as encoded by encode. The result is cached for all watches in the
-// slot given by encoding, which is 0 or 1.
+// Text encodes the update with the given function, and caches the result for all watches.
+// The encoding argument, 0 or 1, selects the cache slot.
 func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byte, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -154,9 +156,9 @@ func (s *watches) newWatch(user access.User, req wire.Request, interrupt func())
 	return w, nil
 }
 
-// Next waits for updates and returns the oldest ones, which count against the budget until
-// the next call. While the node is alive, an idle watch gets an empty result about once a
-// second. If the node has ended the watch, the error is a wire.WatchEnd.
+// Next waits for updates and returns the oldest ones. They count against the memory budget
+// until the next call. While the node is alive, an idle watch gets an empty result about
+// once a second. If the node has ended the watch, the error is a wire.WatchEnd.
 func (w *Watch) Next(ctx context.Context) ([]*Update, error) {
 	for {
 		if updates, ok, err := w.take(); ok {

@@ -21,7 +21,7 @@ func (s *watches) subscribe(l *loop, from replica.Replier, req wire.Request) {
 	}
 }
 
-// watch opens the watch for a request. It returns nil if it has already responded.
+// watch opens the requested watch. It returns nil if it has already sent a response.
 func (c *clientConn) watch(req wire.Request) *Watch {
 	if spec, err := wire.DecodeWatch(req.Payload); err == nil && spec.Sync != 0 {
 		c.out.mu.Lock()
@@ -85,8 +85,8 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 	})
 }
 
-// send waits until the client has read most of the buffered output and the budget has room
-// for size bytes. Then it appends frames to the connection.
+// send appends frames to the connection's output. It first waits until the client has read
+// most of the buffered output and the budget has room for size bytes.
 func (c *clientConn) send(size int, frames func([]byte) []byte) error {
 	for c.ctx.Err() == nil {
 		c.out.mu.Lock()

@@ -18,14 +18,14 @@ const (
 	aliveEvery = time.Second
 	// heartbeatMin is the shortest interval between a watch's progress reports.
 	heartbeatMin = 100 * time.Millisecond
-	// watchedFor is how long a node keeps requesting immediate commit notifications after
-	// its last watch has closed. Clients that wait for locks open and close watches
+	// After its last watch closes, a node keeps requesting immediate commit notifications
+	// for watchedFor, because clients that wait for locks open and close watches
 	// frequently.
 	watchedFor = 10 * time.Second
 	// leaderlessTicks (3 s) is how long a node may lag or lack a leader before it ends its
-	// watches. The rest of the cluster may be making progress without it.
+	// watches, since the rest of the cluster may be making progress without it.
 	leaderlessTicks = 150
-	// Memory overheads of an Update, of each change in it, and of its slot in a queue.
+	// These are the memory overheads of an Update, of one change, and of one queue slot.
 	updateBytes, changeBytes, slotBytes = 288, 64, 16
 )
 
@@ -42,9 +42,9 @@ type watches struct {
 	turns   chan struct{} // semaphore for encoding pages
 
 	newsMu    sync.Mutex
-	news      []func() // tasks that the distributor runs in order, holding mu
-	newsBytes int      // size of the changes in news
-	lost      bool     // changes were dropped, and the last task in news ends all watches
+	news      []func() // tasks that the distributor runs in order while holding mu
+	newsBytes int      // size of the changes in the queued tasks
+	lost      bool     // changes were dropped, and the last queued task ends all watches
 	wake      signal
 
 	mu                    sync.Mutex
@@ -61,7 +61,7 @@ type watches struct {
 	clock                 int64 // the node's clock at aliveAt
 }
 
-// wanted is a pending Sync.
+// wanted is a pending request from Watch.Sync.
 type wanted struct {
 	index uint64
 	since time.Time
@@ -168,7 +168,7 @@ func (s *watches) grow(u *Update, n int) {
 	}
 }
 
-// charge adds n bytes to the queues' memory. Hold mu for this and the methods below.
+// charge adds n bytes to the queues' memory use. It and the methods below require mu.
 func (s *watches) charge(n int) {
 	s.queueBytes += n
 	s.node.watching.Add(int64(n))
@@ -201,8 +201,7 @@ func (s *watches) distribute(changes []luafsm.Change) {
 		for w := range s.by[first.Watch] {
 			switch e := u.Event; {
 			case e != nil:
-				// On a lagging node, events from before the watch's start position may
-				// arrive.
+				// A lagging node may emit events that precede the watch's start position.
 				early := w.spec.Start == wire.WatchAfterIndex && e.Index <= w.spec.After || w.spec.Start == wire.WatchAfterNumber && e.Seq <= w.spec.After
 				if !early && w.mayRead(e.Object) {
 					s.push(w, u)
@@ -219,8 +218,8 @@ func (s *watches) distribute(changes []luafsm.Change) {
 	}
 }
 
-// update builds the Update for an event or for one call's changes. Changes is nil if any of
-// them was too large to report.
+// update builds the Update for an event or for one call's changes. The Update's Changes
+// field is nil if any change was too large to report.
 func (s *watches) update(changes []luafsm.Change) *Update {
 	u := &Update{Index: uint64(changes[0].Index), s: s, bytes: slotBytes, memory: updateBytes}
 	for i := range changes {
@@ -282,11 +281,11 @@ func (s *watches) lag(w *Watch) {
 }
 
 // makeRoom enforces the memory limit by ending the slowest watches. It drops their queues
-// and, if that is not enough, interrupts their writes of earlier updates.
+// and, if that is not enough, interrupts consumers that are still writing earlier updates.
 func (s *watches) makeRoom() {
 	backlog := func(w *Watch) int { return w.queued + sizeOf(w.taken) }
-	// A quarter of the limit is reserved for undistributed changes. Initial values take up
-	// to half of it from the queues.
+	// A quarter of the limit is reserved for undistributed changes. The queues share the
+	// rest with initial values, which count for at most half of the limit.
 	for limit := s.limit(); s.queueBytes > limit*3/4-min(s.loadBytes, limit/2); {
 		most := 0
 		for w := range s.all {
@@ -367,12 +366,12 @@ func (w *Watch) heartbeatDue(now time.Time) bool {
 }
 
 // passed records that all changes up to index have been distributed, and completes the Sync
-// requests that were waiting for them. If other requests remain, it sends a probe, which
-// makes the leader announce its commit index.
+// requests that were waiting for those changes. If other requests remain, it sends a probe,
+// so that the leader announces its commit index.
 func (s *watches) passed(index uint64) {
 	s.index = max(s.index, index)
 	for w, want := range s.wanted {
-		if want.index <= s.index || want.since.Before(s.current) { // if a later probe did not reach the index, it does not exist in this cluster
+		if want.index <= s.index || want.since.Before(s.current) { // an index that a later probe did not reach does not exist in this cluster
 			delete(s.wanted, w)
 			s.push(w, s.progress(s.current))
 		}
@@ -382,9 +381,9 @@ func (s *watches) passed(index uint64) {
 	}
 }
 
-// A probe is a linearizable read shared by all watches; only one is in flight. When the
-// applier reaches it, all changes committed before it was sent have been passed to the
-// distributor.
+// A probe is a linearizable read that is shared by all watches. At most one is in flight.
+// By the time the applier reaches the probe, the distributor has received every change that
+// was committed before the probe was sent.
 type probe struct {
 	s         *watches
 	sent      time.Time

@@ -21,8 +21,8 @@ const (
 	// An initial value of up to startFreeBytes is exempt from the memory limit, since a
 	// socket accepts that much at once.
 	startFreeBytes = 4 << 10
-	// These bound the number and size of the retained events in one response, and the
-	// number of events scanned for it.
+	// These limits apply to one response with retained events. They bound the number and
+	// size of the events returned, and the number of events scanned.
 	replayEventsMax = 1000
 	replayBytesMax  = 256 << 10
 	replayScanMax   = 10_000
@@ -63,7 +63,7 @@ func (w *Watch) Gone() bool {
 	return w.closed
 }
 
-// answer computes the watch's initial result. It runs on a reader.
+// answer computes the watch's initial result. It runs on a worker of the reader pool.
 func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) []byte {
 	var result []byte
 	switch {
@@ -90,9 +90,9 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	return buf
 }
 
-// hold accounts for the next part of the initial value, given its encoded size and its
-// memory use. It returns false if all loading watches together would exceed limit. The
-// caller holds s.mu.
+// hold accounts for the next part of the initial value, given that part's encoded size and
+// memory use. It returns false if the initial values of all watches would then exceed
+// limit. The caller holds s.mu.
 func (w *Watch) hold(size, memory, limit int) bool {
 	others := w.s.loadBytes - w.held
 	if size > startFreeBytes && others > 0 && others+memory > limit {
@@ -137,21 +137,21 @@ func decodeResult(result []byte) (command.Result, error) {
 	return res, res.Err()
 }
 
-// A Page is part of an initial value. If its last entry has no value, that entry is a table
-// whose pages come next. The last page of a table is the one without More.
+// A Page is part of an initial value. If the page's last entry has no value, that entry is
+// a table whose pages come next. More is false on the last page of a table.
 type Page struct {
 	command.TablePage
 	Values []byte       // the encoded TablePage
 	Path   command.Path // the table's path, relative to the watched path
 	First  bool         // this is the table's first page
-	// Keys yields all keys of the table. It is set for the first of several pages, and is
-	// valid only during encoding.
+	// Keys yields all keys of the table. It is set only on the first page of a table that
+	// has several, and is valid only during encoding.
 	Keys iter.Seq[[]byte]
 }
 
-// Load encodes and writes the pages of the initial value, beginning with the one from
-// Start. Only a few watches encode at a time, so that loading can't starve the node. If the
-// watch falls too far behind meanwhile, the error is a wire.WatchEnd.
+// Load encodes and writes the pages of the initial value, beginning with the page that
+// Start returned. Only a few watches encode at a time, so that loading can't starve the
+// node. If the watch falls too far behind while loading, the error is a wire.WatchEnd.
 func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byte, error), write func([]byte) error) error {
 	var load func(p Page) error
 	load = func(p Page) error {
@@ -268,9 +268,9 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
 }
 
-// expired returns the error for a start position whose next events are no longer retained.
-// unit is "index" or "event". The message gives the oldest valid position in that unit, and
-// the error value gives it in both units.
+// expired returns the error for a start position that precedes the retained events. The
+// unit argument is "index" or "event". The message gives the oldest valid position in that
+// unit, and the error value gives it in both units.
 func expired(v *luafsm.Version, unit string, cursor uint64) []byte {
 	index, number := uint64(v.EventsLost()), v.LastEvent()
 	if kept, _ := v.EventsAfter(0, 1); len(kept) > 0 {

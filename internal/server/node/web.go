@@ -19,7 +19,7 @@ import (
 // The service port also accepts HTTP. The node tracks and limits those connections, and
 // hands them to package internal/server/web, which uses the cluster like any other client.
 
-// A WebConn is an HTTP connection, either plaintext or beneath a tls.Conn.
+// A WebConn is an HTTP connection. For HTTPS, it is the connection beneath the tls.Conn.
 type WebConn struct {
 	net.Conn
 	Open   bool // no authentication is required
@@ -55,8 +55,9 @@ type webConns struct {
 	conns  chan net.Conn
 }
 
-// Web returns a listener for HTTP connections, each a *WebConn or a *tls.Conn that wraps
-// one. Until Web is called they are rejected. The listener closes with the node.
+// Web returns a listener for HTTP connections. Each connection is a *WebConn, or a
+// *tls.Conn that wraps one. The node rejects HTTP connections until Web is called, and
+// closes the listener when it stops.
 func (n *Node) Web() net.Listener {
 	n.web.served.Store(true)
 	return webListener{n}
@@ -99,7 +100,7 @@ func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 	}
 }
 
-// Overloaded logs, with rate limiting, that an HTTP request was rejected by a limit.
+// Overloaded logs that a limit rejected an HTTP request. The log line is rate limited.
 func (n *Node) Overloaded(why string) {
 	n.log.Warn("overloaded: an HTTP request was refused", "why", why)
 }
@@ -130,7 +131,8 @@ func (n *Node) DialAs(u access.User) func(context.Context, string) (net.Conn, er
 	}
 }
 
-// DialMember connects to a member with this node's credentials, or in-process to itself.
+// DialMember connects to a member with this node's credentials. If the member is this node,
+// the connection is in-process.
 func (n *Node) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 	if addr == n.advertise || addr == n.cfg.Name {
 		return n.Dial(ctx)
@@ -165,8 +167,8 @@ func (n *Node) loadCertificate() error {
 }
 
 // webConfig returns the TLS config for a client that offers the given protocols. If there
-// are too many unauthenticated HTTP/2 connections, it selects HTTP/1.1 rather than evict
-// one, since the same client may just have opened it.
+// are too many unauthenticated HTTP/2 connections, it selects HTTP/1.1. Evicting a
+// connection instead could close one that the same client has just opened.
 func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
 	config := n.certificate.config
 	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {

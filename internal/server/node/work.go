@@ -13,21 +13,21 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// doneBytes is how much data the applier applies between progress reports while it works
-// through a long queue. A report frees room under the replica's limit on unapplied data.
+// While the applier works through a long queue, it reports its progress every doneBytes
+// bytes. Each report frees room under the replica's limit on unapplied data.
 const doneBytes = 4 << 20
 
-// yieldBytes is how much data the applier applies between calls to runtime.Gosched. With
-// two CPUs, the garbage collector takes longer time slices if other goroutines do, so an
-// applier that runs for 10 ms at a time is then stalled for up to 8 ms.
+// The applier calls runtime.Gosched every yieldBytes bytes. With two CPUs, the garbage
+// collector takes longer time slices when other goroutines take long ones. An applier that
+// ran for 10 ms without yielding would then be stalled for up to 8 ms.
 const yieldBytes = 16 << 10
 
 // reportEvery is how often the applier reports progress on a long queue, so that the leader
 // admits more calls before the queue runs dry.
 const reportEvery = 5 * time.Millisecond
 
-// Every sweepEvery, an idle applier visits sweepTables tables to free data that only
-// released versions needed. A busy applier does this while it runs calls.
+// Once per sweepEvery, an idle applier visits up to sweepTables tables to free data that no
+// retained version needs. A busy applier sweeps as it runs calls.
 const (
 	sweepEvery  = 100 * time.Millisecond
 	sweepTables = 1 << 14
@@ -169,8 +169,8 @@ func (n *Node) discardState(index raft.Index) {
 	n.pins.applier.Discard()
 }
 
-// Install restores the leader's snapshot. If the current state fits in Budget.Versions, it
-// keeps serving stale reads meanwhile; otherwise it is discarded first.
+// Install restores the leader's snapshot. If the current state fits in Budget.Versions,
+// stale reads keep using it meanwhile. Otherwise it is discarded first.
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	var discard func()
 	if e.n.pins.applier.Size() > e.n.budget.Versions {

@@ -17,8 +17,8 @@ import (
 // budget, so neither starves.
 
 const (
-	// workBudgetNs bounds the estimated work that each path has admitted and the applier
-	// has not finished. The commit latency is added, up to commitAllowanceMs, because
+	// workBudgetNs bounds the estimated cost of each path's admitted but unfinished calls.
+	// The budget is extended by the commit latency, up to commitAllowanceMs, because
 	// entries in flight to the followers do not keep the applier busy.
 	workBudgetNs      = 50 * nsPerMs
 	commitAllowanceMs = 500
@@ -30,17 +30,18 @@ const (
 	// a client with nothing queued, so that other clients can't lock it out by filling the
 	// queues.
 	queuedCallsMax = 1 << 17
-	// A call needs answerMarginMs plus twice the commit latency from admission to response.
-	// A call with less time left is rejected, since a definite failure is more useful than
-	// a timeout with an unknown outcome.
+	// A call needs answerMarginMs plus twice the commit latency to get from admission to
+	// response. A call with less time left is rejected, since a definite failure is more
+	// useful than a timeout with an unknown outcome.
 	answerMarginMs = 200
-	// retryGraceMs is how long the queue keeps the place of a timed-out call for its retry.
+	// retryGraceMs is how long a timed-out call keeps its place in the queue while waiting
+	// for the client's retry.
 	retryGraceMs = 2000
 
 	nsPerMs = 1_000_000
 )
 
-// A path is one of the two admission classes.
+// A path is one of the two admission classes, express and regular.
 type path uint8
 
 const (
@@ -68,7 +69,7 @@ type admission struct {
 type clientQueue struct {
 	client uint64
 	calls  []queuedCall
-	credit int64 // ns left in the client's turn; negative if its last call exceeded that
+	credit int64 // ns left in the client's turn; negative if its last call overran the turn
 
 	pipelined bool // the client has had several calls queued at once
 }
@@ -84,7 +85,7 @@ type queuedCall struct {
 // calls of such a client are dropped.
 type Abandoner interface{ Gone() bool }
 
-// mayAdmit reports whether more work may enter the log on a path now.
+// mayAdmit reports whether the given path may admit more work to the log now.
 func (r *Replica) mayAdmit(on path) bool {
 	return !r.clocks.unsure && !r.logFull() && r.hasBudget(on) && r.admission.window.admits(int(r.raft.UncommittedBytes())+r.openBytes)
 }
@@ -205,9 +206,10 @@ func (a *admission) committedAfter(ms int64) {
 
 // expireQueued rejects queued calls that are near their deadline or whose client is gone.
 //
-// Pipelined calls that are waiting for the applier are not rejected: that would reorder
-// them, and their deadline covers only one attempt, not the whole call. Instead they time
-// out as they would in the log, and keep their place for the client's retry.
+// It does not reject pipelined calls that are waiting for the applier. Rejecting them would
+// change their order, and their deadline covers only one attempt, not the whole call.
+// Instead they time out as they would in the log, and keep their place for the client's
+// retry.
 func (r *Replica) expireQueued() {
 	margin := answerMarginMs + 2*r.admission.commitMs
 	hopeless := 3 * r.admission.commitMs / 2 // minimum margin, however short the call's timeout

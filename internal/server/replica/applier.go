@@ -22,8 +22,8 @@ type Effects interface {
 	Install(meta raft.SnapshotMeta) (*luafsm.Machine, error)
 	// Changed receives the watched changes of an applied entry.
 	Changed(changes []luafsm.Change)
-	// Replaced is called when the state machine was replaced from a snapshot. The new one
-	// reports no changes until watches are registered again.
+	// Replaced is called after a snapshot has replaced the state machine. The new state
+	// machine reports no changes until watches are registered again.
 	Replaced(index raft.Index)
 	// Users receives the users who may log in. It is called at startup and on each change,
 	// before any later read is dispatched.
@@ -34,7 +34,7 @@ type Effects interface {
 // different goroutine from the replica.
 type Applier struct {
 	machine *luafsm.Machine
-	lost    error // why machine is nil
+	lost    error // why the machine field is nil
 	effects Effects
 	users   *access.Users // the value last passed to Effects.Users
 	results luafsm.Results
@@ -88,8 +88,8 @@ func (a *Applier) State() Applied {
 	return s
 }
 
-// Do executes w and adds its outcome to done. The caller sets done.Applied from State once
-// per batch.
+// Do executes w and records the outcome in done. The caller must set done.Applied to the
+// result of State once per batch.
 func (a *Applier) Do(w *Work, done *Done) {
 	switch w.Kind {
 	case WorkApply:
@@ -130,8 +130,9 @@ func (a *Applier) Do(w *Work, done *Done) {
 // dryRun runs a command and rolls it back. If a deploy has lint findings, they are returned
 // as its error, since they are more informative than the first runtime error.
 //
-// Lint is skipped if the scripts exceeded the budget, as they are too large to lint. It is
-// also skipped for a retry of an applied deploy, which must return the earlier result.
+// Lint is skipped if the scripts exceeded the budget, because such scripts are too large to
+// lint. It is also skipped when a client retries a deploy that was already applied, because
+// the retry must return the earlier result.
 func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 	result := a.machine.DryRun(payload, clock, nil)
 	c, err := command.Decode(payload)
@@ -154,7 +155,7 @@ func (a *Applier) dryRun(payload []byte, clock int64) []byte {
 }
 
 // install replaces the state machine with a snapshot. It fails if the state machine has
-// already reached the snapshot's index, unless its state is known to have diverged.
+// already reached the snapshot's index, unless the state machine is known to have diverged.
 func (a *Applier) install(w *Work, done *Done) error {
 	meta := w.Meta
 	if i := a.machine.Index(); i >= meta.Index && !w.Replace {
@@ -180,7 +181,7 @@ func (a *Applier) install(w *Work, done *Done) error {
 func (a *Applier) apply(w *Work, done *Done) {
 	done.Bytes += uint64(len(w.Entry.Data))
 	if w.Entry.Index <= a.machine.Index() {
-		// A snapshot installed in the meantime covers the entry.
+		// A snapshot that was installed in the meantime already includes this index.
 		unknown := command.AppendError(nil, 0, command.CodeTimeout, "the call's log entry was superseded by an installed snapshot; outcome unknown", "", nil)
 		for _, t := range w.Tickets {
 			if t.To != nil {

@@ -16,13 +16,13 @@ import (
 // and joins again if it returns.
 
 const (
-	// replaceAfterMs is how long a voter must be down, and a learner with the same name
-	// healthy, before the learner replaces it. It is short, as reusing the name signals
-	// intent.
+	// A learner replaces a voter with the same name once the voter has been down, and the
+	// learner healthy, for replaceAfterMs. The wait is short because reusing a name shows
+	// that a replacement is intended.
 	replaceAfterMs = 500
 	// stableAfterMs is how long a learner must be healthy before an ordinary promotion.
 	stableAfterMs = 3000
-	// removeAfterMs is how long a demoted voter may stay away before it is removed.
+	// removeAfterMs is how long a demoted voter may be down before it is removed.
 	removeAfterMs = 3 * 24 * 3600 * 1000
 )
 
@@ -34,7 +34,8 @@ type roster struct {
 	members     []standing
 }
 
-// standing records how long a member has been in each condition, or 0 if it is not in it.
+// standing records how long a member has been in each condition. A duration is 0 if the
+// condition does not currently hold.
 type standing struct {
 	raft.Member
 	priority  int
@@ -43,8 +44,8 @@ type standing struct {
 	demotedMs int64 // demoted by the autopilot, and not back since
 }
 
-// nextChange returns the change to make now and a description of it, which is empty if
-// there is nothing to do.
+// nextChange returns the change to make now and its description. The description is empty
+// if there is nothing to do.
 func nextChange(r roster) (raft.ConfigChange, string) {
 	var voters, learners []standing
 	for _, m := range r.members {
@@ -72,8 +73,8 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 				fmt.Sprintf("demoting %s, which has been down for %d s, and promoting %s", dead.Name, dead.downMs/1000, best.Name)
 		}
 		// An even number of voters tolerates no more failures than the odd number below it,
-		// yet has one more node that can fail. So it is allowed only as the target or as a
-		// passing step.
+		// yet has one more node that can fail. So an even number is allowed only if it is
+		// the target or an intermediate step.
 		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
 			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter; the cluster will have %d of its target of %d voters", best.Name, n, r.voters)
 		}
@@ -85,20 +86,21 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v) because a new node has taken its name", l.Name, l.ID)
 		}
-		// After a full outage, wait for the member as long as for a voter (deadAfterMs).
+		// After a cluster-wide outage, allow deadAfterMs to return, as for a voter.
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}
 	}
-	// Expire no observer while an upgrade is pending. It may be the last member with the
-	// old build, and the upgrade that its removal would allow can't be undone.
+	// Don't expire observers while an upgrade is pending. Removing the last member with the
+	// old build would allow the upgrade, which can't be undone.
 	if o, ok := longestDown(r.members, r.deadAfterMs); ok && !r.upgrading {
 		return raft.ConfigChange{Expire: []raft.ID{o.ID}}, fmt.Sprintf("expiring observer %s, which has been down for %d s", o.Name, o.downMs/1000)
 	}
 	return raft.ConfigChange{}, ""
 }
 
-// longestDown returns the observer that has been down longest, and for at least leastMs.
+// longestDown returns the observer that has been down longest, provided that it has been
+// down for at least leastMs.
 func longestDown(members []standing, leastMs int64) (observer standing, ok bool) {
 	for _, m := range members {
 		if m.Role == raft.Observer && m.downMs >= leastMs && m.downMs > observer.downMs {

@@ -7,9 +7,10 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A Budget divides a node's memory among its uses. The limits within the replicated state
-// derive from its quota instead (luafsm/quota.go), so that all replicas agree on them.
-// docs/OPERATIONS.md lists both, and a test in package node checks that their sum fits.
+// A Budget divides a node's memory among its uses. Limits inside the replicated state are
+// not part of it: they derive from the quota (luafsm/quota.go), so that all replicas agree
+// on them. docs/OPERATIONS.md lists both kinds of limit, and a test in package node checks
+// that their sum fits in memory.
 type Budget struct {
 	State       int64 // becomes the default quota if this node is the voter with the least memory
 	Connections int64 // buffers and goroutines of client connections
@@ -27,7 +28,8 @@ type Budget struct {
 // assumedMemory is used for a node whose memory is unknown.
 const assumedMemory = 12800 << 20
 
-// NewBudget returns the budget for a node with the given memory in bytes, or 0 if unknown.
+// NewBudget returns the budget for a node with the given memory in bytes. A memory of 0
+// means that the size is unknown.
 func NewBudget(memory int64, d Durability) Budget {
 	percent := cmp.Or(memory, assumedMemory) / 100
 	b, flexible := Budget{State: memory / quotaShare}, percent
@@ -62,7 +64,7 @@ func (b *Budget) limit(c *raft.Config) {
 	c.SnapshotChunkBytes, c.SnapshotChunksInflightMax = chunkBytes, int(min(c.InflightBytesMax/chunkBytes, 16))
 }
 
-// logFull reports whether new entries must wait for a running or failed snapshot.
+// logFull reports whether new entries must wait for a snapshot to shrink the log.
 func (r *Replica) logFull() bool {
 	return (r.dumping || r.dumpWait > 0) && r.raft.LogBytes() > uint64(r.budget.Log)
 }

@@ -9,8 +9,9 @@ const (
 	workPerDump = 10
 	// replayNsMax is the log replay time that triggers a snapshot, to keep restarts fast.
 	replayNsMax = 6000 * nsPerMs
-	// workPerDumpMin is the lowest ratio that replayNsMax may force. Below it, a restart
-	// would spend more time loading the snapshot than replaying the log.
+	// workPerDumpMin is the lowest ratio of apply time to snapshot time at which
+	// replayNsMax triggers a snapshot. Below that ratio, a restart would spend more time
+	// loading the snapshot than replaying the log.
 	workPerDumpMin = 4
 )
 
@@ -30,7 +31,7 @@ func (c *cadence) due(enough bool) bool {
 // DumpTook records how long writing a snapshot took. Call it before Dumped.
 func (r *Replica) DumpTook(ns int64) { r.cadence.dumpNs = ns }
 
-// entriesDue reports whether a snapshot is due, given the number of entries since the last.
+// entriesDue reports whether a snapshot is due, given the number of new entries.
 func (r *Replica) entriesDue(fresh uint64) bool {
 	enough := r.cfg.SnapshotEntries > 0 && fresh >= r.cfg.SnapshotEntries
 	if !r.cfg.SnapshotByCost {

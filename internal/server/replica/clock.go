@@ -12,11 +12,10 @@ import (
 // The log clock cannot go back, so one entry stamped a year ahead would expire every lock
 // and leave now() permanently wrong. Therefore no single wall clock is trusted:
 //
-//   - Between entries, every member advances the log clock by its monotonic clock.
-//   - The leader slews it towards the voters' wall clocks, which it knows from their
-//     reports.
-//   - A new leader lets it jump forward, because all nodes may have been down overnight,
-//     but only to a time that a majority of the voters has reached.
+//   - Between entries, every member uses its monotonic clock to advance the log clock.
+//   - The leader slews the log clock towards the wall clocks that the voters report.
+//   - A new leader lets the log clock jump forward, because all nodes may have been down
+//     overnight. The jump goes only to a time that a majority of the voters has reached.
 
 const (
 	// slewPart sets the slew rate: the log clock runs 1/20 faster or slower until it agrees
@@ -26,18 +25,17 @@ const (
 	agreeMs = 1000
 	// skewAlarmMs is the difference between clocks that is reported as a fault.
 	skewAlarmMs = 10_000
-	// quorumWaitMs is how long a new leader waits for more reports if the first clocks to
-	// report disagree. Waiting avoids a later jump, which would shorten the TTLs set just
-	// before it.
+	// quorumWaitMs is how long a new leader waits for more clock reports if the first ones
+	// disagree. Waiting avoids a later clock jump, which would shorten recently set TTLs.
 	quorumWaitMs = 1000
 )
 
-// clocks is the leader's view of the voters' wall clocks. They are kept as offsets from its
-// monotonic clock, in ms, so that they stay current between reports.
+// clocks is the leader's view of the voters' wall clocks. They are stored as offsets in ms
+// from the leader's monotonic clock, so that they stay current between reports.
 type clocks struct {
 	// A majority of the voters' clocks is at or above low, and a majority is at or below
-	// high. The two are equal if an odd number of voters has reported, and valid only if
-	// known is set.
+	// high. The two bounds are equal if an odd number of voters has reported. They are
+	// valid only if the known field is true.
 	low, high int64
 	known     bool
 	own       int64 // this member's offset when low and high were computed
@@ -47,10 +45,10 @@ type clocks struct {
 	mayJump bool  // set until all voters have reported, or a majority has confirmed this leader's clock
 }
 
-// SetClocks sets the wall and monotonic clocks, in ms. The host must read them after the
-// inputs that follow have arrived. The monotonic clock counts from process start and must
-// never lag. Leases and bounded reads rely on it rather than on ticks, which a paused
-// process misses. The wall clock may jump.
+// SetClocks sets the wall and monotonic clocks, in ms. The host must first collect a batch
+// of inputs, then read the clocks, and then pass the inputs on. The monotonic clock counts
+// from process start and must never lag. Leases and bounded reads rely on it rather than on
+// ticks, which a paused process misses. The wall clock may jump.
 func (r *Replica) SetClocks(wall int64, monotonic uint64) {
 	monotonic = max(r.mono, monotonic)
 	passed := 1000 * int64(monotonic-r.mono)
@@ -127,8 +125,9 @@ func (r *Replica) compareClocks() {
 	c.unsure, c.mayJump = false, c.mayJump && !complete && r.trueTime() != r.wall
 }
 
-// majorityRange returns the highest value that a majority of the voters has reached and the
-// lowest that a majority has not passed. ok is false if values has no majority.
+// majorityRange returns the highest value that a majority of the voters has reached, and
+// the lowest value that a majority has not exceeded. ok is false if the map does not cover
+// a majority of the voters.
 func majorityRange(config raft.Configuration, values map[raft.ID]int64) (low, high int64, ok bool) {
 	var sorted []int64
 	for _, id := range slices.Concat(config.Voters(), config.Outgoing) {
@@ -178,7 +177,7 @@ func (r *Replica) ClockSkew() string {
 	return strings.Join(wrong, "; ")
 }
 
-// span formats a duration in the largest unit that fits at least twice.
+// span formats a duration, choosing the largest unit in which the number is at least 2.
 func span(ms int64) string {
 	for _, unit := range []struct {
 		name string

@@ -9,20 +9,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A call's cost is known only after it has run. The leader estimates it from the time that
-// its applier took for the same client's earlier calls of the same method.
+// A call's cost is known only after the call has run. The leader estimates the cost from
+// the time that its applier spent on the same client's earlier calls of the same method.
 //
-// An estimation error is multiplied by the number of calls admitted with that estimate. So,
-// as in TCP slow start, trust grows gradually: an estimate covers only windowGrowth times
-// as many concurrent calls as were in flight at its last measurement. Further calls are
-// charged unknownNs.
+// An estimation error is multiplied by the number of calls admitted with that estimate. So
+// trust in an estimate grows gradually, as in TCP slow start. If n calls were in flight at
+// the last measurement, the estimate applies to at most windowGrowth*n concurrent calls.
+// Further calls are charged unknownNs.
 
 const (
 	// unknownNs is charged for a call without a trusted estimate. It is roughly the time
 	// that a call takes to use up the default instruction budget.
 	unknownNs    = 5 * nsPerMs
 	windowGrowth = 4
-	// historyNs is how much recent execution time is averaged into an estimate.
+	// An estimate is an average over the last historyNs of execution time.
 	historyNs = 50 * nsPerMs
 	// costsMax bounds the number of estimates. At the limit all are discarded, and those
 	// still in use are relearned within a few commits.
@@ -50,12 +50,12 @@ func (m *mean) add(ns int64, calls int) {
 	m.ns, m.calls = m.ns*keep+float64(ns), m.calls*keep+float64(calls)
 }
 
-// cost is the estimate for one client's calls of one method of one object. A nil cost
-// estimates every call at zero.
+// cost is the estimated cost when a given client calls a given method of an object. A nil
+// *cost estimates every call at zero.
 type cost struct {
 	costKey
 	own      mean
-	method   *mean // average over all methods with this name; used until own has a measurement
+	method   *mean // average over all methods with this name; used until the "own" field has a measurement
 	inFlight int   // admitted and not yet applied
 	window   int   // number of in-flight calls for which the estimate is trusted
 }
@@ -168,7 +168,7 @@ type charge struct {
 	ns   int64
 }
 
-// release frees the budget held by calls that were applied or never will be.
+// release frees the budget held by calls that were applied or will never be applied.
 func (a *admission) release(c charge, calls int) {
 	if c.cost != nil {
 		c.cost.inFlight -= calls
@@ -206,7 +206,7 @@ func (r *Replica) runsOf(calls []proposal) (runs []Run) {
 func (r *Replica) measured(runs []Run) {
 	for _, run := range runs {
 		if run.term != r.wasTerm || r.wasState != raft.Leader {
-			continue // charged in an earlier term of leadership
+			continue // the run was charged in an earlier term of leadership
 		}
 		if c := run.cost; c != nil {
 			c.own.add(run.tookNs, run.calls)
@@ -226,7 +226,7 @@ type Stopwatch func(calls int, charged luafsm.Charges) int64
 type runTimer struct {
 	stopwatch Stopwatch
 	machine   *luafsm.Machine
-	runs      []Run // not finished yet
+	runs      []Run // the unfinished runs
 	done      int   // finished calls of runs[0]
 }
 

@@ -10,11 +10,12 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Divergence detection. About once a second the leader broadcasts the digest at its applied
-// index, and every voter broadcasts its own digest at that index. Voters also do so
-// unprompted at every multiple of digestEvery. Each member judges only itself: if a
-// majority of the voters has a different digest, it has diverged. It then stops serving and
-// has raft fetch a snapshot to replace its state. docs/SAFETY.md describes the guarantees.
+// Divergence detection. About once a second the leader broadcasts the state's digest at its
+// applied index, and every voter broadcasts its own digest at that index. Voters also
+// broadcast their digests at every multiple of digestEvery. Each member judges only itself:
+// it has diverged if a majority of the voters shares a different digest. It then stops
+// serving, and raft fetches a snapshot to replace its state. docs/SAFETY.md describes the
+// guarantees.
 
 const (
 	// digestTicks is how often the leader starts a comparison: 0.8 s.
@@ -27,7 +28,7 @@ const (
 type Divergence struct {
 	After    raft.Index // the last index at which the state agreed, or was restored
 	At       raft.Index // the index at which the divergence was detected; it arose in (After, At]
-	Own      [16]byte   // this member's digest at At
+	Own      [16]byte   // this member's digest at that index
 	Majority [16]byte
 	Healed   raft.Index // index of the snapshot that replaced the state, or 0
 }
@@ -37,8 +38,8 @@ type Consistency struct {
 	Agreed raft.Index // the last index at which a majority had the same digest
 	// Diverged means that this member is out of service; Last has the details.
 	Diverged bool
-	// Undecided means that the voters' digests differ and none has a majority. There is no
-	// way to know which state is correct, so all members keep serving.
+	// Undecided means that the voters' digests differ and no digest has a majority. There
+	// is no way to know which state is correct, so all members keep serving.
 	Undecided bool
 	Count     uint64     // divergences since the start
 	Last      Divergence // valid if Count is not 0
@@ -48,9 +49,9 @@ type Consistency struct {
 type digestCheck struct {
 	index raft.Index
 	own   [16]byte
-	known bool // own is valid
-	asked bool // own was requested from the applier
-	tell  bool // the leader requested own
+	known bool // this member's digest is known
+	asked bool // this member's digest was requested from the applier
+	tell  bool // the leader has requested this member's digest
 	heard []digestVote
 	age   int // in rounds of digestTicks
 }
@@ -65,7 +66,7 @@ type consistency struct {
 	floor      raft.Index    // checks up to this index were discarded
 	agreed     raft.Index
 	restored   raft.Index // index of the snapshot that the state was restored from
-	split      raft.Index // index at which the voters were undecided, or 0
+	split      raft.Index // index at which no digest had a majority, or 0
 	diverged   bool
 	last       Divergence
 	count      uint64
@@ -82,7 +83,7 @@ func (r *Replica) Consistency() Consistency {
 }
 
 // check finds or creates the comparison at index i. It returns nil if i is too old, or if
-// the list is full and i is the furthest ahead.
+// the list is full and i is beyond every index in it.
 func (r *Replica) check(i raft.Index) *digestCheck {
 	c := &r.consistency
 	k, found := slices.BinarySearchFunc(c.checks, i, func(x digestCheck, i raft.Index) int { return cmp.Compare(x.index, i) })
@@ -94,7 +95,7 @@ func (r *Replica) check(i raft.Index) *digestCheck {
 	}
 	c.checks = slices.Insert(c.checks, k, digestCheck{index: i})
 	if last := len(c.checks) - 1; last == checksMax && c.checks[last].index > r.applied.Index {
-		c.checks = c.checks[:last] // drop the newest, which will be repeated; bogus future indexes must not fill the list
+		c.checks = c.checks[:last] // drop the newest check, which will be repeated, so that bogus future indexes can't fill the list
 		if k == last {
 			return nil
 		}
@@ -212,7 +213,7 @@ func votes(c raft.Configuration, id raft.ID) bool {
 	return ok && m.Role == raft.Voter || slices.Contains(c.Outgoing, id)
 }
 
-// has reports whether voter id has the digest sum in x.
+// has reports whether the given voter's digest in x equals sum.
 func (r *Replica) has(x *digestCheck, id raft.ID, sum [16]byte) bool {
 	if id == r.cfg.Self.ID {
 		return x.known && x.own == sum
@@ -251,7 +252,7 @@ func (r *Replica) judge(x *digestCheck) {
 	}
 }
 
-// undecided records an expired comparison in which the voters differ without a majority.
+// undecided records that a comparison expired with differing digests and no majority.
 func (r *Replica) undecided(x *digestCheck) {
 	c := &r.consistency
 	if _, ok := r.majority(x); ok || !x.known || c.diverged || x.index <= c.agreed {
@@ -351,7 +352,7 @@ func (r *Replica) refuses(t Ticket, op wire.Op, wasForwarded bool) bool {
 		return false
 	}
 	code := command.CodeDiverged
-	if wasForwarded { // the client's own node is healthy, so it should retry once there is a new leader
+	if wasForwarded { // the client's own node is healthy, so the client should retry once there is a new leader
 		code = command.CodeNoLeader
 	}
 	r.fail(t, code, r.outOfService())
@@ -387,8 +388,8 @@ func (r *Replica) replaced(i raft.Index) {
 const (
 	// Every voter broadcasts its digest when the log passes a multiple of digestEvery.
 	digestEvery = 4096
-	// digestsKept is how many entries' digests the applier retains. It limits how far a
-	// member may be ahead of the index that the leader compares.
+	// digestsKept is how many recent digests the applier retains, one per entry. A member
+	// that is further ahead of the compared index can't take part in the comparison.
 	digestsKept = 8192
 )
 
@@ -399,8 +400,8 @@ type Digest struct {
 	Found bool // false if Index is not the end of a recent entry
 }
 
-// digests holds between digestsKept and twice as many recent digests, in index order.
-// Entries end at the same indexes on every replica, so their digests are comparable.
+// digests holds the latest digestsKept to 2*digestsKept digests, in index order. Entries
+// end at the same indexes on every replica, so their digests are comparable.
 type digests []Digest
 
 func (d *digests) add(i raft.Index, sum [16]byte) {

@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A Driver executes a Replica's output. It enforces the rule that safety depends on: no
-// message is sent before the save it relies on is durable. Anything may happen between Next
-// and Saved, including more inputs, more saves or a crash.
+// A Driver executes a Replica's output. It enforces the key safety rule: a message that
+// depends on a save is not sent until that save is durable. Anything may happen between
+// Next and Saved, including more inputs, more saves or a crash.
 type Driver struct {
 	*Replica // inputs: Step, Submit, Done, Dumped, LostPeer
 	store    *Store
@@ -55,8 +55,8 @@ func Start(cfg Config, store *Store, rec *persist.Recovered, send Send, effects 
 	return &Driver{Replica: r, store: store, send: send}, applier, nil
 }
 
-// Tick advances the replica's clock by one tick. Periodically it also syncs an async store
-// and checks for disk space, after which saves that did not fit may have become durable.
+// Tick advances the replica's clock by one tick. It also periodically syncs an Async store
+// and checks for disk space. Saves that did not fit earlier may then become durable.
 func (d *Driver) Tick() error {
 	d.tick()
 	if d.flushIn -= d.cfg.TickMs; d.flushIn < d.cfg.TickMs {
@@ -80,10 +80,10 @@ func (d *Driver) Tick() error {
 	return nil
 }
 
-// Next executes and returns the next output, leaving its Work and Save to the host. It
-// returns nil if the replica needs more input. A message that depends on a pending save is
-// held back. If the disk was too full for that save, the message is dropped and raft
-// resends it.
+// Next executes and returns the next output, except for its Work and Save fields, which the
+// host must execute. It returns nil if the replica needs more input. A message that depends
+// on a pending save is held back. If the disk was too full for that save, the message is
+// dropped and raft resends it.
 func (d *Driver) Next() (*Output, error) {
 	if !d.hasOutput() {
 		return nil, nil
@@ -115,14 +115,13 @@ func (d *Driver) Next() (*Output, error) {
 }
 
 // Saved takes the result of each Store.Save, in order, and sends the messages that were
-// waiting for it. If the disk was full, they are dropped. An error from Saved is fatal.
+// waiting for that save. If the disk was full, it drops them. An error from Saved is fatal.
 func (d *Driver) Saved(lsn raft.LSN, err error) error {
 	switch {
 	case err == nil:
 		d.raft.Stored(lsn)
-		// Check now whether the next log segment could be allocated. By the next periodic
-		// check the current one may be full too, and calls would hang instead of being
-		// rejected.
+		// Check now whether the next log segment was allocated. By the next periodic check
+		// this segment may be full too, and calls would hang instead of being rejected.
 		err = d.store.space()
 	case !errors.Is(err, persist.ErrNoSpace):
 		return err

@@ -9,23 +9,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// This file handles membership changes by operators and by the autopilot, whose policy is
-// in autopilot.go. The autopilot's settings and its record of demotions are replicated
-// state (luafsm.Autopilot), so it is off until machine version 2 is active.
+// This file handles membership changes made by operators and by the autopilot, whose policy
+// is in autopilot.go. The autopilot's settings and its record of demotions are replicated
+// state (luafsm.Autopilot), so the autopilot is off until machine version 2 is active.
 
 // pilot is the leader's local autopilot state.
 type pilot struct {
-	// awaited is the index that must be applied before the autopilot's replicated state is
-	// current: the first entry of this term, or the leader's last change to that state.
+	// The autopilot's replicated state is up to date once this index is applied. It marks
+	// this term's first entry, or the leader's last change to that state.
 	awaited raft.Index
-	voters  int // the last proposed number of voters; valid until awaited is applied
+	voters  int // the last proposed number of voters; valid until the awaited index is applied
 }
 
 // ErrClusterFull is returned when a node asks to join a cluster that has no room.
 var ErrClusterFull = fmt.Errorf("%w: the cluster has 128 members, and no observer is down; remove one with 'syncsh member remove'", raft.ErrBadConfig)
 
-// makeRoom extends a change that adds a member to a full cluster, so that it expires the
-// observer that has been down longest. It does so even if the autopilot is off.
+// makeRoom lets a member join a full cluster. It extends the change to also expire the
+// observer that has been down longest, even if the autopilot is off.
 func (r *Replica) makeRoom(change *raft.ConfigChange) bool {
 	o, ok := longestDown(r.roster().members, r.ElectionTimeoutMs())
 	if ok {
@@ -70,9 +70,9 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 	}
 }
 
-// remaining returns the parts of an operator's change that c does not yet reflect. If a
-// voter is to be replaced by an existing voter, the promotion is kept so that raft rejects
-// the change; otherwise it would silently remove a voter.
+// remaining returns the parts of an operator's change that c does not yet reflect. As an
+// exception, if the change replaces a voter with another existing voter, the promotion is
+// kept, so that raft rejects the change. Otherwise it would silently remove a voter.
 func remaining(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange {
 	isVoter := func(id raft.ID) bool { return slices.Contains(c.Voters(), id) }
 	change.Remove = slices.DeleteFunc(slices.Clone(change.Remove), func(id raft.ID) bool { return slices.Contains(c.Removed, id) })
@@ -89,8 +89,8 @@ func (r *Replica) setTarget(voters int) {
 	r.pilot.voters = voters
 }
 
-// record appends a command that changes the autopilot's replicated state. It bypasses
-// admission, so that it directly follows the membership change that it belongs to.
+// record appends a command that changes the autopilot's replicated state. The command
+// bypasses admission, so that it directly follows the related membership change.
 func (r *Replica) record(cmd []byte) {
 	if r.Refusal() == "" {
 		r.proposeEntry([]proposal{{payload: cmd}}, command.BatchHeadBytesMax+len(cmd)+5)
@@ -156,7 +156,7 @@ func (r *Replica) roster() roster {
 	return out
 }
 
-// votersTarget returns the voters setting, or the current number of voters if it is unset.
+// votersTarget returns the "voters" setting, or the current voter count if it is unset.
 func (r *Replica) votersTarget() int {
 	if n := r.applied.Autopilot.Voters; n != 0 {
 		return n
@@ -173,9 +173,9 @@ func (r *Replica) expects() int {
 	return r.cfg.Expect
 }
 
-// AwaitsVote reports whether this member is due to become a voter: it is a learner with the
-// name of a voter, or its promotion is incomplete. Until then the cluster tolerates one
-// failure fewer than the number of running nodes suggests.
+// AwaitsVote reports whether this member is due to become a voter: either it is a learner
+// with the same name as a voter, or its promotion is incomplete. While it waits, the
+// cluster tolerates one failure fewer than the number of running nodes suggests.
 func (r *Replica) AwaitsVote() bool {
 	c := r.config
 	me, _ := c.Member(r.cfg.Self.ID)

@@ -19,7 +19,7 @@ const (
 	WorkDump                        // publish a version and write it as snapshot Meta
 	WorkInstall                     // replace the state machine with the received snapshot Meta
 	WorkDigest                      // report the digest at Meta.Index
-	WorkClock                       // set the time that queries see to Clock
+	WorkClock                       // set the time seen by queries to Work.Clock
 )
 
 // Work is one item for the applier. Items must be executed in order.
@@ -27,19 +27,19 @@ type Work struct {
 	Kind    WorkKind
 	Entry   raft.Entry
 	Tickets []Ticket // one per index of Entry; nil if no caller waits on this member
-	Runs    []Run    // Entry's calls to be timed; nil unless this member proposed it
+	Runs    []Run    // the groups of calls in Entry to time; nil unless this member proposed Entry
 	Queries []Query
 	DryRun  DryRun
-	Clock   int64 // WorkDryRun, WorkClock: the log clock, ms
+	Clock   int64 // for WorkDryRun and WorkClock: the log clock, in ms
 	Meta    raft.SnapshotMeta
-	Replace bool // WorkInstall: install even if the state machine is ahead
+	Replace bool // for WorkInstall: install even if the state machine is ahead
 }
 
 // A DryRun is a command to be run and rolled back.
 type DryRun struct {
 	Ticket  Ticket
 	Payload []byte
-	Propose bool   // propose it if it succeeds
+	Propose bool   // propose the command if the dry run succeeds
 	Result  []byte // filled in by the applier
 }
 
@@ -57,7 +57,7 @@ type peerSend struct {
 // Output is the replica's output. The host owns its slices and must execute Work and Save;
 // the other fields report what the Driver has done.
 type Output struct {
-	raft.Output          // unless Save is empty, pass it to Store.Save and that result to Driver.Saved
+	raft.Output          // pass a nonempty Save to Store.Save, and the result to Driver.Saved
 	Work        []Work   // for the Applier, in this order
 	Unstored    error    // why Chunks could not be stored; the leader will start over
 	Actions     []string // actions started by the leader's policies, for logging
@@ -88,7 +88,7 @@ func (r *Replica) Done(d Done) {
 	r.measured(d.Runs)
 	r.cadence.replayNs += d.ApplyNs
 	if clock := 1000 * d.Applied.Clock; d.Applied.Clock != r.applied.Clock && (clock > r.now || !r.IsLeader()) {
-		r.now = clock // a leader's clock only moves forward, since the entries it stamped are older than r.now
+		r.now = clock // a leader never moves its clock back: the entries that it stamped are older than r.now
 	}
 	if d.Applied.Index >= r.applied.Index || d.Installed != nil {
 		r.applied = d.Applied
@@ -148,9 +148,9 @@ func (r *Replica) Dumped(meta raft.SnapshotMeta, err error) {
 	}
 }
 
-// considerDump starts a snapshot if one is due. Only one runs at a time. None starts while
-// an installation is pending, because the state machine would then not be at index
-// r.emitted.
+// considerDump starts a snapshot if one is due. Only one snapshot is written at a time.
+// None is started while a received snapshot awaits installation, because the state machine
+// would then not be at index r.emitted.
 func (r *Replica) considerDump() {
 	if r.dumping || r.installing > 0 || r.applied.Index == 0 || r.emitted == 0 || r.consistency.diverged || r.raft.Refetching() {
 		return

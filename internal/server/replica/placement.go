@@ -6,20 +6,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Leader placement. Elections ignore priorities, so that failover stays fast. Afterwards
-// the leader transfers leadership to the voter with the highest priority above its own,
-// once that voter has been healthy for a while.
+// Leader placement. Elections ignore priorities, so that failover stays fast. Afterwards,
+// if another voter has a higher priority, the leader transfers leadership to the highest
+// one once that voter has been healthy for a while.
 //
 // A preferred voter that keeps failing would cause an outage each time. So every member
-// counts how often each other member has lost leadership recently, and each loss or failed
-// transfer doubles the wait.
+// counts how often each other member has recently lost leadership. Each loss or failed
+// transfer doubles the time that the voter must be healthy.
 
 const (
 	// placeAfterMs is how long a voter must have been healthy to be offered leadership.
 	placeAfterMs = 2000
 	// placeDoublingsMax caps the backoff at 256 s.
 	placeDoublingsMax = 7
-	// lossesKeptMs is how long a member's losses of leadership count after its latest one.
+	// A member's losses of leadership are forgotten lossesKeptMs after the latest one.
 	lossesKeptMs = 600_000
 	// placeSoonMs is how long to wait for a better candidate, to avoid two transfers.
 	placeSoonMs = 1000

@@ -3,16 +3,16 @@ package replica
 import "github.com/syncsh/syncsh/internal/wire"
 
 // The log clock advances with entries, so without writes a query's now() would stand still.
-// Rather than log empty entries, a leader whose log is fully committed announces its last
+// To avoid logging empty entries, a leader whose log is fully committed announces its last
 // index and its clock. No later entry can have an earlier timestamp, so queries may safely
-// use that time. A member without a leader keeps its old time along with its old state.
+// use that time. On a member without a leader, the time stands still, as does the state.
 
 // queryClockEveryMs is how far the query clock falls behind before it is advanced.
 const queryClockEveryMs = 200
 
 // queryClock advances the time that queries see between entries.
 type queryClock struct {
-	announced wire.Clock // takes effect once its index has been passed to the applier; zero if none
+	announced wire.Clock // takes effect once the applier has been given the entry at its index; zero if none
 	emittedMs int64      // the last time given to the applier
 }
 
@@ -38,7 +38,7 @@ func (r *Replica) advanceQueryClock() {
 }
 
 // stepClock handles the leader's clock announcement. It also sets this member's log clock,
-// from which the member would continue if it were elected.
+// so that the member continues from that time if it is elected.
 func (r *Replica) stepClock(m wire.PeerMessage) {
 	if m.From == r.Leader() && !r.IsLeader() {
 		r.queryClock.announced, r.now = *m.Clock, 1000*m.Clock.Ms

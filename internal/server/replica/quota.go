@@ -5,7 +5,8 @@ import "github.com/syncsh/syncsh/internal/command"
 const (
 	// The default quota is 1/quotaShare of the smallest voter's memory.
 	quotaShare = 4
-	// quotaStep rounds the quota, as a host's RAM differs a little between boots.
+	// The quota is rounded to a multiple of quotaStep, because a host's RAM differs a
+	// little between boots.
 	quotaStep = 1 << 20
 	// quotaRetryMs is how long the leader waits before it proposes a quota again.
 	quotaRetryMs = 5000
@@ -13,9 +14,9 @@ const (
 	quotaSince = 2
 )
 
-// deriveQuota keeps the default of state_bytes in line with the voters' memory. The leader
-// raises it only once all voters have reported, since a missing voter may have the least
-// memory.
+// deriveQuota adjusts the default of the state_bytes setting to the voters' memory. The
+// leader raises the default only once all voters have reported, since a missing voter may
+// have the least memory.
 func (r *Replica) deriveQuota() {
 	if r.applied.Version < quotaSince || r.ran < r.reports.quotaRetryAt {
 		return

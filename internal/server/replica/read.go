@@ -18,9 +18,8 @@ const (
 	byLease                 // by the leader's lease, if it has one
 )
 
-// A read on a follower waits for missing entries for behindMs plus two round trips. Then
-// the client is told to use another node, since a full disk or a partition may last a long
-// time.
+// A read on a follower waits up to behindMs plus two round trips for missing entries. Then
+// the client is told to use another node, since a full disk or a partition may persist.
 const behindMs = 250
 
 // A readyRead is a batch of queries whose read index is known.
@@ -37,16 +36,17 @@ type readRound struct {
 	kind    readKind
 }
 
-// knownIndex is the result of a read round. Every call acknowledged before the time asked,
-// on this member's monotonic clock, has a log index of at most index.
+// knownIndex is the result of a read round. If a call was acknowledged before the round
+// began, its log index is no greater than this index.
 type knownIndex struct {
 	index raft.Index
-	asked uint64 // 0 until a round has completed
+	asked uint64 // when the round began, on the monotonic clock; 0 until a round has completed
 }
 
-// submitRead handles a query. A stale query goes straight to the applier, as does a bounded
-// one if a read index was learned within its bound. All others join the next read round
-// (Raft dissertation, §6.4), which serves every query that was waiting when it began.
+// submitRead handles a query. A stale query goes straight to the applier. So does a query
+// with bounded staleness, if the last read index is recent enough. All other queries join
+// the next read round (Raft dissertation, §6.4), which serves every query that was waiting
+// when the round began.
 func (r *Replica) submitRead(q Query, mode wire.Mode) {
 	within, bounded := mode.Within()
 	switch {
@@ -105,8 +105,8 @@ func (r *Replica) beginReads() {
 }
 
 // readsAnswered handles the read indexes from raft. A lost request is retried at the next
-// tick until its deadline; an immediate retry could be lost again and make the host's loop
-// spin.
+// tick, unless its deadline has passed. An immediate retry could be lost again and make the
+// host's loop spin.
 //
 // Indexes confirmed by a lease are not used for bounded reads, which must not depend on
 // other members' clocks.
@@ -129,7 +129,8 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 	}
 }
 
-// releaseReads dispatches the queries whose read index has been passed to the applier.
+// releaseReads dispatches each waiting query once the applier has been given the entries up
+// to the query's read index.
 func (r *Replica) releaseReads() {
 	r.readable = slices.DeleteFunc(r.readable, func(s readyRead) bool {
 		if s.index <= r.emitted {

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// These limits bound memory that a client or a slow component could otherwise grow. On a
-// small node, Budget lowers the byte limits.
+// These limits keep a client or a slow component from using unbounded memory. On a small
+// node, Budget lowers the byte limits.
 const (
 	// BatchBytesMax bounds a batch, so that an entry can be sent and written in one piece.
 	BatchBytesMax = 1 << 20
@@ -38,8 +38,8 @@ const (
 	TimeoutMaxMs     = 600_000
 	// timersMax bounds the replicated timers that one entry fires.
 	timersMax = 256
-	// A failed snapshot is retried after dumpWaitMinMs, doubling up to dumpWaitMaxMs,
-	// because on a full disk each attempt writes the state again.
+	// A failed snapshot is retried after dumpWaitMinMs. The delay doubles up to
+	// dumpWaitMaxMs, because on a full disk each attempt writes the state again.
 	dumpWaitMinMs = 1_000
 	dumpWaitMaxMs = 60_000
 	// expireTicks is how often deadlines are checked.
@@ -87,7 +87,8 @@ type Config struct {
 	// Memory is how many bytes the process may use, or 0 if unknown. The default quota is
 	// derived from the smallest voter's value.
 	Memory int64
-	// Runs is the highest supported machine version; 0 means luafsm.MachineVersion.
+	// Runs is the highest machine version that this member supports. If it is 0,
+	// luafsm.MachineVersion is used.
 	Runs int
 	// Untrusted is set if the log may be missing acknowledged entries; see raft.Initial.
 	Untrusted bool
@@ -95,15 +96,15 @@ type Config struct {
 	FlushMs int64
 	// Priority ranks voters for leadership; see placement.go.
 	Priority int
-	// Expect is the minimum number of voters that a new member requests for the cluster.
+	// Expect is the minimum number of voters that a new member asks the cluster to have.
 	Expect int
 	// Stopwatch measures what calls cost. If it is nil, calls count as free and are admitted
 	// in the order of arrival.
 	Stopwatch Stopwatch
 }
 
-// A Replier receives responses. The result is an encoded command.Result, and is valid only
-// during the call.
+// A Replier receives responses. Each result is an encoded command.Result, and is valid only
+// until Reply returns.
 type Replier interface {
 	Reply(id uint64, result []byte)
 }
@@ -169,11 +170,11 @@ type Replica struct {
 	nextForward uint64
 	forwarding  forwarding
 
-	reads      Backlog                   // totals of the queries in the fields below
+	reads      Backlog                   // count and size of the queries in the fields below
 	readQueues [2][]Query                // by readKind; no read index requested yet
 	readsDue   bool                      // request read indexes at the next output
 	readRounds map[raft.ReadID]readRound // read index requested
-	readable   []readyRead               // read index known, but not yet passed to the applier
+	readable   []readyRead               // read index known, but the applier has not been given that entry yet
 	known      knownIndex                // the latest confirmed read index, for bounded reads
 
 	dryRuns Backlog // passed to the applier and not yet reported done
@@ -181,21 +182,22 @@ type Replica struct {
 	emitted     raft.Index // last index given to the applier
 	emittedTerm raft.Term
 	leaderAt    raft.Index         // the applied index that the leader last reported
-	config      raft.Configuration // the configuration as of emitted
-	configured  raft.Index         // index of config's entry; 0 if it came from a snapshot
+	config      raft.Configuration // the configuration at index r.emitted
+	configured  raft.Index         // index of the entry that set r.config; 0 if it came from a snapshot
 	applied     Applied
 	unapplied   uint64 // bytes passed to the applier and not yet reported done
 
 	snapshot    raft.SnapshotMeta // the newest snapshot known to be on disk
 	dumpWait    int64             // backoff after failed snapshots, in ms; 0 after a success
-	snapshotAt  int64             // value of ran at the last snapshot or attempt
+	snapshotAt  int64             // value of r.ran at the last snapshot or attempt
 	cadence     cadence
 	dumping     bool
 	installing  int // snapshot installations queued for the applier
 	dumpWanted  bool
 	dumpTickets []Ticket // waiting for a snapshot that has not started
-	// dumpingTickets wait for the snapshot in progress. Later requests wait for the next
-	// one, so that it includes everything acknowledged before them.
+	// dumpingTickets holds the requests that wait for the snapshot in progress. Later
+	// requests wait for the next snapshot, which will include everything acknowledged
+	// before they arrived.
 	dumpingTickets []Ticket
 	tickPending    bool       // Tick commands were proposed and are not applied yet
 	tickIndex      raft.Index // index of the last such Tick; 0 until it is in the log
@@ -292,9 +294,9 @@ func (r *Replica) tick() {
 }
 
 // proposeTimerTick makes the leader propose Tick commands when a replicated timer is due.
-// Each Tick fires one timer, so that every timer gets its own log index. The number of due
-// timers is unknown here, so each round proposes twice as many Ticks as the last. Surplus
-// Ticks do nothing.
+// Each Tick fires one timer, so that every timer gets its own log index. The replica does
+// not know how many timers are due, so each round proposes twice as many Ticks as the last.
+// Surplus Ticks do nothing.
 func (r *Replica) proposeTimerTick() {
 	if !r.IsLeader() || r.consistency.diverged || r.Refusal() != "" || r.tickPending {
 		return
@@ -311,7 +313,8 @@ func (r *Replica) proposeTimerTick() {
 	r.timers = min(2*max(r.timers, 1), timersMax)
 }
 
-// Step handles a peer's message. If it is a forwarded request, back receives the response.
+// Step handles a peer's message. If the message is a forwarded request, the response goes
+// to the given Replier.
 func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 	switch {
 	case m.Raft != nil && m.Raft.Kind == raft.MsgAppend && len(m.Raft.Entries) > 0 && r.unapplied > r.budget.unapplied():
@@ -350,9 +353,9 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 // JoinRequest returns the join request that this member should now send to all others, or
 // nil.
 //
-// Unless it was removed, a member asks to join while it is not in its own configuration. It
-// also asks while it knows no leader, because that configuration may never have been
-// committed, in which case nobody would contact it. A leader ignores requests from existing
+// A member asks to join while its configuration does not include it, unless it was removed.
+// It also asks while it knows no leader: the configuration that includes it may never have
+// been committed, and then nobody would contact it. A leader ignores requests from existing
 // members.
 func (r *Replica) JoinRequest() *raft.Member {
 	config, me := r.raft.Configuration(), r.cfg.Self
@@ -365,12 +368,12 @@ func (r *Replica) JoinRequest() *raft.Member {
 	return &me
 }
 
-// join adds a node as a learner or observer. The node retries until it is a member, so
-// temporary failures get no response.
+// join adds a node as a learner or observer. The node retries until it is a member, so a
+// temporary failure needs no response.
 //
-// The node is rejected if a live member has its name. An unresponsive learner or observer
-// with that name is replaced at once; an unresponsive voter stays until the autopilot
-// replaces it.
+// The node is rejected if a live member has the same name. An unresponsive learner or
+// observer with that name is replaced at once; an unresponsive voter stays until the
+// autopilot replaces it.
 func (r *Replica) join(from raft.ID, m raft.Member) error {
 	if m.ID != from || (m.Role != raft.Learner && m.Role != raft.Observer) {
 		return fmt.Errorf("node %v sent an invalid join request (id %v, role %d): %w", from, m.ID, m.Role, raft.ErrBadMessage)
@@ -409,8 +412,8 @@ func (r *Replica) answers(id raft.ID) bool {
 	return id == r.cfg.Self.ID || slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.ID == id && f.Alive })
 }
 
-// LostPeer handles a broken connection to a peer. Calls forwarded to it fail with an
-// unknown outcome, and if it was the leader, an election may start early.
+// LostPeer handles a broken connection to a peer. Calls forwarded to that peer fail with an
+// unknown outcome. If the peer was the leader, an election may start early.
 func (r *Replica) LostPeer(id raft.ID) {
 	r.dropForwards("the connection to the leader broke; outcome unknown", func(f *forwarded) bool { return f.to == id })
 	r.raft.LostPeer(id)
@@ -432,7 +435,8 @@ func (r *Replica) Committed() raft.Configuration { return r.config }
 // Behind reports whether this member lacks entries that the leader has applied.
 func (r *Replica) Behind() bool { return !r.IsLeader() && r.emitted < r.leaderAt }
 
-// Applying reports whether committed entries of any term may still be unapplied.
+// Applying reports whether some committed entries may not have been applied yet, including
+// entries from earlier terms.
 func (r *Replica) Applying() bool {
 	return r.emittedTerm != r.Term() || r.applied.Index < r.emitted
 }

@@ -14,13 +14,13 @@ const (
 	reportEveryMs = 200
 	// reportFreshMs is how long a report stays valid.
 	reportFreshMs = 2000
-	// watchedSince is the machine version from which all members accept Report.Watched.
+	// All members accept Report.Watched once machine version watchedSince is active.
 	watchedSince = 3
 	// observeTicks is how often the leader reviews the members and runs its policies.
 	observeTicks = 5
-	// A member is caught up if it has applied the commit index sampled between lagMs and
-	// twice lagMs ago. An exact match is not required, since under load followers always
-	// trail the leader.
+	// A member is caught up if it has applied the commit index that the leader sampled
+	// between lagMs and 2*lagMs ago. It need not reach the current commit index, since
+	// under load followers always trail the leader.
 	lagMs = 1000
 )
 
@@ -33,14 +33,14 @@ type reports struct {
 
 	quotaRetryAt int64 // on Replica.Clock; see deriveQuota
 
-	// Only on the leader, for its current term:
+	// The following fields are used only on the leader, and cover its current term.
 	members  map[raft.ID]*observed
 	marks    [2]raft.Index // the commit index, sampled every lagMs; the older one first
 	markedAt int64         // on Replica.Clock
 }
 
 // observed is the leader's view of another member. Times are on Replica.Clock, which counts
-// ticks, so that a pause of the leader's process does not count as the member's downtime.
+// ticks. A pause of the leader's process therefore does not count as the member's downtime.
 type observed struct {
 	wire.Report
 	reported   bool
@@ -57,8 +57,8 @@ type observed struct {
 // placement skips the member.
 func (r *Replica) SetSlow(slow bool) { r.reports.slow = slow }
 
-// SetWatched sets whether the node serves watches. If it does, the leader announces each
-// commit to it immediately, at the cost of a message.
+// SetWatched sets whether the node serves watches. The leader announces each commit to such
+// a node immediately, which costs an extra message.
 func (r *Replica) SetWatched(watched bool) { r.reports.watched, r.reports.sentIn = watched, 0 }
 
 // report sends this member's report to the leader if one is due.
@@ -104,7 +104,8 @@ func (r *Replica) observed(id raft.ID) *observed {
 	return o
 }
 
-// tickPolicies reports to the leader or, as the leader, reviews the members and acts.
+// tickPolicies sends a report to the leader. On the leader itself, it reviews the members
+// and runs the policies.
 func (r *Replica) tickPolicies() {
 	r.leadChanged()
 	r.report()

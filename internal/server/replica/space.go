@@ -15,13 +15,13 @@ import (
 const spaceEveryMs = 1000
 
 // Full returns an error while the disk has no room for another log segment. The rest of the
-// current segment is then reserved for votes and other small records, so entries from the
-// leader are dropped, except the no-op that starts its term. Reads, elections, membership
-// changes and leadership transfers continue.
+// current segment is then reserved for votes and other small records. The member drops
+// entries from the leader, except the no-op that starts a term. Reads, elections,
+// membership changes and leadership transfers continue.
 func (r *Replica) Full() error { return r.full }
 
-// Refuse makes a leader reject calls with the given message, because other members' disks
-// are full. An empty message lifts the restriction.
+// Refuse makes a leader reject calls with the given message. The host calls it when other
+// members' disks are full. An empty message lifts the restriction.
 func (r *Replica) Refuse(why string) { r.othersFull = why }
 
 // Refusal returns the reason why calls are rejected, or "" if they are accepted.
@@ -35,7 +35,7 @@ func (r *Replica) Refusal() string {
 	return fmt.Sprintf("the disk of %s has no space for the log; nothing happened; writes resume once space is freed", r.cfg.Self.Name)
 }
 
-// CheckFiles returns persist.ErrMissing while files that a restart needs are gone. The
+// CheckFiles returns persist.ErrMissing while any file needed for a restart is missing. The
 // member then behaves as if its disk were full.
 func (d *Driver) CheckFiles() error {
 	if d.store.durability == Memory {
@@ -56,9 +56,9 @@ func (r *Replica) noSpaceFor(m *raft.Message) bool {
 	return (r.full != nil || r.logFull()) && m.Kind == raft.MsgAppend && slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoop })
 }
 
-// refusedForSpace rejects a call if the disks are full, and reports whether it did. The
-// code is overloaded, because nothing happened and a later retry may succeed. Trying
-// another node would not help, since it would forward to the same leader.
+// refusedForSpace rejects a call if the disks are full, and reports whether it did. It uses
+// CodeOverloaded, because the call had no effect and a later retry may succeed. Trying
+// another node would not help, since that node would forward to the same leader.
 func (r *Replica) refusedForSpace(t Ticket, op wire.Op) bool {
 	if r.Refusal() == "" || op != wire.OpPropose && op != wire.OpDeploy {
 		return false

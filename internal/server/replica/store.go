@@ -18,10 +18,9 @@ const (
 	Memory                       // no guarantee; only snapshots are kept, in an in-memory file system
 )
 
-// Forgets reports whether a member loses all its state, including its vote and acknowledged
-// entries, when its process exits. Such a member must not return as the same voter. It
-// picks a new id at each start and joins as a learner; the old id counts until it is
-// removed.
+// Forgets reports whether a member loses all its state on exit, including its vote and
+// acknowledged entries. Such a member must not return as the same voter, so it picks a new
+// id at each start and joins as a learner. The old id stays a member until it is removed.
 func (d Durability) Forgets() bool { return d == Memory }
 
 // A Store persists a replica's log and snapshots in a data directory. Save, receive,
@@ -32,7 +31,7 @@ type Store struct {
 	durability Durability
 	machine    luafsm.Options // options for restored state machines
 	durable    raft.LSN
-	taken      raft.LSN // last save appended; ahead of durable while the disk is full
+	taken      raft.LSN // the last save appended; ahead of s.durable while the disk is full
 	unflushed  bool
 	term       raft.Term // as last passed to Save
 	vote       raft.ID
@@ -43,14 +42,15 @@ type Store struct {
 	meta     raft.SnapshotMeta
 }
 
-// NewStore returns a store for a loaded directory. Restore uses the machine options.
+// NewStore returns a store for a loaded directory. The options apply to state machines that
+// the store restores.
 func NewStore(dir *persist.Dir, d Durability, machine luafsm.Options) *Store {
 	return &Store{dir: dir, durability: d, machine: machine}
 }
 
-// Found bootstraps the log: it writes the first entry, which is identical on all initial
-// members, and adds it to rec. It does nothing if rec has data, as after a crash between
-// Found and storing the cluster id.
+// Found bootstraps the log. It writes the first entry, which is identical on all initial
+// members, and adds that entry to rec. It does nothing if rec already has data, which
+// happens if the node crashed after Found but before it stored the cluster id.
 func (s *Store) Found(rec *persist.Recovered, config raft.Configuration) error {
 	if rec.HasData() {
 		return nil
@@ -60,13 +60,14 @@ func (s *Store) Found(rec *persist.Recovered, config raft.Configuration) error {
 	return s.Save(raft.Save{HardState: &rec.HardState, Entries: rec.Entries})
 }
 
-// Durable returns the last LSN that messages may rely on. With Fsync it is on disk. With
-// Async the operating system has it, and only terms, votes and configurations are on disk.
+// Durable returns the last LSN that messages may rely on. With Fsync, everything up to that
+// LSN is on disk. With Async, it has been handed to the operating system, and only terms,
+// votes and configurations are sure to be on disk.
 func (s *Store) Durable() raft.LSN { return s.durable }
 
-// Save writes to the log, and syncs it if the durability setting requires. After
-// persist.ErrNoSpace the data is retained but not durable, and messages that depend on it
-// are not sent; Driver.Tick retries the write. Any other error is fatal.
+// Save writes to the log, and syncs it if the durability setting requires. If Save returns
+// persist.ErrNoSpace, the data is kept in memory and Driver.Tick retries the write.
+// Messages that depend on that data are not sent. Any other error is fatal.
 func (s *Store) Save(save raft.Save) error {
 	if s.durability == Memory {
 		s.taken, s.durable = save.LSN, save.LSN
@@ -128,8 +129,8 @@ func (s *Store) mustSync(save raft.Save) bool {
 // space returns the result of the last space check: nil or persist.ErrNoSpace.
 func (s *Store) space() error { return s.dir.Space() }
 
-// Sync makes the writes of an Async store durable. Even after persist.ErrNoSpace, all
-// acknowledged entries are durable, since those that did not fit were never acknowledged.
+// Sync makes the writes of an Async store durable. Even if it returns persist.ErrNoSpace,
+// all acknowledged entries are durable: those that did not fit were never acknowledged.
 func (s *Store) Sync() error {
 	if !s.unflushed {
 		return nil
@@ -190,14 +191,15 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 	return nil
 }
 
-// Install restores a state machine from the received snapshot and only then commits the
-// file, so that a member never restarts from a snapshot that can't be restored.
+// Install restores a state machine from the received snapshot. It commits the file only
+// afterwards, so that a member never restarts from a snapshot that can't be restored.
 func (s *Store) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return s.InstallOver(meta, nil)
 }
 
-// InstallOver is like Install, for a member without the memory for two state machines. It
-// calls discard, if not nil, after verifying the snapshot and before restoring it.
+// InstallOver is like Install, but is meant for a member that lacks the memory for two
+// state machines. If discard is not nil, it is called after the snapshot is verified and
+// before it is restored.
 func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Machine, error) {
 	s.mu.Lock()
 	r, got := s.receiver, s.meta

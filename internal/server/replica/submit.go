@@ -29,8 +29,8 @@ type forwarded struct {
 	bytes  int
 }
 
-// Submit accepts a client's request. Exactly one response follows, from the Driver, the
-// Applier or the reader pool, no later than about the deadline.
+// Submit accepts a client's request. The Driver, the Applier or the reader pool sends
+// exactly one response, by the deadline or shortly after.
 func (r *Replica) Submit(to Replier, req wire.Request) {
 	r.submit(r.ticket(to, req), req, false)
 }
@@ -99,8 +99,8 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 		r.fail(t, command.CodeNoLeader, "no leader is known; an election may be in progress")
 		return
 	case len(req.Payload) > OpenBytesMax:
-		// With the longer forwarding id, the frame could exceed the size limit. The leader
-		// would then close the connection, failing every request on it.
+		// Forwarding gives the request a longer id, so the frame could exceed the size
+		// limit. The leader would then close the connection, failing every request on it.
 		r.fail(t, command.CodeBadArgument, commandTooLarge(len(req.Payload)))
 		return
 	case len(r.forwards) >= ForwardedMax:
@@ -154,7 +154,7 @@ func (r *Replica) submitCommand(t Ticket, req wire.Request) {
 	}
 }
 
-// propose adds a command to the open batch, now or when it is admitted.
+// propose adds a command to the open batch, or queues it until it is admitted.
 func (r *Replica) propose(p proposal) {
 	switch {
 	case r.consistency.diverged:
@@ -180,8 +180,8 @@ func commandTooLarge(n int) string {
 	return fmt.Sprintf("command of %d bytes exceeds the limit of %d", n, OpenBytesMax)
 }
 
-// refuse rejects a proposal that will not enter the log. If it is a Tick, refuse allows
-// another to be proposed; otherwise timers would wait for it forever.
+// refuse rejects a proposal that will not enter the log. If the proposal is a Tick, refuse
+// allows another Tick to be proposed; otherwise timers would never fire again.
 func (r *Replica) refuse(p proposal, code command.Code, message string) {
 	if p.tick {
 		r.tickPending = false
@@ -324,8 +324,9 @@ func (r *Replica) leadChanged() {
 		r.takeOverClock()
 	}
 	if r.wasTerm != term {
-		// The old leader may never respond; callers with a session will retry. Transfer
-		// requests are kept, since they cause the change and their response is on its way.
+		// The old leader may never respond, so fail the forwarded requests; callers with a
+		// session will retry. Keep leadership transfer requests: they caused the change,
+		// and their response is on its way.
 		r.dropForwards("the leader changed; outcome unknown", func(f *forwarded) bool { return f.to != r.Leader() && f.op != wire.OpTransfer })
 	}
 	if r.wasState == raft.Leader {
@@ -385,7 +386,8 @@ func (r *Replica) overwritten(f inflight) {
 }
 
 // covered fails the calls whose indexes are covered by an installed snapshot. Their outcome
-// is unknown, since the snapshot may include either their entry or one that replaced it.
+// is unknown, since the snapshot may include either their entry or another leader's entry
+// at the same index.
 func (r *Replica) covered(by raft.Index) {
 	for _, flights := range []*[]inflight{&r.pending, &r.fromEarlierTerms} {
 		*flights = slices.DeleteFunc(*flights, func(f inflight) bool {

@@ -6,13 +6,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The machine version is raised by a log entry, so that all replicas switch at the same
-// index. A binary that does not support the version must stop there. So every member, voter
-// or not, reports its highest supported version to the leader once a second, and the leader
-// proposes a version only when all of them have recently reported support for it.
+// A log entry raises the machine version, so that all replicas switch at the same index. A
+// binary that does not support the new version must stop at that index. So every member,
+// voter or not, reports its highest supported version to the leader once a second. The
+// leader proposes a version only when all members have recently reported support for it.
 //
-// A new leader holds deploys and settings until it knows whether the version can be raised,
-// so that a new cluster never applies them under version 1.
+// A new leader delays deploys and changes of settings until it knows whether the version
+// can be raised, so that a new cluster never applies them under version 1.
 
 const (
 	// runsTicks is how often members report their version: 1 s.
@@ -20,7 +20,7 @@ const (
 	// runsFreshTicks is how long a version report stays valid, so that an old report from a
 	// member that is down or was downgraded can't trigger an upgrade.
 	runsFreshTicks = 3 * runsTicks
-	// heldMax bounds the requests that wait for the version.
+	// heldMax bounds the requests that wait until the machine version is settled.
 	heldMax = 256
 )
 
@@ -28,12 +28,12 @@ const (
 type upgrades struct {
 	tellIn int                         // ticks until the next report
 	heard  map[raft.ID]reportedVersion // reports received in this term of leadership
-	leader raft.ID                     // the leader that was last reported to
+	leader raft.ID                     // the leader that received the last report
 
 	led     int // ticks since this member became leader
 	retryIn int // ticks until the leader may propose another upgrade
 	held    []heldRequest
-	bytes   Backlog // number and size of the requests in held
+	bytes   Backlog // number and size of the held requests
 	refusal string  // why the state machine refused the last upgrade
 }
 
@@ -73,9 +73,9 @@ func (r *Replica) restartUpgrades() {
 	u.heard, u.leader, u.led, u.retryIn, u.refusal = nil, 0, 0, 0, ""
 }
 
-// considerUpgrade proposes the highest machine version that all members support. Unless the
-// log has no commands yet, it does a dry run first, because the log may already contain
-// that upgrade, or a deployed script may not load under the new version.
+// considerUpgrade proposes the highest machine version that all members support. It does a
+// dry run first, because the log may already contain that upgrade, or a deployed script may
+// not load under the new version. The dry run is skipped if the log has no commands yet.
 func (r *Replica) considerUpgrade() {
 	u := &r.upgrades
 	if u.retryIn > 0 || r.applied.Version == 0 || r.applied.Version >= r.cfg.Runs || r.consistency.diverged {
@@ -109,7 +109,7 @@ func (r *Replica) upgradeTried(cmd []byte, res command.Result) {
 }
 
 // UpgradeRefusal returns the reason why the leader can't raise the machine version even
-// though all members support a newer one, or "".
+// though all members support a newer one. It returns "" if there is no such reason.
 func (r *Replica) UpgradeRefusal() string { return r.upgrades.refusal }
 
 // versionPending reports whether a new leader may be about to raise the version.

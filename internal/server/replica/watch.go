@@ -6,16 +6,16 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A Watcher is a Replier that subscribes to the changes after its query. Watch is called at
-// the query's position in the applier's work: earlier entries are reflected in the version
-// that the query reads, and later ones are reported to Effects.Changed.
+// A Watcher is a Replier that also subscribes to the changes that follow its query. The
+// applier calls Watch when it reaches the query. The query sees the effects of all earlier
+// entries, and the changes made by later entries are reported to Effects.Changed.
 type Watcher interface {
 	Replier
 	Watch(m *luafsm.Machine)
 }
 
-// NextChange splits the changes passed to Effects.Changed. first holds either one event, or
-// all the changes that one call made to one watched path.
+// NextChange splits off the first group of the changes passed to Effects.Changed. A group
+// is either one event, or all the changes that one call made to one watched path.
 func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 	c, n := &changes[0], 1
 	for c.Event.Seq == 0 && n < len(changes) && changes[n].Watch == c.Watch && changes[n].Index == c.Index {
@@ -24,9 +24,9 @@ func NextChange(changes []luafsm.Change) (first, rest []luafsm.Change) {
 	return changes[:n], changes[n:]
 }
 
-// Picture appends the initial result of a path watch to buf. The value is nil if the object
-// or a table on the path does not exist. Picture reports false if the result is an error,
-// as when mustExist is set and the value is missing.
+// Picture appends the initial value of a path watch to buf, as an encoded result. The value
+// is nil if the object or a table on the path does not exist. Picture reports false if the
+// result is an error, for example because mustExist is set and the value is missing.
 func Picture(q *luafsm.Querier, v *luafsm.Version, object string, keys []byte, mustExist bool, buf []byte) ([]byte, bool) {
 	return InitialValue(q, v, command.AppendGet(nil, object, keys), mustExist, buf)
 }

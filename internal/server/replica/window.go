@@ -7,18 +7,18 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A call that is queued on a slow link can't be withdrawn: when it times out, its outcome
-// is unknown and the retry lengthens the queue. So a leader limits its uncommitted bytes,
-// and a follower its forwarded bytes, to a window of the size that was recently
-// acknowledged. The excess waits in the replica, where it can still be rejected as
-// overloaded.
+// A call that is queued on a slow link can't be withdrawn. If it times out, its outcome is
+// unknown, and the retry lengthens the queue. So a leader limits its uncommitted bytes, and
+// a follower limits its forwarded bytes. The limit, called the window, is the amount of
+// data that was recently acknowledged. The excess waits in the replica, where it can still
+// be rejected as overloaded.
 
 const (
 	// The window holds as much data as the link delivers in windowMs plus two round trips.
 	windowMs = 300
 	// windowBytesMin is the initial window, which doubles every round trip under load.
 	windowBytesMin = 1 << 20
-	// heldBytesMin is the smallest forwarded request that has to wait for the window.
+	// Forwarded requests smaller than heldBytesMin don't wait for room in the window.
 	heldBytesMin = 1 << 10
 	// turnBytes is how much one client sends in its turn.
 	turnBytes = 64 << 10
@@ -53,7 +53,7 @@ type forwarding struct {
 type unforwarded struct {
 	ticket Ticket
 	req    wire.Request
-	until  int64 // when the request is rejected, on Replica.Clock; early enough that it could not have completed
+	until  int64 // when to reject the request, on Replica.Clock; leaves time to complete it before the deadline
 }
 
 // holdBack queues or rejects a request that can't be forwarded yet. It returns false if the
