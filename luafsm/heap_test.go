@@ -11,6 +11,8 @@ func TestCountedSizeIsHonest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}
+	// Go packs allocations below 16 bytes into blocks, so at worst each string retains a whole block.
+	const tinyStrings = "tiny strings among garbage"
 	const chain = `local t = {} for d = 1, 60 do t = `
 	for _, c := range []struct {
 		name         string
@@ -20,6 +22,7 @@ func TestCountedSizeIsHonest(t *testing.T) {
 		{"empty tables", 5000, `all[i] = {}`, ``},
 		{"records", 2000, `all[id(i)] = {name = id(i), age = i, tags = {}}`, ``},
 		{"short strings", 10000, `all[id(scatter(i))] = id(i)`, ``},
+		{tinyStrings, 10000, `all[tiny(i * 7919 % 10007)] = tiny(i)`, ``},
 		{"sparse strings", 10000, `all[scatter(i)] = id(i)`, ``},
 		{"thinned strings", 20000, `all[id(scatter(i))] = id(i)`, `if i % 3 > 0 then all[id(scatter(i))] = nil end`},
 		{"thinned list", 20000, `all[i] = id(i)`, `if i % 3 > 0 then all[i] = nil end`},
@@ -27,7 +30,7 @@ func TestCountedSizeIsHonest(t *testing.T) {
 		{"nested sparse keys", 2000, `all[i] = {[i + 1] = {[7] = {[3] = true}}}`, ``},
 		{"nested ids", 2000, `all[i] = {[i + 100] = {[i + 200] = true}}`, ``},
 		{"nested names", 8000, `all[i] = {[id(i)] = {[id(-i)] = true}}`, ``},
-		{"long keys", 2000, `all[i] = {[id(i):rep(9)] = {}}`, ``},
+		{"long keys", 2000, `all[i] = {[id(i):rep(5)] = {}}`, ``},
 		{"lists with holes", 4000, `all[i] = {1, 2}`, `all[i][1] = nil`},
 		{"emptied tables", 3000, `all[i] = {{}, {}, 3, 4}`, `for j = 1, 4 do table.remove(all[i], 1) end`},
 		{"nine sparse keys", 1000, `local t = {} for j = 1, 9 do t[i + 100 * j] = id(j) end all[i] = t`, ``},
@@ -42,7 +45,8 @@ func TestCountedSizeIsHonest(t *testing.T) {
 	} {
 		r := newRig(t)
 		r.mustDeploy("t.lua", `local T = object 't'
-local function id(i) return ("k%07d"):format(i) end
+local function id(i) return ("k%015d"):format(i) end
+local function tiny(i) local garbage = ("%13d"):format(i) return string.char(i % 256, math.floor(i / 256), 0) end
 local function scatter(i) return i * 7919 % 1000003 + 1 end
 function T:init() self.all = {} end
 function T.replicated:fill(from, to) local all = self.all for i = from, to do `+c.fill+` end end
@@ -60,7 +64,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
 			ratio := float64(weigh(m)-overhead) / float64(counted)
 			t.Logf("%s, %s: %.2f", c.name, form, ratio)
-			if ratio > 1.3 || ratio < 0.2 {
+			if ratio > 1.3 && c.name != tinyStrings || ratio > 1.65 || ratio < 0.2 {
 				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
 			}
 		}
