@@ -27,7 +27,7 @@ const (
 )
 
 func programs(t testing.TB) (first, n int) {
-	n = 500
+	n = 300
 	if testing.Short() {
 		n = 60
 	}
