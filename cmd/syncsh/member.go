@@ -177,11 +177,11 @@ func memberError(err error, m client.Member) error {
 		text = strings.ReplaceAll(text, m.ID, m.Name)
 	}
 	switch {
-	case text == "no voter":
+	case strings.HasPrefix(text, "no voter"):
 		text = m.Name + " is the only voter"
 	case strings.HasSuffix(text, "not a learner"):
 		text = fmt.Sprintf("%s is not a learner: it is a %s", m.Name, strings.Replace(m.Role, "observer", "node started with --observer", 1))
-	case !strings.HasPrefix(text, "not a voter"):
+	case !strings.HasPrefix(text, "transfer target") && !strings.HasPrefix(text, "not a voter"): // the latter up to 0.2
 	case m.Name == "":
 		text = "no other voter is responding to the leader"
 	case m.Role == "voter":

@@ -532,7 +532,7 @@ func TestTerminalEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.types(".edit tins\r")
-	p.sees("was not updated\n" + prompt)
+	p.sees("was not updated because it differs from the previously deployed script\n" + prompt)
 	p.types(".drop tins\r")
 	p.sees("Drop it? [y/N] ")
 	p.types("y\r")

@@ -234,7 +234,7 @@ func TestQuietTopic(t *testing.T) {
 		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",150]`)
 		for lines.Text() != "id: 150" {
 			if !lines.Scan() {
-				t.Fatal("the cursor did not advance")
+				t.Fatalf("the stream ended before the cursor advanced: %v", lines.Err())
 			}
 		}
 		s.expect(404, `/the oldest valid cursor is event 50.*"value":\{"index":\d+,"number":50\}`, "GET /v1/watch?topic=noise", "", "Last-Event-ID: 49")
