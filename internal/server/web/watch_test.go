@@ -231,10 +231,13 @@ func TestQuietTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
-		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",150]`)
-		for lines.Text() != "id: 150" {
-			if !lines.Scan() {
-				t.Fatalf("the stream ended before the cursor advanced: %v", lines.Err())
+		// In two steps: until the watch is live, its first cursor must not expire.
+		for _, step := range [][2]string{{"100", "id: 100"}, {"50", "id: 150"}} {
+			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",`+step[0]+`]`)
+			for lines.Text() != step[1] {
+				if !lines.Scan() {
+					t.Fatalf("the stream ended before %q: %v", step[1], lines.Err())
+				}
 			}
 		}
 		s.expect(404, `/the oldest valid cursor is event 50.*"value":\{"index":\d+,"number":50\}`, "GET /v1/watch?topic=noise", "", "Last-Event-ID: 49")
