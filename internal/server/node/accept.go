@@ -60,7 +60,7 @@ func (n *Node) admitClient(c *caller) (leave func(), err error) {
 	case n.countClient():
 		return func() { n.clients.Add(-1) }, nil
 	case c.user.Name != "" && !c.user.Rights.Allow(access.Need{Right: access.Admin}):
-		return nil, fmt.Errorf("node %s has %d clients, the most that its memory and open file limit allow", n.cfg.Name, n.usersLimit())
+		return nil, fmt.Errorf("node %s has %d clients, the maximum for its memory and open file limit", n.cfg.Name, n.usersLimit())
 	}
 	entry := &caller{Conn: c.socket} // a separate entry, which stays queued after the handshake
 	n.unproven.enter(entry, reserved, n.clientsLimit()-n.usersLimit())

@@ -121,7 +121,7 @@ func (n *Node) addAlarms(s *wire.NodeStatus) {
 		s.Alarms = append(s.Alarms, wire.Alarm{Name: kind, Text: fmt.Sprintf(format, args...), Count: 1})
 	}
 	if s.Diverged {
-		is(wire.AlarmDiverged, "state diverged from the majority between index %d and %d; out of service until a snapshot replaces it", s.Divergence.After+1, s.Divergence.At)
+		is(wire.AlarmDiverged, "state diverged from the majority between index %d and %d; this node is out of service until a snapshot replaces its state", s.Divergence.After+1, s.Divergence.At)
 	}
 	if s.Undecided {
 		is(wire.AlarmUndecided, "the voters' states differ, and none has a majority")

@@ -80,7 +80,7 @@ func (n *Node) loadDir() error {
 		return err
 	}
 	if t := n.recovered.Torn; t != nil {
-		n.log.Warn("truncated an incomplete write at the end of the log", "where", t.String(), "meaning", "expected after a crash; the write was not acknowledged, unless durability is async or the disk lost synced data")
+		n.log.Warn("truncated an incomplete write at the end of the log", "where", t.String(), "meaning", "this is expected after a crash; the write was not acknowledged, unless durability is async or the disk lost synced data")
 	}
 	for _, note := range n.recovered.Notes {
 		n.log.Warn("data directory", "note", note)

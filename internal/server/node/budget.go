@@ -119,7 +119,7 @@ func (n *Node) account(a *replica.Applier) {
 	// The limits are not final until the cluster has been upgraded and has a quota.
 	over := b.State > 0 && sum > n.cfg.Memory && state.Limit > 0 && a.State().Version == luafsm.MachineVersion
 	if over && !h.overcommitted {
-		n.log.Warn("the limits add up to more than this node's memory; add memory, or lower call_bytes, message_bytes or state_bytes", "limits", sum, "memory", n.cfg.Memory)
+		n.log.Warn("the configured limits add up to more than this node's memory; add memory, or lower call_bytes, message_bytes or state_bytes", "limits", sum, "memory", n.cfg.Memory)
 	}
 	h.overcommitted = over
 }

@@ -157,7 +157,7 @@ func (c *Config) complete() error {
 	}
 	if c.Durability == "memory" && c.Data != "" {
 		if _, err := os.Stat(filepath.Join(c.Data, persist.IdentityFile)); err == nil {
-			return badConfig("Durability", "data directory %s contains a log, which durability 'memory' would ignore; omit %s, or use fsync or async", c.Data, c.Names.Data)
+			return badConfig("Durability", "data directory %s contains a log that durability 'memory' would ignore; omit %s, or use fsync or async", c.Data, c.Names.Data)
 		}
 		c.Logger.Warn("the data directory is not used with durability 'memory'", "data", c.Data)
 		c.Data = ""
@@ -241,7 +241,7 @@ func (c *Config) checkOpen() error {
 	}
 	for _, a := range []struct{ flag, addr string }{{c.Names.Addr, c.Addr}, {c.Names.Advertise, c.Advertise}} {
 		if a.addr != "" && !Loopback(a.addr) {
-			return badConfig("KeyFile", "%s %s is reachable from other hosts; set %s (syncsh keygen FILE), or %s to disable authentication", a.flag, a.addr, c.Names.KeyFile, c.Names.Insecure)
+			return badConfig("KeyFile", "%s %s is reachable from other hosts; set %s (see 'syncsh keygen'), or set %s to disable authentication", a.flag, a.addr, c.Names.KeyFile, c.Names.Insecure)
 		}
 	}
 	return nil

@@ -362,7 +362,7 @@ func (c *clientConn) readRequests(r *wire.Reader) error {
 		}
 		taken, wait := c.node.inbox.addRequests(burst, &c.own)
 		for _, q := range burst[taken:] {
-			c.Reply(q.req.ID, command.AppendError(nil, 0, command.CodeOverloaded, "the node has too many requests waiting", "", nil))
+			c.Reply(q.req.ID, command.AppendError(nil, 0, command.CodeOverloaded, "the node has too many pending requests", "", nil))
 		}
 		if taken < len(burst) {
 			c.node.flushReplies()

@@ -66,7 +66,7 @@ func (l *loop) watchFiles() error {
 }
 
 // errRescued marks an in-memory snapshot as failed, so that the log is not compacted.
-var errRescued = errors.New("the data directory is gone")
+var errRescued = errors.New("the data directory no longer exists")
 
 // writeSnapshot writes v as a snapshot, and raises or clears the snapshot_failed alarm.
 func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {

@@ -88,7 +88,7 @@ func (ps *pins) evictOldest(upTo raft.Index) bool {
 }
 
 // errOutdated aborts a query when the node lacks the memory to retain the query's version.
-var errOutdated = &command.Error{Code: command.CodeOverloaded, Message: "too much data has changed since the query began; retry, or read less at a time"}
+var errOutdated = &command.Error{Code: command.CodeOverloaded, Message: "too much data has changed since the query began; retry, or read less data per query"}
 
 // outdated reports whether queries on the version at index must be aborted.
 func (n *Node) outdated(index raft.Index) bool {

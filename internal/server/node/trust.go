@@ -34,7 +34,7 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 		n.log.Warn("the host crashed; calls acknowledged shortly before the crash may be lost")
 		return false
 	}
-	n.log.Warn("the log may be missing acknowledged entries because the host crashed; this node will not vote until a leader has restored them; if a majority of the voters reports this, no leader can be elected: see syncsh recover --help")
+	n.log.Warn("the log may be missing acknowledged entries because the host crashed; this node will not vote until a leader has restored them. If a majority of the voters log this warning, no leader can be elected: see 'syncsh recover --help'")
 	return true
 }
 

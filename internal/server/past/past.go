@@ -101,7 +101,7 @@ func (p *Past) reach() string {
 	if len(p.files.Snapshots) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(": it starts at index %d; try another node, or keep more with 'syncsh node --history'", p.files.Snapshots[0].Index)
+	return fmt.Sprintf(": it starts at index %d; try another node, or keep more history with 'syncsh node --history'", p.files.Snapshots[0].Index)
 }
 
 func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {

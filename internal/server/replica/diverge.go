@@ -265,7 +265,7 @@ func (r *Replica) undecided(x *digestCheck) {
 		}
 		if c.split == 0 {
 			r.note("the voters' states differ, and none has a majority: at index %d the digest is %x here and %x on %v; "+
-				"all keep serving until an operator decides", x.index, x.own, v.sum, v.from)
+				"all voters keep serving until an operator intervenes", x.index, x.own, v.sum, v.from)
 		}
 		c.split = max(c.split, x.index)
 		return
@@ -286,7 +286,7 @@ func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 		}
 	}
 	r.note("diverged: the digest at index %d is %x here and %x on a majority of the voters; the difference arose after index %d; "+
-		"out of service until a snapshot replaces the state", x.index, x.own, majority, c.last.After)
+		"this node is out of service until a snapshot replaces the state", x.index, x.own, majority, c.last.After)
 	r.rejectUnproposed(command.CodeNoLeader, r.outOfService())
 	r.tickPending = false
 	for kind, queries := range r.readQueues {
@@ -337,7 +337,7 @@ func (r *Replica) handOver() {
 			return
 		}
 	}
-	r.note("diverged, but no other voter can take over leadership")
+	r.note("this node has diverged, but no other voter can take over leadership")
 }
 
 func (r *Replica) outOfService() string {

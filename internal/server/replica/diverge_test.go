@@ -169,7 +169,7 @@ func TestUndecided(t *testing.T) {
 			if s := c.member(id).r.Consistency(); !s.Undecided || s.Diverged {
 				t.Errorf("%d voters, member %d: %+v", voters, id, s)
 			}
-			if notes := strings.Join(c.member(id).notes, "\n"); strings.Count(notes, "until an operator decides") != 1 {
+			if notes := strings.Join(c.member(id).notes, "\n"); strings.Count(notes, "until an operator intervenes") != 1 {
 				t.Errorf("%d voters, member %d says: %s", voters, id, notes)
 			}
 		}

@@ -93,7 +93,7 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 	leader := r.Leader()
 	switch {
 	case wasForwarded:
-		r.fail(t, command.CodeNoLeader, "the node that the request was forwarded to is no longer the leader")
+		r.fail(t, command.CodeNoLeader, "the request was forwarded to a node that is no longer the leader")
 		return
 	case leader == 0 || leader == r.cfg.Self.ID:
 		r.fail(t, command.CodeNoLeader, "no leader is known; an election may be in progress")

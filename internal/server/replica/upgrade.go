@@ -127,7 +127,7 @@ func (r *Replica) versionPending() bool {
 func (r *Replica) hold(t Ticket, req wire.Request) {
 	u := &r.upgrades
 	if !u.bytes.Takes(len(req.Payload), heldMax, r.budget.Queue()) {
-		r.fail(t, command.CodeOverloaded, "too many deploys are waiting for the machine version to be raised")
+		r.fail(t, command.CodeOverloaded, "too many deploys are waiting for the machine version upgrade")
 		return
 	}
 	u.bytes.Add(len(req.Payload))

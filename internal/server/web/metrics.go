@@ -97,7 +97,7 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.gauge("syncsh_is_leader", "1 if the node is the leader.", truth(s.Role == "leader"))
 	m.gauge("syncsh_diverged", "1 if the node's state does not match a majority of the voters.", truth(s.Diverged || s.Undecided))
 	m.gauge("syncsh_disk_full", "1 if the node rejects writes because its disk is full.", truth(s.DiskFull != ""))
-	m.gauge("syncsh_failed_timers", "Number of failed timers that are retained; see syncsh timers.", float64(s.FailedTimers))
+	m.gauge("syncsh_failed_timers", "Number of retained failed timers; see 'syncsh timers'.", float64(s.FailedTimers))
 	m.gauge("syncsh_machine_version", "Active machine version.", float64(s.Machine))
 	m.gauge("syncsh_term", "Raft term.", float64(s.Term))
 	m.gauge("syncsh_commit_index", "Highest committed log index.", float64(s.Commit))
@@ -110,7 +110,7 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.memory(s.Memory)
 	if b := s.Backup; b != nil && b.Location != "" {
 		m.gauge("syncsh_backup_age_seconds", "Age of the cluster's newest scheduled backup.", b.AgeSeconds)
-		m.gauge("syncsh_backup_checked_age_seconds", "Time since that backup was last known to hold the current state.", b.CheckedAgeSeconds)
+		m.gauge("syncsh_backup_checked_age_seconds", "Time since the newest scheduled backup was last known to be up to date.", b.CheckedAgeSeconds)
 	}
 	up := map[string]float64{}
 	for _, member := range s.Members {
@@ -124,17 +124,17 @@ func (m *metrics) node(s *client.NodeStatus) {
 	for _, a := range s.Alarms {
 		alarms[labels("alarm", a.Name)] = float64(a.Count)
 	}
-	m.values("syncsh_alarms", "gauge", "Occurrences of each alarm shown by syncsh status.", alarms)
+	m.values("syncsh_alarms", "gauge", "Number of occurrences of each alarm shown by 'syncsh status'.", alarms)
 }
 
 func (m *metrics) usage(u *client.Usage) {
 	m.gauge("syncsh_state_bytes", "Size of objects and timers, as counted against the quota.", float64(u.Bytes))
-	m.gauge("syncsh_state_quota_bytes", "Quota on the size of the state (the state_bytes setting); 0 means unlimited.", float64(u.Quota))
+	m.gauge("syncsh_state_quota_bytes", "State size quota (the state_bytes setting); 0 means unlimited.", float64(u.Quota))
 	objects := map[string]float64{}
 	for _, o := range u.Objects {
 		objects[labels("object", o.Name)] = float64(o.Bytes)
 	}
-	m.values("syncsh_object_bytes", "gauge", "Size of each of the largest objects.", objects)
+	m.values("syncsh_object_bytes", "gauge", "Size in bytes of the largest objects, by object name.", objects)
 }
 
 func (m *metrics) memory(holders []client.HolderUsage) {
@@ -143,9 +143,9 @@ func (m *metrics) memory(holders []client.HolderUsage) {
 		of := labels("holder", h.Name)
 		used[of], limits[of], shed[of] = float64(h.Bytes), float64(h.Limit), float64(h.Shed)
 	}
-	m.values("syncsh_memory_bytes", "gauge", "Memory used by each holder.", used)
-	m.values("syncsh_memory_limit_bytes", "gauge", "Memory limit of each holder; 0 means unlimited.", limits)
-	m.values("syncsh_memory_shed_total", "counter", "Rejections and evictions by each holder.", shed)
+	m.values("syncsh_memory_bytes", "gauge", "Memory in use, by component (the holder label).", used)
+	m.values("syncsh_memory_limit_bytes", "gauge", "Memory limit for each component (the holder label); 0 means unlimited.", limits)
+	m.values("syncsh_memory_shed_total", "counter", "Number of rejections and evictions, by component (the holder label).", shed)
 }
 
 func (m *metrics) calls(c *wire.Calls) error {
@@ -171,7 +171,7 @@ func (m *metrics) calls(c *wire.Calls) error {
 	m.values("syncsh_calls_failed_total", "counter", "Client calls and reads that returned an error.", failed)
 
 	const name = "syncsh_call_duration_seconds"
-	m.begin(name, "histogram", "Time from a call's arrival at the node to its response. The sum is accurate to within 6.3%.")
+	m.begin(name, "histogram", "Call latency, from arrival at the node until the response. The sum is accurate to within 6.3%.")
 	count, sum, next := uint64(0), 0.0, 0
 	for e := durationBitsMin; e <= durationBitsMax+1; e++ {
 		end, le := wire.LatencyBucket(1<<e), strconv.FormatFloat(float64(int64(1)<<e)/1e6, 'f', -1, 64)

@@ -243,7 +243,7 @@ func (s *Server) guarded(next http.Handler) http.Handler {
 		switch site := r.Header.Get("Sec-Fetch-Site"); {
 		case site != "" && site != "same-origin" && site != "none",
 			site == "" && r.Header.Get("Origin") != "" && !sameHost(r.Header.Get("Origin"), r.Host):
-			writeProblem(w, denied("cross-origin requests are refused: a web application must call through its own server"))
+			writeProblem(w, denied("cross-origin requests are refused: a web application must send requests through its own server"))
 		case r.TLS == nil && !s.hostIsOurs(r.Host):
 			p := denied("the Host header %s is not allowed: use the node's IP address or a name without a dot", r.Host)
 			p.Status = http.StatusMisdirectedRequest
@@ -282,7 +282,7 @@ func (s *Server) hostIsOurs(hostPort string) bool {
 func (s *Server) account(r *http.Request) (*account, error) {
 	if s.node == nil {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(s.Secret)) != 1 {
-			return nil, noLogin("authentication required: send the password printed by 'syncsh web' with Basic authentication: curl -u :SECRET")
+			return nil, noLogin("authentication required: use Basic authentication with the password printed by 'syncsh web': curl -u :SECRET")
 		}
 		return s.use(access.User{})
 	}
@@ -314,7 +314,7 @@ func (s *Server) login(r *http.Request) (access.User, error) {
 	}
 	name, text, given := r.BasicAuth()
 	if !given {
-		return user, noLogin("authentication required: send a user's name and secret with Basic authentication; see 'syncsh user --help'")
+		return user, noLogin("authentication required: use Basic authentication with a user's name and secret; see 'syncsh user --help'")
 	}
 	secret, err := secure.ParseSecret(text)
 	if err == nil {

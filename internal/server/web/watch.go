@@ -45,7 +45,7 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o 
 	case topic != "" && object != "":
 		return badArgument("a watch takes a path or a topic, not both")
 	case object != "" && q.Get("from") != "":
-		return badArgument("the 'from' option requires a topic: a path watch always starts with its current value")
+		return badArgument("the 'from' option requires a topic: a path watch always starts with the current value")
 	case object != "":
 		err = st.setPath(r)
 	default:

@@ -100,7 +100,7 @@ func newClient() (*minio.Client, error) {
 	p := shared.profile(name)
 	endpoint, err := url.Parse(cmp.Or(p.endpoint("s3"), "https://s3.amazonaws.com"))
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || strings.Trim(endpoint.Path, "/") != "" {
-		return nil, errors.New("AWS_ENDPOINT_URL, or the profile's endpoint_url, must have the form http[s]://HOST[:PORT]")
+		return nil, errors.New("AWS_ENDPOINT_URL (or the profile's endpoint_url) must have the form http[s]://HOST[:PORT]")
 	}
 	secure := endpoint.Scheme == "https"
 	transport, err := newTransport(secure, cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p["ca_bundle"]))
@@ -175,7 +175,7 @@ func (c sharedConfig) credentialsOf(name string, selected profile, via []string)
 	case p["role_arn"] == "" || len(via) > 0 && p["aws_access_key_id"] != "":
 		return &credentials.FileAWSCredentials{Profile: name}
 	case p["source_profile"] == "" || p["mfa_serial"] != "" || slices.Contains(via, name):
-		return &refused{err: fmt.Errorf("AWS profile %q: role_arn requires a source_profile with credentials, and no mfa_serial; "+
+		return &refused{err: fmt.Errorf("AWS profile %q: role_arn requires a source_profile with credentials and can't be used with mfa_serial; "+
 			"otherwise use a profile with 'credential_process = aws configure export-credentials --profile %s'", name, name)}
 	}
 	region := cmp.Or(regionFromEnv(), selected["region"], "us-east-1")

@@ -82,7 +82,7 @@ func (d *download) resume() error {
 	}
 	if info.Size != d.info.Size-d.offset {
 		body.Close()
-		return fmt.Errorf("resuming at byte %d of %d, the server sent %d bytes", d.offset, d.info.Size, info.Size)
+		return fmt.Errorf("resume download at byte %d of %d: unexpected response size of %d bytes", d.offset, d.info.Size, info.Size)
 	}
 	d.ReadCloser = body
 	return nil

@@ -29,7 +29,7 @@ const accessKey, secretKey, region = "test", "test-secret", "us-east-1"
 func Start(t testing.TB) (env []string) {
 	t.Helper()
 	if _, err := exec.LookPath("weed"); err != nil {
-		t.Skip("weed is not installed: conda-forge has it in the package seaweedfs")
+		t.Skip("weed is not installed: install the seaweedfs package from conda-forge")
 	}
 	dir := t.TempDir()
 	identities := fmt.Sprintf(`{"identities":[{"name":"test","credentials":[{"accessKey":%q,"secretKey":%q}],"actions":["Admin","Read","Write","List"]}]}`, accessKey, secretKey)
