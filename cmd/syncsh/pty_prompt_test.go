@@ -160,7 +160,7 @@ func TestPromptOnCluster(t *testing.T) {
 	p.enters("price:set(7)", "n is\t7\n")
 
 	price("2")
-	p.enters(".edit price", "reopens your text\n", "your text is saved in ")
+	p.enters(".edit price", "to resume editing\n", "your text is saved in ")
 	p.enters("price:get()", "\n2\n")
 	if saved, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/price.lua"); len(saved) != 1 {
 		t.Errorf("saved: %q", saved)

@@ -174,7 +174,7 @@ func TestTerminal(t *testing.T) {
 	p.types("for i = 1, 2 do\r")
 	p.sees("... ")
 	p.types("\r")
-	p.sees("the input is incomplete: Ctrl-O to edit it, Ctrl-C to cancel\n")
+	p.sees("the input is incomplete: press Ctrl-O to edit it, Ctrl-C to cancel\n")
 	p.sees("... ")
 	p.types("counter:inc(i) end\r")
 	p.sees(prompt)
@@ -347,10 +347,10 @@ func TestTerminalAdvises(t *testing.T) {
 		{"pcall(counter.inc, counter, 'x')", "false\nscript: counter.lua:12: attempt to perform arithmetic on a string value\n"},
 		{"counter:inc('x')", "\ncounter:inc(by?: number) -> number\nstrings are concatenated"},
 		{"help(counter.inc)", "counter:inc(by?: number) -> number  (replicated)\n"},
-		{`\d`, ".objects lists the objects"},
+		{`\d`, "'.objects' lists the objects"},
 		{"SELECT * FROM kv;", "there is no SQL: "},
 		{"'a' + 'b'", "strings are concatenated with .."},
-		{"t = {} t.append(1)", "a list has no methods: table.insert(t, v)"},
+		{"t = {} t.append(1)", "a list has no methods; use table.insert(t, v)"},
 		{"(function(self) return self.x end)(5)", "call a method with a colon, as in self:add(5)"},
 		{"for k in kv.data do end", "for k, v in pairs(t) do ... end"},
 		{"len(kv.data)", "write #t for the length"},
@@ -372,7 +372,7 @@ func TestTerminalAdvises(t *testing.T) {
 		{"counter inc 5", ": counter:inc(5)\n"},
 		{"kv set colour blue", ": kv:set(\"colour\", \"blue\")\n"},
 		{"kv set colour {r = 1}", ": kv:set(...)\n"},
-		{"counter = 'mine'", "shadows the object; counter = nil restores it\n"},
+		{"counter = 'mine'", "shadows the object; 'counter = nil' restores the object\n"},
 		{"counter = nil print(counter:get())", "\n0\n"},
 		{"get x", "kv:get(\"colour\") reads a key\n"},
 		{"counter", "\ncounter = {value = 0}\nmethods: add(by), get()"},
@@ -495,7 +495,7 @@ func TestTerminalEdits(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
-	p.sees("not deployed; .edit counter reopens your text\n")
+	p.sees("not deployed; run '.edit counter' to resume editing\n")
 	p.sees("syntax error near '='\n")
 	p.sees(prompt)
 	p.types("counter:inc()\r")

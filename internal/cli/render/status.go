@@ -164,7 +164,7 @@ func WriteMembers(w io.Writer, members []client.Member) {
 // width of 0 disables wrapping.
 func WriteObjects(w io.Writer, d *command.Description, width int) {
 	if len(d.Objects) == 0 {
-		fmt.Fprintln(w, "no objects: deploy a script with .load FILE or syncsh deploy FILE")
+		fmt.Fprintln(w, "no objects: deploy a script with '.load FILE' or 'syncsh deploy FILE'")
 		return
 	}
 	rows := [][]string{{"OBJECT", "SCRIPT", "METHODS"}}

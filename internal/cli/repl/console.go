@@ -137,7 +137,7 @@ func (c *Console) goesOn(line string) (more bool, err error) {
 		return false, &shell.LuaError{Text: "this is Lua: " + hint}
 	}
 	if blank := func(s string) bool { return strings.TrimSpace(s) == "" }; blank(line) && !slices.ContainsFunc(before, blank) {
-		fmt.Fprintln(c.err, "the input is incomplete: Ctrl-O to edit it, Ctrl-C to cancel")
+		fmt.Fprintln(c.err, "the input is incomplete: press Ctrl-O to edit it, Ctrl-C to cancel")
 	}
 	return true, nil
 }

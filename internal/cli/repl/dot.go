@@ -34,13 +34,13 @@ func init() { // a direct initialiser would form a cycle, because dotHelp lists 
 		{".status", "", "show the cluster's status", dotStatus},
 		{".members", "", "list the members", dotMembers},
 		{".connect", "NODE", "switch to another node", dotConnect},
-		{".load", "FILE", "deploy a file that defines objects, or a bundled object by name; run any other file", dotLoad},
-		{".edit", "[OBJECT]|new", "edit an object's script, or a template, in $EDITOR, then deploy it and update its file", dotEdit},
+		{".load", "FILE", "run a Lua file (or deploy it, if it defines objects); also accepts a bundled object", dotLoad},
+		{".edit", "[OBJECT]|new", "edit an object's script (or a new one) in $EDITOR, then deploy and save the script", dotEdit},
 		{".drop", "OBJECT", "delete an object and its state", dotDrop},
 		{".all", "", "print the last results in full", dotAll},
 		{".page", "", "show the last results in $PAGER (default less)", dotPage},
-		{".history", "[N|TEXT]", "list the last N inputs (default 20), or all that contain TEXT", dotHistory},
-		{".explain", "CALL", "dry-run a call: counter:inc(5), or as USER counter:inc(5)", dotExplain},
+		{".history", "[N|TEXT]", "list the last N inputs (default 20), or those containing TEXT", dotHistory},
+		{".explain", "CALL", "dry-run a call such as counter:inc(5); prefix it with 'as USER' to run as that user", dotExplain},
 		{".watch", "[PERIOD] EXPR", "show an expression's value repeatedly, every 1s by default", dotWatch},
 		{".stop", "", "stop all timers and watches, including .watch", dotStop},
 		{".time", "on|off", "show how long each input takes, and where the time goes", onOff(".time", func(s *shell.Session) *atomic.Bool { return &s.Timing })},
@@ -80,7 +80,7 @@ func dotHelp(_ context.Context, c *Console, _ string) error {
 	for _, d := range c.dots {
 		rows = append(rows, []string{strings.TrimSpace(d.Name + " " + d.Args), d.Help})
 	}
-	rows = append(rows, []string{"?NAME", "show the documentation of an object or method"},
+	rows = append(rows, []string{"?NAME", "show the documentation for an object or method"},
 		[]string{"??NAME", "show the source of an object or method"}, []string{"_", "the last result"},
 		[]string{"Ctrl-O", "edit the current input in $EDITOR"})
 	_, err := io.WriteString(c.out, tty.Columns(rows, "", c.pretty.Columns()))
@@ -93,7 +93,7 @@ func dotObjects(ctx context.Context, c *Console, _ string) error {
 	}
 	render.WriteObjects(c.out, c.Session.Description(), c.pretty.Columns())
 	if c.Session.Partial() {
-		fmt.Fprintln(c.out, "... and more instances; 'syncsh scripts' lists all")
+		fmt.Fprintln(c.out, "... and more instances; run 'syncsh scripts' to list them all")
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func dotConnect(ctx context.Context, c *Console, name string) error {
 	}
 	switch {
 	case len(names) <= 1:
-		return &shell.UsageError{Text: "this is the only node; run syncsh dev for a three-node cluster"}
+		return &shell.UsageError{Text: "this is the only node; run 'syncsh dev' for a three-node cluster"}
 	case name == "":
 		return &shell.UsageError{Text: ".connect requires a node name: " + strings.Join(names, ", ")}
 	}

@@ -208,12 +208,12 @@ func (d *Dev) Commands() []DotCommand {
 		})},
 		{".restart", "NODE", "restart a killed node", d.on(func(n *devNode) error {
 			if n.node != nil {
-				return &shell.UsageError{Text: n.conf.Name + " is running; .kill it first"}
+				return &shell.UsageError{Text: n.conf.Name + " is running; stop it with '.kill' first"}
 			}
 			return n.start(context.Background())
 		})},
 		{".partition", "NODE", "partition a node from the others", d.on(cut(true))},
-		{".heal", "[NODE]", "heal one partition, or all", func(ctx context.Context, c *Console, arg string) error {
+		{".heal", "[NODE]", "reconnect a partitioned node (default: all nodes)", func(ctx context.Context, c *Console, arg string) error {
 			if arg != "" {
 				return d.on(cut(false))(ctx, c, arg)
 			}

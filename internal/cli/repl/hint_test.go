@@ -21,7 +21,7 @@ func TestHint(t *testing.T) {
 		".stale o":                         ".stale on|off  read from this node without contacting the leader",
 		".explain counter:inc(":            "counter:inc(by)  Adds `by`.",
 		".watch 1s counter:inc(":           "counter:inc(by)  Adds `by`.",
-		".explain counter:inc(1)":          ".explain CALL  dry-run a call: counter:inc(5), or as USER counter:inc(5)",
+		".explain counter:inc(1)":          ".explain CALL  dry-run a call such as counter:inc(5); prefix it with 'as USER' to run as that user",
 		"":                                 "",
 	} {
 		if got := hintFor(&d, dotCommands, in); got != want {

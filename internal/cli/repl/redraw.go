@@ -20,7 +20,7 @@ const (
 	watchPeriodMin = 100 * time.Millisecond
 )
 
-var errWatchArgs = &shell.UsageError{Text: ".watch requires an expression, such as .watch counter.value or .watch 1s counter.value"}
+var errWatchArgs = &shell.UsageError{Text: ".watch requires an expression, such as '.watch counter.value' or '.watch 1s counter.value'"}
 
 // dotWatch implements .watch [PERIOD] EXPR. Given a period and a terminal, it redraws the
 // value in place until Ctrl-C. Otherwise it prints a line per period until .stop.

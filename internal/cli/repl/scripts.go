@@ -182,7 +182,7 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 		return c.writeBack(script, edited)
 	}
 	c.drafts[script.Name] = d
-	fmt.Fprintf(c.err, "not deployed; %s reopens your text\n", strings.TrimSpace(".edit "+arg))
+	fmt.Fprintf(c.err, "not deployed; run '%s' to resume editing\n", strings.TrimSpace(".edit "+arg))
 	if errors.Is(err, client.ErrConflict) {
 		fmt.Fprintln(c.err, saveDraft(file, d))
 	}

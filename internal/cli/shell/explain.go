@@ -22,7 +22,7 @@ import (
 // nameExplain is the name of the hidden Lua global that a compiled .explain command calls.
 const nameExplain = "\x00explain"
 
-var errNoCall = &UsageError{".explain requires a single method call, such as .explain counter:inc(5)"}
+var errNoCall = &UsageError{".explain requires a single method call, such as '.explain counter:inc(5)'"}
 
 // asUser matches "as USER call". It allows leading blank lines, which the .explain command
 // adds to keep line numbers correct.
@@ -258,7 +258,7 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 	for _, c := range changes {
 		keys, err := decodeValues(c.Path)
 		if err != nil || len(keys) == 0 {
-			return nil, fmt.Errorf("invalid path in a change: %w", err)
+			return nil, fmt.Errorf("invalid path in a state change: %w", err)
 		}
 		p := ChangedPlace{Path: lua.LVAsString(keys[0]) + pathText(keys[1:])}
 		if p.before, p.Old, err = seen(c.Old); err != nil {

@@ -137,7 +137,7 @@ func (s *Session) globalNewIndex(l *lua.LState) int {
 	if name, ok := l.Get(2).(lua.LString); ok {
 		s.declared[string(name)] = true
 		if _, hidden := s.Object(string(name)); hidden && s.conf.Pretty != nil && l.Get(3) != lua.LNil {
-			fmt.Fprintf(s.conf.Err, "the variable %s now shadows the object; %s = nil restores it\n", name, name)
+			fmt.Fprintf(s.conf.Err, "the variable %s now shadows the object; '%s = nil' restores the object\n", name, name)
 		}
 	}
 	s.lua.G.Global.RawSet(l.Get(2), l.Get(3))

@@ -56,7 +56,7 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 			return f, nil
 		}
 	}
-	return nil, notFound("%s does not define the local method '%s' of %s when loaded in the client", o.Script, method, name)
+	return nil, notFound("when loaded in the client, %s does not define the local method '%s' of %s", o.Script, method, name)
 }
 
 var localDefinition = regexp.MustCompile(`function\s+(\w+)\s*:\s*(\w+)`)

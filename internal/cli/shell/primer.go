@@ -20,7 +20,7 @@ var primer = [][2]string{
 	{`t[7] = (t[7] or 0) + 1`, `t[7] = t.get(7, 0) + 1`},
 	{`t.name = nil`, `del t["name"]`},
 	{`local empty = next(t) == nil`, `empty = not t: {} is true in Lua`},
-	{`local n = 0 for _ in pairs(t) do n = n + 1 end`, `n = len(t): #t counts only lists`},
+	{`local n = 0 for _ in pairs(t) do n = n + 1 end`, `n = len(t): #t works only on lists`},
 	{`for i, v in ipairs(list) do print(i, v) end`, `for i, v in enumerate(list, 1): print(i, v)`},
 	{`for k, v in pairs(t) do print(k, v) end`, `for k, v in t.items(): print(k, v)`},
 	{`for i = 1, 3 do print(i) end`, `for i in range(1, 4): print(i)`},

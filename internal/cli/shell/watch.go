@@ -187,7 +187,7 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 			o.Resume, o.From = true, uint64(from)
 		}
 	default:
-		l.ArgError(1, `an object, "object.path" or a topic expected`)
+		l.ArgError(1, `expected an object, "object.path" or a topic`)
 	}
 	if err != nil {
 		l.ArgError(1, err.Error())

@@ -63,7 +63,7 @@ func (s *Session) openWorld() {
 	})
 	setFunctions(l, l.GetGlobal("math").(*lua.LTable), luastd.Library{"random": s.luaRandom, "randomseed": func(*lua.LState) int { return 0 }})
 	none := func(l *lua.LState) int {
-		l.RaiseError("http: the network is not available in a simulation; pass in the function that makes the request, and use a stub in tests")
+		l.RaiseError("http: the network is not available in a simulation; pass the request function as an argument so that tests can stub it")
 		return 0
 	}
 	l.SetGlobal("http", functions(l, luastd.Library{"get": none, "post": none}))
