@@ -19,7 +19,7 @@ const (
 	CodeNotFound    Code = command.CodeNotFound    // no such object or method
 	CodeBadArgument Code = command.CodeBadArgument // invalid arguments, script or command
 	CodeOverloaded  Code = command.CodeOverloaded  // a bounded queue is full; nothing happened
-	CodeNoLeader    Code = command.CodeNoLeader    // no leader or no node was reachable; nothing happened
+	CodeNoLeader    Code = command.CodeNoLeader    // there is no leader, or all nodes are unreachable; nothing happened
 	CodeTimeout     Code = command.CodeTimeout     // outcome unknown
 	CodeDenied      Code = command.CodeDenied      // permission denied
 	CodeDiverged    Code = command.CodeDiverged    // the replica is out of service; nothing happened

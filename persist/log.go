@@ -19,8 +19,8 @@ type log struct {
 	behind   bool      // an earlier segment was not synced
 	unsynced bool      // the active segment has been written to since it was last synced
 
-	at   mark // state after the written records
-	last mark // state after all appended records
+	at   mark // hard state and end of the log, counting only written records
+	last mark // hard state and end of the log, counting buffered records too
 
 	buf     []byte    // records that are appended but not yet written, with room for their headers
 	pending []pending // the records in buf

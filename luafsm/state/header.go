@@ -85,7 +85,8 @@ type touched struct {
 	counted total // t's contribution as included in the parent's or store's sum
 }
 
-// touchedOf returns the newest record of t, or nil if no open transaction has one.
+// touchedOf returns the newest entry for t in s.touched, or nil if no open transaction
+// has touched t.
 func (s *Store) touchedOf(t *Table) *touched {
 	if int(t.slot) < len(s.touched) && s.touched[t.slot].t == t {
 		return &s.touched[t.slot]

@@ -38,7 +38,7 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 	if p.Voters >= 3 && p.RemoveEvery == 0 { // the member with the wrong clock never becomes the only voter
 		p.WrongClock = pick(r, 0, 0, year, -year)
 	}
-	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare member, and pauses longer than DeadAfter
+	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare member, and pause nodes for longer than DeadAfter
 		p.Joiners, p.Expect, p.PauseEvery = max(p.Joiners, 1), 0, 3*time.Second
 	}
 }
