@@ -87,7 +87,7 @@ func (c *Client) backupOnce(ctx context.Context, f BackupFile, progress func(don
 		case len(part) == 0 && left == 0:
 			return info, nil // the node has closed the snapshot
 		case len(part) == 0 || uint64(len(part)) > left:
-			return info, badArgument("malformed response from the node: received %d bytes of the backup when %d remained", len(part), left)
+			return info, badArgument("malformed response from the node: received %d bytes of the backup, but only %d remained", len(part), left)
 		}
 		if _, err := f.WriteAt(part, int64(at)); err != nil {
 			return info, fmt.Errorf("failed to write the backup at offset %d: %w", at, err)

@@ -131,7 +131,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, badArgument("got %d addresses, expected 1 to %d", len(cfg.Addrs), addrsMax)
 	}
 	if len(cfg.Name) > wire.NameBytesMax {
-		return nil, badArgument("client name is %d bytes long, the limit is %d", len(cfg.Name), wire.NameBytesMax)
+		return nil, badArgument("client name is %d bytes long; the limit is %d", len(cfg.Name), wire.NameBytesMax)
 	}
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = DefaultTimeout

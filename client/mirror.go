@@ -184,7 +184,7 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	case m.err != nil:
 		return nil, 0, m.err
 	case age > m.maxAge || m.index < written:
-		stale := errorf(CodeStale, "the mirror is at index %d, and was last known to be current %v ago", m.index, age.Round(time.Millisecond))
+		stale := errorf(CodeStale, "the mirror is at index %d and was last known to be current %v ago", m.index, age.Round(time.Millisecond))
 		if stale.Cause = ctx.Err(); m.index < written {
 			stale.Message += fmt.Sprintf("; this client has written at index %d", written)
 		}

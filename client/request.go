@@ -245,7 +245,7 @@ func due(list *[]*request, now int64, next *int64, at func(*request) int64) (ove
 func (c *Client) notEntered(s *session) *Error {
 	switch {
 	case s.id != 0:
-		return errorf(CodeOverloaded, "%d calls of the session are already in flight; nothing happened", command.SessionWindow)
+		return errorf(CodeOverloaded, "%d calls are already in flight in this session; nothing happened", command.SessionWindow)
 	case c.cur == nil:
 		return c.unreachable()
 	}

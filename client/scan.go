@@ -186,7 +186,7 @@ func (f field) scan(v any, dst reflect.Value) error {
 	for _, i := range f.index {
 		if dst.Kind() == reflect.Pointer && dst.IsNil() {
 			if !dst.CanSet() {
-				return fmt.Errorf("can't set the embedded pointer to unexported %s", dst.Type().Elem())
+				return fmt.Errorf("can't set the embedded pointer to unexported type %s", dst.Type().Elem())
 			}
 			dst.Set(reflect.New(dst.Type().Elem()))
 		}

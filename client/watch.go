@@ -242,7 +242,7 @@ func (w *watch) run(ctx context.Context) error {
 			if CodeOf(err) == CodeDenied {
 				return err
 			}
-			err := errorf(CodeNoLeader, "no node available to the watch for %v: %s", w.o.Timeout, cause(err))
+			err := errorf(CodeNoLeader, "no node could serve the watch for %v: %s", w.o.Timeout, cause(err))
 			if !w.began || w.o.OnOutage == nil {
 				return err
 			}

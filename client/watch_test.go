@@ -90,7 +90,7 @@ func TestWatchBacksOff(t *testing.T) {
 		return answerCode(b, r, CodeNoLeader, "no leader is known")
 	})}})
 	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
-		wantCode(t, err, CodeNoLeader, "no node available to the watch")
+		wantCode(t, err, CodeNoLeader, "no node could serve the watch")
 	}
 	if n := asked.Load(); n > 8 { // two at once, and the six shortest pauses add up to the timeout
 		t.Errorf("asked %d times", n)

@@ -94,7 +94,7 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 		return wait("no cluster to join (nodes seen: %s)", names(others))
 	}
 	if self.Expect <= 0 {
-		return wait("no cluster to join (nodes seen: %s); to bootstrap a cluster, set %s to its size", names(others), cmp.Or(b.ExpectName, "--expect"))
+		return wait("no cluster to join (nodes seen: %s); to bootstrap a cluster, set %s to the number of nodes", names(others), cmp.Or(b.ExpectName, "--expect"))
 	}
 	return b.decideOpen(self, Member{Name: name, Meta: self, Alive: true}, others)
 }

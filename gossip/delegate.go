@@ -122,7 +122,7 @@ func (g *Gossip) logRefused(err error) {
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	// Only log the conflict. The leader decides on membership, and admits the other node if
 	// the existing member is unresponsive.
-	msg := "two nodes have the same name; ignoring the second until the first is gone; names must be unique"
+	msg := "two nodes have the same name (names must be unique); ignoring the second until the first is gone"
 	if other.Name == d.g.name {
 		msg = "another node has this node's name; names must be unique"
 	}

@@ -261,8 +261,8 @@ func TestValidButWrong(t *testing.T) {
 		payload []byte
 		text    string
 	}{
-		"gap":             {e(12, 1), "entry 12 to 12 of term 1 cannot follow index 10"},
-		"again":           {e(10, 1), "entry 10 to 10"},
+		"gap":             {e(12, 1), "entry 12-12 of term 1 cannot follow index 10"},
+		"again":           {e(10, 1), "entry 10-10"},
 		"falling term":    {e(11, 0), "of term 0 cannot follow"},
 		"not an item":     {[]byte{0xc1}, "msgpack"},
 		"unknown item":    {appendItem(nil, 9, 1), "item of kind 9"},

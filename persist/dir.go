@@ -156,7 +156,7 @@ func (d *Dir) tidy(names []string) error {
 			return err
 		}
 		if half {
-			d.note("removed %s, left by an interrupted process", name)
+			d.note("removed %s, left behind by an interrupted process", name)
 		}
 	}
 	return nil

@@ -433,7 +433,7 @@ func (r *replay) item(i int, it *item) error {
 
 func (r *replay) entry(e raft.Entry) error {
 	if e.First() != r.last.end+1 || e.Term < r.last.term {
-		return fmt.Errorf("entry %d to %d of term %d cannot follow index %d of term %d", e.First(), e.Index, e.Term, r.last.end, r.last.term)
+		return fmt.Errorf("entry %d-%d of term %d cannot follow index %d of term %d", e.First(), e.Index, e.Term, r.last.end, r.last.term)
 	}
 	r.entries = append(r.entries, e)
 	r.last.end, r.last.term = e.Index, e.Term
@@ -526,7 +526,7 @@ func (r *replay) fit() (bool, error) {
 			break
 		}
 		if e.Index > index {
-			return false, damage(snapshotName(*r.snapshot), 0, "snapshot index %d is in the middle of entry %d to %d", index, e.First(), e.Index)
+			return false, damage(snapshotName(*r.snapshot), 0, "snapshot index %d is in the middle of entry %d-%d", index, e.First(), e.Index)
 		}
 		r.entries = slices.Clone(r.entries[i+1:])
 		return true, nil

@@ -345,7 +345,7 @@ func (d *Dir) Compact(upTo raft.Index) error {
 		return err
 	}
 	if newest := d.newestSnapshot().Index; newest < upTo {
-		return fmt.Errorf("cannot compact to %d, the newest snapshot is at %d: %w", upTo, newest, errNoSnapshot)
+		return fmt.Errorf("cannot compact to %d: the newest snapshot is at %d: %w", upTo, newest, errNoSnapshot)
 	}
 	l.covered = upTo
 	if d.Space() == nil {

@@ -178,7 +178,7 @@ func (d *Dir) finished() error {
 	case at == restoring:
 		return fmt.Errorf("%w: 'syncsh restore' was interrupted here; delete the directory and restore again", ErrUnfinished)
 	}
-	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; 'syncsh recover --data %s --force-new-cluster' completes it", ErrUnfinished, d.path)
+	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; run 'syncsh recover --data %s --force-new-cluster' to complete it", ErrUnfinished, d.path)
 }
 
 // nameReplaced sets b.replaced, the directory for the old files. Its name contains the new

@@ -69,7 +69,7 @@ func parseSegmentHead(b []byte, node raft.ID, number uint64) (h segmentHead, sum
 		return h, 0, damage(file, 0, "not a log segment")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v > formatVersion {
-		return h, 0, fmt.Errorf("%s: format %d, but this build reads only up to %d: %w", file, v, formatVersion, ErrFormat)
+		return h, 0, fmt.Errorf("%s: format %d, but this build reads only formats up to %d: %w", file, v, formatVersion, ErrFormat)
 	}
 	sum = binary.LittleEndian.Uint32(b[60:])
 	if crc32.Checksum(b[:60], castagnoli) != sum || binary.LittleEndian.Uint32(b[8:]) != formatVersion {

@@ -77,7 +77,7 @@ func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err 
 		return m, 0, damage(name, 0, "not a snapshot")
 	}
 	if v := binary.LittleEndian.Uint32(fixed[8:]); v > formatVersion {
-		return m, 0, fmt.Errorf("%s: format %d, but this build reads only up to %d: %w", name, v, formatVersion, ErrFormat)
+		return m, 0, fmt.Errorf("%s: format %d, but this build reads only formats up to %d: %w", name, v, formatVersion, ErrFormat)
 	}
 	n := int64(binary.LittleEndian.Uint32(fixed[12:]))
 	size, err := f.Size()

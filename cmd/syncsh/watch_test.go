@@ -50,7 +50,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 		return false
 	}
 	p.Kill()
-	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node available to the watch for "+timeout+": ") || !strings.HasSuffix(told.Text(), "; waiting for a node to respond") {
+	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node could serve the watch for "+timeout+": ") || !strings.HasSuffix(told.Text(), "; waiting for a node to respond") {
 		t.Fatalf("in the outage: %q", told.Text())
 	}
 	startProcess(t, "--data", data, "--addr", addr)

@@ -112,7 +112,7 @@ func operationOf(object string, m command.Method, s signature.Signature, types s
 				"required": []string{"values", "index"},
 				"properties": Schema{
 					"values": values(s.Returns, types),
-					"index":  Schema{"type": "integer", "description": "log index of the call, or of the state that a query read"},
+					"index":  Schema{"type": "integer", "description": "log index of the call or, for a query, of the state it read"},
 				},
 			}}}},
 			"default": {"$ref": "#/components/responses/problem"},
@@ -187,13 +187,13 @@ var mirror = operation{
 	Description: "Append /FIELD/KEY... to the path to mirror a part of the state.",
 	Parameters: []Schema{
 		required("object", "path", "the object's name", Schema{"type": "string"}),
-		query("heartbeat", "interval of progress records, from 100ms to 15s; default 1s", Schema{"type": "string"}),
-		{"name": "Last-Event-ID", "in": "header", "description": "the last id received, when reconnecting", "schema": Schema{"type": "string"}},
+		query("heartbeat", "interval between progress records, from 100ms to 15s (default 1s)", Schema{"type": "string"}),
+		{"name": "Last-Event-ID", "in": "header", "description": "id of the last event received; send it when reconnecting", "schema": Schema{"type": "string"}},
 		{"$ref": "#/components/parameters/timeout"},
 	},
 	Responses: map[string]Schema{
 		"200": {
-			"description": "Server-sent events. Each contains a JSON array of records of the kinds load, page, change, removed, progress and error.",
+			"description": "Server-sent events. Each event is a JSON array of 'load', 'page', 'change', 'removed', 'progress' or 'error' records.",
 			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
 		},
 		"default": {"$ref": "#/components/responses/problem"},
@@ -202,13 +202,13 @@ var mirror = operation{
 
 var mirrorSync = operation{
 	ID:      "sync",
-	Summary: "Request a mirror's progress up to a log index, from the node that serves it",
+	Summary: "Ask the node that serves a mirror to report when it reaches a log index",
 	Parameters: []Schema{
-		required("stream", "path", "the stream of the latest load record", Schema{"type": "string"}),
-		required("index", "query", "the index in a call's response", Schema{"type": "integer", "minimum": 0}),
+		required("stream", "path", "stream id from the most recent 'load' record", Schema{"type": "string"}),
+		required("index", "query", "log index to wait for, as returned by a call", Schema{"type": "integer", "minimum": 0}),
 	},
 	Responses: map[string]Schema{
-		"204":     {"description": "The stream gets a progress record once the node has applied the index."},
+		"204":     {"description": "A progress record is sent on the stream once the node has applied the log up to the index."},
 		"default": {"$ref": "#/components/responses/problem"},
 	},
 }
@@ -223,8 +223,8 @@ var problem = Schema{
 		"code":      Schema{"type": "string", "description": "machine-readable error code"},
 		"detail":    Schema{"type": "string", "description": "human-readable error message"},
 		"happened":  Schema{"type": []string{"boolean", "null"}, "description": "whether the call took effect; null if unknown"},
-		"traceback": Schema{"type": "string", "description": "where the method failed, innermost function first"},
-		"index":     Schema{"type": "integer", "description": "log index of the failed call, or of the state that a query read"},
+		"traceback": Schema{"type": "string", "description": "stack trace of the failed method, innermost function first"},
+		"index":     Schema{"type": "integer", "description": "log index of the failed call or, for a query, of the state it read"},
 	},
 }
 

@@ -249,7 +249,7 @@ func appendMap(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 	}
 	if ahead := *r; !isObject(&ahead, s) {
 		if s == strictStyle {
-			r.Refuse(fmt.Errorf("a table with such keys %w", ErrStrict))
+			r.Refuse(fmt.Errorf("a table with these keys %w", ErrStrict))
 		}
 		return appendPairs(b, r, r.MapLen(), false, depth, s, as)
 	}

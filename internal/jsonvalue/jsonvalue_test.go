@@ -67,7 +67,7 @@ func TestStrict(t *testing.T) {
 		want  string
 	}{
 		{[]any{1, map[string]any{"a": "b"}}, ""}, {map[any]any{5: 1}, ""},
-		{[]any{math.Inf(-1)}, "-inf can't be"}, {"\xff", "not UTF-8 can't be"}, {map[any]any{3: 1, "3": 2}, "such keys can't be"},
+		{[]any{math.Inf(-1)}, "-inf can't be"}, {"\xff", "not UTF-8 can't be"}, {map[any]any{3: 1, "3": 2}, "these keys can't be"},
 	} {
 		b, err := AppendStrict(nil, encoded(t, c.value))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

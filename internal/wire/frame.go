@@ -46,7 +46,7 @@ func ReadPreamble(r io.Reader) (Role, error) {
 	var p [preambleBytes]byte
 	if n, err := io.ReadFull(r, p[:]); err != nil {
 		if err == io.ErrUnexpectedEOF {
-			return 0, fmt.Errorf("%w: it closed after sending %d bytes, %q", ErrPreamble, n, p[:n])
+			return 0, fmt.Errorf("%w: the peer closed it after sending %d bytes (%q)", ErrPreamble, n, p[:n])
 		}
 		return 0, err
 	}

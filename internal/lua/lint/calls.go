@@ -154,7 +154,7 @@ func wrongUse(call helperCall, used methodUse) (text string) {
 	for kind, name := range used[call.fn] {
 		why := wrongCall(kind, call.object, call.method)
 		if why != "" && (best == "" || name < best) {
-			best, text = name, why+"; "+name+" calls it through this function"
+			best, text = name, why+"; "+name+" makes this call indirectly"
 		}
 	}
 	return text

@@ -157,7 +157,7 @@ func TestManyCalls(t *testing.T) {
 		t.Fatalf("%d findings, want %d", len(got), findingsMax)
 	}
 	for i, f := range got {
-		want := luafsm.Finding{File: "t.lua", Line: 4, Col: 3 + 6*i, Text: "a:m is a replicated method: a query can't call it; a:x0 calls it through this function"}
+		want := luafsm.Finding{File: "t.lua", Line: 4, Col: 3 + 6*i, Text: "a:m is a replicated method: a query can't call it; a:x0 makes this call indirectly"}
 		if f != want {
 			t.Fatalf("got %v, want %v", f, want)
 		}

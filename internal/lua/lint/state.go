@@ -230,7 +230,7 @@ func (c *checker) checkEffects(used methodUse) {
 	for _, e := range c.effects {
 		methods := used[e.fn]
 		if name, ok := methods[command.QueryOnly]; ok && len(methods) == 1 {
-			e.at.Text = e.method + ": not available in query methods; " + name + " calls it through this function"
+			e.at.Text = e.method + ": not available in query methods; " + name + " makes this call indirectly"
 			c.findings = append(c.findings, e.at)
 		}
 	}

@@ -109,7 +109,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	if len(f.Scripts) > 0 {
 		_, err := w.NewClient("deploy").Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, f.Scripts))
 		if err != nil {
-			return nil, fmt.Errorf("%s: cannot deploy its scripts: %w", f.Path, err)
+			return nil, fmt.Errorf("%s: cannot deploy the scripts under test: %w", f.Path, err)
 		}
 	}
 	if faults {

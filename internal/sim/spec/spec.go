@@ -150,7 +150,7 @@ func companions(paths []string) (files []*File, err error) {
 			}
 		}
 		if !found {
-			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no tests found, and no %s next to it or in spec/", path, base+endings[0])}
+			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no tests found, and there is no %s in the same directory or in spec/", path, base+endings[0])}
 		}
 	}
 	return files, nil

@@ -55,7 +55,7 @@ func write(dir string) error {
 		}
 		total += len(data)
 	}
-	fmt.Printf("%s: %.2f MB, for any web server\n", dir, float64(total)/1e6)
+	fmt.Printf("%s: %.2f MB of static files, ready to serve\n", dir, float64(total)/1e6)
 	return nil
 }
 
