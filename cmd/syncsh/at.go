@@ -23,16 +23,16 @@ func newAt() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "at WHEN [LUA]",
 		Short: "Query the state at a point in time",
-		Long: `Replays the log up to a point in time and evaluates Lua on that state; - reads
-the Lua from standard input. Without Lua, opens a REPL on that state. The state
-is read-only; .explain CALL shows what a call would have done.
+		Long: `Replays the log up to a point in time and evaluates Lua code on that state. Pass
+- to read the code from standard input, or omit the code to open a REPL. The state
+is read-only; '.explain CALL' shows what a call would have done.
 
 ` + aboutMoments + `
 
 ` + aboutPast + `
 
 The index, time and digest of that state are printed to standard error. With
---json and no Lua, they are the only output, as JSON on standard output.
+--json and no Lua code, they are printed to standard output as JSON instead.
 
 --backup saves that state as a backup, from which 'syncsh restore' can create a
 new cluster.`,
@@ -149,7 +149,7 @@ func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg
 			when, text = when+" "+clock, rest
 		}
 		if text == "" {
-			return usage(".at requires a point in time and Lua code, such as .at 10m counter.value")
+			return usage(".at requires a point in time and Lua code, such as '.at 10m counter.value'")
 		}
 		index, err := p.moment(strings.Trim(when, `'"`))
 		if err != nil {

@@ -25,13 +25,13 @@ func newBackup() *cobra.Command {
 		Short: "Back up a running cluster to a file, a directory or S3",
 		Long: `Takes a snapshot on the connected node and copies it, while the cluster keeps
 serving. The backup includes every call acknowledged before it began. With
---stale it requires no leader and contains what that node has applied.
+--stale, no leader is needed and the backup contains what that node has applied.
 
 The destination is a file, or an s3:// URL that ends in .snap; it must not exist.
-Given a directory or s3://BUCKET/PREFIX, the backup gets a generated name there.
-It appears only once it is complete, durable and verified. 'syncsh verify' checks
-it again, and 'syncsh restore' creates a cluster from it. For automatic backups,
-see 'syncsh node --backup-to'.`,
+If you give a directory or s3://BUCKET/PREFIX instead, a file name is generated.
+The backup appears only once it is complete, durable and verified. Use 'syncsh
+verify' to check it again, and 'syncsh restore' to create a cluster from it. For
+automatic backups, see 'syncsh node --backup-to'.`,
 		Example: `  syncsh backup backup-2026-11-23.snap
   syncsh backup s3://backups/shop
   syncsh backup -c 10.0.0.2:7400 --json backup.snap`,

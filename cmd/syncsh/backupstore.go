@@ -190,7 +190,7 @@ type scheduleFlags struct {
 
 func (f *scheduleFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&f.to, "backup-to", "", "back up the cluster automatically to this directory or s3://BUCKET/PREFIX")
-	fs.DurationVar(&f.schedule.Every, "backup-every", backup.DefaultEvery, "interval of automatic backups; skipped when nothing has changed")
+	fs.DurationVar(&f.schedule.Every, "backup-every", backup.DefaultEvery, "time between automatic backups (skipped if nothing has changed)")
 	fs.IntVar(&f.schedule.Keep, "backup-keep", backup.DefaultKeep, "number of automatic backups to keep")
 }
 

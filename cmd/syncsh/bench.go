@@ -26,8 +26,8 @@ func newBench() *cobra.Command {
 		Use:   "bench",
 		Short: "Measure throughput and latency",
 		Long: `Calls one method as fast as the cluster responds, and reports calls per second
-and latencies. Afterwards it verifies that the object grew by exactly the
-acknowledged calls.`,
+and latencies. Then verifies that the object's value increased by exactly the
+amount that the acknowledged calls added.`,
 		Example: `  syncsh bench --object counter --method inc --clients 64 --pipeline 16 --duration 10s
   syncsh bench -c 127.0.0.1:7400,127.0.0.1:7401 --json`,
 		Args:    cobra.NoArgs,
@@ -76,12 +76,12 @@ acknowledged calls.`,
 	target.add(cmd)
 	fs.StringVar(&o.Object, "object", "counter", "object to call")
 	fs.StringVar(&o.Method, "method", "inc", "method to call")
-	fs.StringArrayVar(&args, "arg", nil, "argument of each call, parsed as by 'syncsh call'; repeatable")
+	fs.StringArrayVar(&args, "arg", nil, "argument to pass to each call, parsed as in 'syncsh call'; repeatable")
 	fs.IntVar(&o.Clients, "clients", bench.ClientsDefault, "number of connections")
 	fs.IntVar(&o.Pipeline, "pipeline", bench.PipelineDefault, "calls in flight per connection")
 	fs.BoolVar(&o.HTTP, "http", false, "use HTTP, in batches of --pipeline calls; requires a cluster without a key")
-	fs.DurationVar(&o.Duration, "duration", bench.DurationDefault, "duration of the run")
-	fs.DurationVar(&o.Timeout, "timeout", client.DefaultTimeout, "timeout of each call (SYNCSH_TIMEOUT)")
+	fs.DurationVar(&o.Duration, "duration", bench.DurationDefault, "how long to run the benchmark")
+	fs.DurationVar(&o.Timeout, "timeout", client.DefaultTimeout, "timeout for each call (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&json, "json", false, "print JSON")
 	return cmd
 }

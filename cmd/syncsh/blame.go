@@ -27,7 +27,7 @@ func newBlame() *cobra.Command {
 		Long: `Shows the most recent calls that changed a state path, newest first: the log
 index, time, caller, call and value at that point. The caller is a user, or the
 session of an unauthenticated client. PATH is an object or a path inside it, in
-Lua syntax. For an object or a table, calls that changed any part are included.
+Lua syntax. For an object or a table, a change to any part of it counts.
 
 ` + aboutPast,
 		Example: `  syncsh blame 'kv.data["user:5"]' --data ./n1
@@ -37,7 +37,7 @@ Lua syntax. For an object or a table, calls that changed any part are included.
 	}
 	f := addPastFlags(cmd)
 	cmd.Flags().IntVarP(&n, "number", "n", 10, "number of calls to show")
-	cmd.Flags().StringVar(&before, "before", "now", "search back from this point: a log index, a time, or a duration ago")
+	cmd.Flags().StringVar(&before, "before", "now", "search back from this point: a log index, a time, or an age such as 10m")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if n < 1 {
 			return usage("-n %d: must be at least 1", n)
@@ -157,7 +157,7 @@ func pastCommands(data string, upTo uint64) []repl.DotCommand {
 				arg = strings.TrimSpace(c.Source())
 			}
 			if arg == "" {
-				return usage(".blame requires a path, such as .blame counter.value")
+				return usage(".blame requires a path, such as '.blame counter.value'")
 			}
 			to := upTo
 			if to == 0 {

@@ -21,7 +21,7 @@ func newCall() *cobra.Command {
 		Use:   "call OBJECT METHOD [ARG...]",
 		Short: "Call a method and print its results",
 		Long: `Calls a method and prints its results, one per line. Strings are quoted on a
-terminal; elsewhere a single string is printed without quotes.
+terminal. In piped or redirected output, a single string is printed unquoted.
 
 An argument is a string unless it is nil, true, false, a number that prints back
 as typed (5, -1.5; not 01234 or 1.10), a quoted string ('"5"'), or a Lua table

@@ -20,13 +20,16 @@ func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [FILE|DIR...]",
 		Short: "Check scripts without a cluster",
-		Long: `Runs the static checks of a deploy: file names, encoding, syntax and the static
-rules. Prints file:line:col: message for each finding, and exits with 1 if there
-are any. Mistakes in annotations such as ---@param, and escapes that Lua 5.1
-lacks (\x, \u, \z), are warnings, though a strict object with such annotations
-fails to deploy. Objects defined in other scripts are known only if those scripts
-are listed too. A directory, by default the current one, means the scripts in it
-that define objects.`,
+		Long: `Runs the same static checks as a deploy: file names, encoding, syntax and the
+static rules. Prints each finding as 'file:line:col: message', and exits with 1
+if there are any.
+
+Invalid annotations (such as a malformed ---@param) and escapes that Lua 5.1 lacks
+(\x, \u, \z) are only warnings. However, a strict object with invalid annotations
+fails to deploy.
+
+If a script uses objects from other scripts, list those scripts too. Given a
+directory (default: the current one), checks the scripts in it that define objects.`,
 		Example: `  syncsh check
   syncsh check counter.lua
   syncsh check orders.lua kv.lua

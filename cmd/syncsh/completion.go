@@ -20,7 +20,7 @@ func newCompletion() *cobra.Command {
 		Short: "Generate a shell completion script",
 		Long: `Prints a script that completes commands, flags and file names. Object, method
 and member names are fetched from the cluster at --connect or SYNCSH_CONNECT,
-and omitted if it does not respond within 0.5 s.`,
+and are omitted if the cluster does not respond within 0.5 s.`,
 		Example: `  source <(syncsh completion bash)                 # needs bash-completion
   syncsh completion zsh >"${fpath[1]}/_syncsh"
   syncsh completion fish >~/.config/fish/completions/syncsh.fish`,

@@ -24,15 +24,15 @@ func newDeploy() *cobra.Command {
 		Long: `Checks the scripts, tries them against the current state on the leader, and then
 deploys all of them in one log entry. A failed deploy changes nothing. A deploy
 warns before it removes a method that pending timers call: see 'syncsh timers'.
-Modules that a script requires are read from its directory and deployed with it.
+Required modules are read from the script's directory and deployed along with it.
 Other scripts are affected only if they require the same modules.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
 
 --previous takes names of deployed scripts and undoes their last deploy, including
-the modules that it replaced. It restores code, not data, and refuses to go back
-across a raise of an object's version.`,
+the modules that it replaced. It restores code, not data, and refuses to roll back
+if that deploy increased an object's version.`,
 		Example: `  syncsh deploy scripts/counter.lua
   syncsh deploy -c 127.0.0.1:7401 *.lua
   syncsh deploy queue lock
@@ -43,7 +43,7 @@ across a raise of an object's version.`,
 	f := addClientFlags(cmd)
 	var o deployFlags
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
-	cmd.Flags().BoolVar(&o.diff, "diff", false, "first print a unified diff against the deployed sources")
+	cmd.Flags().BoolVar(&o.diff, "diff", false, "print a unified diff against the deployed sources before deploying")
 	cmd.Flags().BoolVar(&o.previous, "previous", false, "roll these scripts back to their previously deployed sources")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if o.previous {

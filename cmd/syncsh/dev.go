@@ -20,10 +20,10 @@ func newDev() *cobra.Command {
 		Short: "Run a local development cluster with a REPL",
 		Long: `Runs a cluster of real nodes in this process, on free loopback ports, and opens
 a REPL with commands to control them: .kill n2, .restart n2, .partition n1,
-.heal, .status. Their data is deleted on exit.
+.heal, .status. The nodes' data is deleted on exit.
 
-A directory means the scripts in it that define objects. At a terminal, scripts
-and their modules are redeployed when you save them; the state is kept.`,
+Given a directory, deploys the scripts in it that define objects. In a terminal,
+scripts and their modules are redeployed when you save them; the state is kept.`,
 		Example: `  syncsh dev
   syncsh dev .
   syncsh dev --nodes 5 counter.lua`,

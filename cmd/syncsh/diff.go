@@ -15,8 +15,9 @@ func newDiff() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff WHEN WHEN [OBJECT...]",
 		Short: "Show what changed between two points in time",
-		Long: `Lists the state paths that differ between two points in time, with both values,
-for the named objects or for all. Shows at most 1,000 paths and counts the rest.
+		Long: `Lists the state paths that differ between two points in time, with both values.
+Compares all objects unless you name some. Shows at most 1,000 paths, followed by
+a count of the rest.
 
 ` + aboutMoments + `
 

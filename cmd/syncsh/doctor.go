@@ -22,16 +22,16 @@ func newDoctor() *cobra.Command {
 		Short: "Diagnose problems with a cluster and this host",
 		Long: `Checks this host: whether --addr is free for TCP and UDP, the open file limit,
 and the speed and free space of the disk under --data. To measure the disk, it
-writes a 1 MiB file 100 times, or for 2 s, in --data or its nearest existing
-parent directory, and then deletes it.
+makes up to 100 writes (2 s at most) to a temporary 1 MiB file in --data or its
+nearest existing parent directory.
 
 Then checks the cluster at --connect: whether each member is reachable from here
 over TCP and UDP and through gossip, whether there is a leader, clock skew, and
 mixed versions or architectures.
 
-Prints one line per check: ok, warn or fail, the finding, and the fix. Exits with
-1 if a check failed. Without --connect no cluster is expected: an unreachable
-cluster is only a warning, and --addr is checked too.`,
+Prints one line per check, with the result (ok, warn or fail), the finding and the
+fix. Exits with 1 if a check failed. Without --connect, an unreachable cluster is
+only a warning, and --addr is checked too.`,
 		Example: `  syncsh doctor --addr 127.0.0.1:7400 --data ./n1
   syncsh doctor -c 127.0.0.1:7400,127.0.0.1:7401 --key-file key
   syncsh doctor --json`,

@@ -22,7 +22,8 @@ func newExport() *cobra.Command {
 		Short: "Export a state table as JSON Lines or CSV",
 		Long: `Writes the entries of the table at PATH to standard output, all from one version
 of the state, while the cluster keeps serving. It then prints that version's log
-index to standard error: 'syncsh watch --topic T --from INDEX' continues from it.
+index to standard error. To stream the events that follow the export, run
+'syncsh watch --topic T --from INDEX'.
 
 JSON Lines has one line {"$key":...,"$value":...} per entry, from which 'syncsh
 import' reproduces the data exactly. CSV is for spreadsheets: it has a column for

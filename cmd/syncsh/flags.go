@@ -49,12 +49,12 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 	f := &clientFlags{}
 	fs := cmd.Flags()
 	f.targetFlags.add(cmd)
-	fs.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "timeout of each call (SYNCSH_TIMEOUT)")
+	fs.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "timeout for each call (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&f.stale, "stale", false, "shorthand for --read stale")
-	fs.StringVar(&f.read, "read", "linearizable", `read consistency: linearizable sees every call acknowledged before the read;
-lease is the same, without a quorum round while the leader holds a lease
-(node --lease-reads); bounded lags by at most --max-staleness;
-stale sees the connected node's local state`)
+	fs.StringVar(&f.read, "read", "linearizable", `read consistency: 'linearizable' sees all previously acknowledged calls;
+'lease' does too, but skips the quorum round while the leader holds a lease
+(see 'syncsh node --lease-reads'); 'bounded' lags by at most --max-staleness;
+'stale' sees the connected node's local state`)
 	fs.DurationVar(&f.within, "max-staleness", time.Second, "maximum lag for --read bounded")
 	fs.BoolVar(&f.json, "json", false, "print JSON")
 	completeFlag(cmd, "read", slices.Sorted(maps.Keys(readModes))...)

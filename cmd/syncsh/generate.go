@@ -41,10 +41,11 @@ func newGenerateClient(name, language string, write func([]command.Object, *sign
 		return write(objects, s), nil
 	})
 	cmd.Short = "Generate a typed client in " + language
-	cmd.Long = `Prints a client in ` + language + ` for the named objects, or for all: one self-contained
-file with a class for each. More than 20 instances share the classes of their prototypes.
-Types come from the annotations above the methods, such as ---@param by? number; a value
-without one can have any type. The output is deterministic. See docs/CLIENTS.md.` + fromFiles
+	cmd.Long = `Prints a client in ` + language + ` for the named objects (default: all), as one
+self-contained file with a class for each object. If there are more than 20 instances,
+they share their prototypes' classes. Types come from method annotations, such as
+'---@param by? number'; unannotated values can have any type.
+The output is deterministic. See docs/CLIENTS.md.` + fromFiles
 	cmd.Example = fmt.Sprintf("  syncsh generate %[1]s -o syncsh.%[1]s\n  syncsh generate %[1]s counter lock -o syncsh.%[1]s\n  syncsh generate %[1]s seats.lua lock -o syncsh.%[1]s", name)
 	return cmd
 }
@@ -59,8 +60,8 @@ func newGenerateGo() *cobra.Command {
 		return text, nil
 	})
 	cmd.Short = "Generate typed wrappers for the Go client"
-	cmd.Long = `Prints a Go file with a type for each named object, or for all. Its
-methods take and return the types in the annotations, such as ---@param by? number. Optional
+	cmd.Long = `Prints a Go file with a type for each named object (default: all). Parameter
+and result types come from method annotations, such as '---@param by? number'. Optional
 values are pointers, and durations such as ttl are time.Duration. See docs/GO.md.` + fromFiles
 	cmd.Example = "  syncsh generate go -o objects/objects.go\n  syncsh generate go counter lock --package main -o objects.go"
 	cmd.Flags().StringVar(&pkg, "package", "objects", "Go package name")
@@ -80,9 +81,9 @@ func newGenerateOpenAPI() *cobra.Command {
 		return b.Bytes(), err
 	})
 	cmd.Short = "Generate an OpenAPI 3.1 document for the objects' methods"
-	cmd.Long = `Prints an OpenAPI 3.1 document for the methods of the named objects, or of all.
-Types come from the annotations above the methods, such as ---@param by? number; a
-value without one can have any type.` + fromFiles
+	cmd.Long = `Prints an OpenAPI 3.1 document for the methods of the named objects (default: all).
+Types come from method annotations, such as '---@param by? number'; unannotated
+values can have any type.` + fromFiles
 	cmd.Example = `  syncsh generate openapi >openapi.json
   syncsh generate openapi counter kv --server https://10.0.0.1:7400`
 	cmd.Flags().StringVar(&server, "server", "/", "server URL to put in the document")
@@ -124,7 +125,8 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 // fromFiles is the last part of every generator's help text.
 const fromFiles = `
 
-If an argument ends in .lua, all are scripts, as for 'syncsh deploy', and no cluster is needed.`
+If any argument ends in .lua, all arguments are treated as scripts, as in
+'syncsh deploy', and no cluster is needed.`
 
 // generator returns a subcommand that prints the code produced by the write function. The
 // subcommand takes object names or script files; the default is all deployed objects.
@@ -173,7 +175,7 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 			return output(d, args)
 		})
 	}
-	cmd.Flags().StringVarP(&file, "output", "o", "", "write to this file, replacing it, instead of standard output")
+	cmd.Flags().StringVarP(&file, "output", "o", "", "write to this file instead of standard output (overwrites the file)")
 	cmd.ValidArgsFunction = f.completeCall(false)
 	return cmd
 }

@@ -34,17 +34,17 @@ func newImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import OBJECT METHOD FILE",
 		Short: "Call a method for each row of a CSV or JSON Lines file",
-		Long: `Calls a replicated method once per row, in the order of the file, with the row
-as a table. FILE - is standard input. A line that 'syncsh export' wrote is passed
-as key and value.
+		Long: `Calls a replicated method once per row, in file order, passing the row as a table.
+If FILE is -, reads standard input. A line written by 'syncsh export' is passed as
+two arguments, the key and the value.
 
 CSV needs a header row. Its cells are strings, unless --type or an annotation of
 the method's parameter gives a type. The delimiter is detected; blank rows and
 titles above the header are skipped.
 
 Each row is applied once, even across failovers. The first row that can't be read
-or whose call fails stops the import: all earlier rows are applied, no later one
-is, and the error names the line and the --resume that continues.`,
+or whose call fails stops the import: all earlier rows are applied, and no later
+ones. The error shows the line number and the --resume value to continue from.`,
 		Example: `  syncsh import kv set users.csv --key id
   syncsh import kv set users.csv --key id --type age=integer,admin=boolean
   syncsh import kv set users.csv --key id --resume 52001
@@ -69,14 +69,14 @@ is, and the error names the line and the --resume that continues.`,
 		})
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Key, "key", "", "pass this `column` first, then the row")
-	fs.BoolVar(&o.NoKey, "no-key", false, "pass only the value of an exported line")
+	fs.StringVar(&o.Key, "key", "", "pass this `column` as the first argument, before the row")
+	fs.BoolVar(&o.NoKey, "no-key", false, "for lines from 'syncsh export', pass only the value, not the key")
 	fs.StringVar(&o.Format, "format", "", "input format: csv or jsonl (default: detected from the file name, then the content)")
 	fs.StringToStringVar(&o.Types, "type", nil, "CSV column types, as `column=type`: "+strings.Join(transfer.TypeNames, ", "))
 	fs.StringVar(&o.delimiter, "delimiter", "", "the `character` between CSV cells, or tab (default: detected)")
 	fs.IntVar(&o.HeaderLine, "header-line", 0, "the `line` of the CSV header (default: detected)")
-	fs.StringVar(&o.Decimal, "decimal", "", "the decimal `separator` of CSV numbers, . or ,")
-	fs.StringVar(&o.resume, "resume", "", "start at this line, or at the `position` that an earlier import printed")
+	fs.StringVar(&o.Decimal, "decimal", "", "the decimal `separator` in CSV numbers: '.' or ','")
+	fs.StringVar(&o.resume, "resume", "", "start at this line, or at the `position` printed by an earlier import")
 	completeFlag(cmd, "format", transfer.CSV, transfer.JSONLines)
 	objectAndMethod := f.completeCall(true)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {

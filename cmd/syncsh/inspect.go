@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-const besideNode = `The command is read-only. If a node is using the directory, it says so: that
+const besideNode = `The command is read-only. It warns if a node is using the directory, because that
 node's concurrent writes may be missing or appear incomplete.`
 
 func newInspect() *cobra.Command {

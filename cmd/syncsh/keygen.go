@@ -32,7 +32,7 @@ To rotate the key without downtime:
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			key := secure.NewKey()
-			write, next := createKey, "copy it to each node, and start them with --key-file"
+			write, next := createKey, "copy it to each node, and start the nodes with --key-file"
 			if add {
 				write, next = addKey, "copy the file to all nodes; once 'syncsh status' reports that all of them know the new key, remove the old key's line"
 			}

@@ -26,9 +26,9 @@ func newLogin() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "login [--forget [USER@HOST]]",
 		Short: "Save a connection string for later commands",
-		Long: `Reads the connection string that 'syncsh user add' printed from standard input,
-tests it, and saves it in syncsh/logins under your configuration directory,
-readable only by you. Credentials that the cluster rejects are not saved.
+		Long: `Reads a connection string (as printed by 'syncsh user add') from standard input,
+tests it, and saves it in syncsh/logins under your configuration directory. Only
+you can read that file. Credentials that the cluster rejects are not saved.
 
 Commands without --connect then use that cluster and user, even if a node runs
 on this host; reach that node with -c 127.0.0.1:7400. The most recent login is

@@ -20,9 +20,13 @@ func newMemberCommand() *cobra.Command {
 no "add": a node started with --join and an empty data directory joins as a
 learner, which replicates the log and serves clients but does not vote.
 
-The autopilot promotes a learner automatically if it has the name of a voter that
-is down, to replace a voter that has been down for the dead_after setting, or to
-reach the voters setting. Repeating a completed change succeeds.`,
+The autopilot promotes a learner automatically in three cases:
+
+  - the learner has the same name as a voter that is down
+  - a voter has been down for longer than the 'dead_after' setting
+  - the cluster has fewer voters than the 'voters' setting
+
+Repeating a change that has already completed is not an error.`,
 		Example: "  syncsh member promote n4\n  syncsh member remove n2\n  syncsh member replace n2 n5",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] == "add" {
@@ -69,7 +73,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 func newReplace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replace OLD [NEW]",
-		Short: "Replace a member with a learner atomically",
+		Short: "Atomically replace a member with a learner",
 		Long: `Removes a member and promotes a learner in a single step, so the number of voters
 never changes. Given one name, the learner with that name replaces the voter with
 the same name, for example after a host returns with an empty disk.`,

@@ -18,7 +18,7 @@ func newMembers() *cobra.Command {
 		Use:   "members",
 		Short: "List the cluster's members",
 		Long: `Lists the members known to the connected node. No leader is required: without
-one, the list is that node's last known membership, and the exit code is 0.
+one, the command shows that node's last known membership and exits with 0.
 Exits with 3 if no node responds.`,
 		Example: "  syncsh members\n  syncsh members --json",
 		Args:    cobra.NoArgs,

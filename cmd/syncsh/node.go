@@ -41,13 +41,14 @@ func newNode() *cobra.Command {
 		Use:   "node [FILE...]",
 		Short: "Run a cluster node",
 		Long: `Runs a cluster node. On SIGTERM or SIGINT it transfers leadership, closes the log
-and exits with 0. The given scripts are deployed once the cluster has a leader,
-if they are new or edited. A script that a later deploy has replaced is skipped
-with a warning. The node is not ready until then, and a failure raises an alarm.
+and exits with 0. Once the cluster has a leader, the node deploys any of the given
+scripts that are new or edited. A script that a later deploy has replaced is
+skipped with a warning. The node is not ready until this step has finished, and a
+failed deploy raises an alarm.
 
 Every flag has an environment variable: SYNCSH_NAME, SYNCSH_ADDR and so on.
 
-The node refuses to start, with exit code 2, a one-line error and no changes, if:
+The node prints a one-line error and exits with 2, without changing anything, if:
 
   - the port is in use, or other hosts can reach it and there is no cluster key
   - the data directory is locked, is corrupt or belongs to another node
@@ -55,7 +56,7 @@ The node refuses to start, with exit code 2, a one-line error and no changes, if
     no member of the directory's own cluster responds there
   - a live member of the cluster already has its name
 
-Once it is running, it only rejects and logs nodes of other clusters.`,
+Once running, the node rejects and logs nodes from other clusters without exiting.`,
 		Example: `  syncsh node --name n1 --addr 127.0.0.1:7400 --data ./n1 --expect 3 --join 127.0.0.1:7401,127.0.0.1:7402
   syncsh node --expect 1 scripts/counter.lua`,
 		Args:              cobra.ArbitraryArgs,
@@ -83,7 +84,7 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 (default: the name stored in --data, or else the host name)`)
 	fs.StringVar(&f.conf.Addr, "addr", "127.0.0.1:7400", "host:port to listen on, TCP and UDP")
 	fs.StringVar(&f.conf.Advertise, "advertise", "", "host:port that other nodes and clients use, if it differs from --addr")
-	fs.StringVar(&f.conf.Data, "data", "", "data directory (default: everything in memory)")
+	fs.StringVar(&f.conf.Data, "data", "", "data directory (default: keep everything in memory)")
 	fs.StringSliceVar(&f.conf.Join, "join", nil, "addresses of other nodes, used to discover the cluster")
 	fs.IntVar(&f.conf.Expect, "expect", 0, "bootstrap a cluster once this many nodes (1-9) have joined (0: never)")
 	fs.StringVar(&f.conf.Durability, "durability", "fsync", "write durability: fsync, async or memory")
@@ -95,13 +96,13 @@ Once it is running, it only rejects and logs nodes of other clusters.`,
 limited by age (12h, 7d) or size (500MB, 10GB); see docs/HISTORY.md`)
 	f.backups.add(fs)
 	fs.BoolVar(&f.conf.Observer, "observer", false, "run as a non-voting member that serves reads and forwards calls")
-	fs.DurationVar(&f.conf.ElectionTimeout, "election-timeout", 0, `start an election after one to two times this long without a leader,
-200ms to 1m; default 600ms plus three round trips to the farthest voter`)
-	fs.IntVar(&f.conf.Priority, "priority", 0, "leadership moves to the healthy voter with the highest priority")
-	fs.BoolVar(&f.conf.LeaseReads, "lease-reads", false, `serve --read lease without a quorum round; set it on all nodes or none.
-Safe if clock rates differ by less than 25% and no clock stops, as a
-paused virtual machine's can. Failover takes up to 0.6 s longer.
-When you turn it off, keep the node stopped for 1 s`)
+	fs.DurationVar(&f.conf.ElectionTimeout, "election-timeout", 0, `time without a leader before an election, randomised up to double;
+200ms to 1m (default: 600ms plus three round trips to the farthest voter)`)
+	fs.IntVar(&f.conf.Priority, "priority", 0, "leadership priority; the healthy voter with the highest value leads")
+	fs.BoolVar(&f.conf.LeaseReads, "lease-reads", false, `serve '--read lease' without a quorum round; set on all nodes or none.
+Safe if clock rates differ by less than 25% and no clock stops (which
+can happen in a paused VM). Failover takes up to 0.6 s longer.
+When turning this off, wait 1 s before restarting the node`)
 	fs.StringVar(&f.conf.KeyFile, "key-file", "", `cluster key file, the same on all nodes; see 'syncsh keygen --help'.
 Encrypts traffic and admits only members, administrators and users`)
 	fs.StringVar(&f.conf.Cert, "cert", "", "TLS certificate file for HTTPS clients and browsers; requires --cert-key")

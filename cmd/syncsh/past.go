@@ -20,7 +20,7 @@ import (
 
 // aboutMoments is the help text for commands that take a point in time.
 const aboutMoments = `WHEN is a log index, a time (2026-12-17T07:34:50Z, '2026-12-17 07:34', or 07:34
-for today), a duration ago (10m, 2d), or now. Times without Z or an offset are
+for today), an age (10m, 2d), or now. Times without Z or an offset are
 local. Calls are timestamped by the log clock.`
 
 const aboutPast = `The command only reads a node's data directory, so the node may keep running.

@@ -30,19 +30,21 @@ func newRecover() *cobra.Command {
 		Use:   "recover --data DIR --force-new-cluster",
 		Short: "Force a new cluster after permanent loss of quorum",
 		Long: `A last resort, for when a majority of the voters can never return. Makes the node
-of a data directory the only voter of a new cluster, with a new cluster id and a
-new node id.
+that owns the data directory the only voter in a new cluster, with a new cluster
+id and a new node id.
 
 Every log entry in the directory is kept, committed or not, so calls that timed
 out or were never acknowledged may take effect. Calls stored only on the lost
 members are gone, even if they were acknowledged. Use the directory with the most
-recent log: compare them with 'syncsh inspect'.
+recent log; compare the candidates with 'syncsh inspect'.
 
 The command shows its plan and asks for confirmation, unless --yes is given. The
-old files are kept in a subdirectory of DIR. It refuses a corrupt directory,
-unless only a snapshot is corrupt and the log continues from an older one, from
-which a node would also start; the plan then names the unused snapshot. If it is
-interrupted, run it again to resume.
+old files are kept in a subdirectory of DIR. If the command is interrupted, run it
+again to resume.
+
+A corrupt directory is refused, with one exception: if only a snapshot is corrupt
+and the log continues from an older one, the older snapshot is used, as it would
+be at node startup. The plan names the snapshot that is skipped.
 
 Afterwards, start every other node with an empty directory. The new cluster
 rejects members of the old one.`,

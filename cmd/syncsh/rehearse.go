@@ -25,11 +25,11 @@ func newRehearse() *cobra.Command {
 that the call originally saw. That trial is rolled back before the original call
 is replayed, so each difference comes from the scripts and never from an earlier
 difference. Results, errors (ignoring line numbers) and the resulting state are
-compared. For each method, the report shows how many calls differ and how, the
-first as an example, and the steps they take.
+compared. For each method, the report shows how many calls differ and in what way,
+the first such call as an example, and the number of steps that the calls take.
 
-Scripts that create an object, or raise its version and so run its migrate, can't
-run on the original state. They get their own state, which evolves from the
+Scripts that create an object, or migrate one by increasing its version, can't
+run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results and errors are compared.
 
 Exits with 1 if a call that originally succeeded now fails, or if no call could
@@ -43,7 +43,7 @@ be compared.
 	}
 	f := addPastFlags(cmd)
 	cmd.Flags().StringVar(&last, "last", "", "replay this much recent history, such as 1h (default: all since the last gap)")
-	cmd.Flags().StringVar(&from, "from", "", "replay calls after this point: a log index, a time, or a duration ago")
+	cmd.Flags().StringVar(&from, "from", "", "replay calls after this point: a log index, a time, or an age such as 10m")
 	cmd.Flags().StringVar(&to, "to", "now", "replay calls up to this point")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if last != "" && from != "" {

@@ -26,18 +26,18 @@ func newRestore() *cobra.Command {
 missing. The result is a new cluster with a new id, and this node is its only
 voter. Start it with 'syncsh node', then let other nodes join it with empty
 directories. Given a directory of backups or s3://BUCKET/PREFIX, it restores the
-newest backup there. If the choice between several clusters is not obvious, it
-lists the last backup of each instead. Under sudo, the files get the owner of
-DIR, or of its parent if DIR is missing.
+newest backup there. If the backups come from several clusters and the choice is
+ambiguous, it lists each cluster's latest backup instead. Under sudo, the new files
+belong to the owner of DIR, or of its parent if DIR does not exist.
 
-Everything after the backup is lost. Log indexes, and with them fencing tokens,
-skip ahead of any that the old cluster can have issued. Sessions end, and event
+Changes made after the backup are lost. Log indexes, and therefore fencing tokens,
+jump past any that the old cluster could have issued. Sessions end, and event
 cursors from after the backup get an error.
 
-Users are left out, because a login removed since the backup would work again.
---users keeps them.
+Users are not restored by default, because a user removed since the backup would
+regain access. Pass --users to restore them.
 
---reset-clock sets the log clock back to this host's time if it is ahead. Timers
+If the log clock is ahead, --reset-clock sets it back to this host's time. Timers
 and the bundled objects keep their remaining time. Times that your own scripts
 stored are not changed.`,
 		Example: `  syncsh restore backup.snap --data ./n1 --name n1

@@ -24,10 +24,10 @@ func newRoot() *cobra.Command {
 		Long: `A shell for replicated objects: write an object in Lua, and every node of a
 cluster holds the same copy of it.
 
-Without a command, opens a REPL on an embedded single node, which is in memory
-unless --data is given. Each FILE is deployed first. It is a script, or the name
-of a built-in object from 'syncsh scripts --library'. If there are no files and
-nothing is deployed yet, counter, kv and lock are deployed.
+Without a command, opens a REPL on a single embedded node, which keeps its state
+in memory unless --data is given. Each FILE is deployed first, and is either a
+script or the name of a built-in object (see 'syncsh scripts --library'). If no
+files are given and the node is empty, it deploys 'counter', 'kv' and 'lock'.
 
 Exit codes:
 

@@ -15,12 +15,12 @@ func newRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run FILE [ARG...]",
 		Short: "Run a client-side Lua script",
-		Long: `Runs a Lua script as a client of the cluster. The script has the full standard
-library, the objects as globals, sleep, every, after, and callbacks. The command
-exits when the script has finished and no timer or call is pending. A script may
-begin with #!/usr/bin/env -S syncsh run.
+		Long: `Runs a Lua script as a client of the cluster. The script can use the full standard
+library, the objects (as globals), callbacks, and sleep(), every() and after().
+The command exits when the script has finished and no timer or call is pending.
+A script may begin with '#!/usr/bin/env -S syncsh run'.
 
-Everything after FILE, including flags and --, is passed to the script in args
+Everything after FILE, including flags and --, is passed to the script in 'args'
 and as its varargs (...). An uncaught error is printed with its traceback. The
 script's return value is printed only with --json, as one JSON value.`,
 		Example: `  syncsh run worker.lua

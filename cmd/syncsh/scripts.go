@@ -60,8 +60,8 @@ func newScriptsShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Print the source of a deployed script and its modules",
-		Long: `Prints the deployed source of a script, which may be named by one of its objects.
-If it requires modules, they follow it, and a comment line names each file.`,
+		Long: `Prints the deployed source of a script. Name the script or one of its objects.
+Any modules it requires are printed after it, with a comment line naming each file.`,
 		Example: "  syncsh scripts show counter\n  syncsh scripts show --previous --no-modules shop.lua >old.lua",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -33,13 +33,14 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the cluster",
-		Long: `Shows the cluster as reported by the connected node and the other members, and
-explains why if it is not healthy:
+		Long: `Shows the cluster's health, as reported by the connected node and the other
+members, and explains any problems:
 
   healthy    all members are serving; exit code 0
-  degraded   calls are accepted, but a member is down or has an ALARM; 1
-  unhealthy  calls are rejected for lack of a leader with a quorum or of disk
-             space, or the voters' states have diverged; 1
+  degraded   calls are accepted, but a member is down or has an ALARM;
+             exit code 1
+  unhealthy  calls are rejected (no leader with a quorum, or no disk space), or
+             the voters' states have diverged; exit code 1
 
 Exits with 3 if no node responds. An ALARM needs an operator's attention: a full
 disk, a diverged state, or a member that contradicts the others. It is shown while
@@ -49,8 +50,9 @@ the condition lasts, or for an hour after it last occurred.
 their startup files and, with --tolerates N, it could survive the failure of N
 more voters. A voter that is still catching up does not count. No node has to be
 up when the wait begins. On success it shows the cluster and exits with 0; on
-timeout it reports what is missing and exits with 3. Rejected startup files end
-the wait too, with an ALARM and exit code 0; 'syncsh status' then exits with 1.
+timeout it reports what is missing and exits with 3. If startup files are
+rejected, the wait also ends, with an ALARM and exit code 0; a plain 'syncsh
+status' then exits with 1.
 
 --ready checks only the connected node, as GET /readyz does. It exits with 0 if
 that node is ready for clients and with 1 if not. Use it for readiness probes.`,
@@ -65,7 +67,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 	fs := cmd.Flags()
 	fs.BoolVar(&watch, "watch", false, "refresh every second until Ctrl-C")
 	fs.DurationVar(&wait, "wait", 0, "wait up to this long for the cluster to accept calls")
-	fs.IntVar(&tolerates, "tolerates", 0, "with --wait, also wait until this many more voters can fail")
+	fs.IntVar(&tolerates, "tolerates", 0, "with --wait, also wait until the cluster tolerates this many voter failures")
 	fs.BoolVar(&ready, "ready", false, "check only whether the connected node is ready for clients")
 	show := func(w io.Writer, s *client.Status) error {
 		if f.json {

@@ -36,11 +36,12 @@ nodes, partition the network, and drop messages and responses. The same seed
 always gives the same run.
 
 A file is a spec if its name ends in _spec.lua or _test.lua, or if it calls test.
-Any other file is a script to deploy, and a directory, by default the current one,
-means all specs in it and in its spec/. In addition to the given scripts, a spec
-runs with the script it is named after (for lock_spec.lua, lock.lua in the same or
-the parent directory) and with the built-in objects that it names. docs/TESTING.md
-describes how to write specs.
+Any other file is a script to deploy. Given a directory (default: the current
+one), runs all specs in it and in its spec/ subdirectory.
+
+Each spec runs with the given scripts, any built-in objects it mentions, and the
+script it is named after: lock_spec.lua uses lock.lua from the same directory or
+its parent. See docs/TESTING.md for how to write specs.
 
 Prints one line per file and, for each failure, its location, cause and seed, and
 the command that reproduces it. Exits with 1 if a test failed.`,
@@ -57,7 +58,7 @@ the command that reproduces it. Exits with 1 if a test failed.`,
 	fs.StringVar(&match, "run", "", "run only tests whose name matches this regular expression")
 	fs.BoolVar(&conf.Faults, "faults", true, "inject random faults, except with seed 0")
 	fs.IntVar(&conf.Nodes, "nodes", spec.NodesDefault, "number of nodes in the cluster")
-	fs.DurationVar(&conf.Limit, "limit", spec.LimitDefault, "virtual time limit of each test")
+	fs.DurationVar(&conf.Limit, "limit", spec.LimitDefault, "virtual time limit for each test")
 	fs.BoolVarP(&conf.Verbose, "verbose", "v", false, "list every test, and show a trace of each failure")
 	fs.BoolVar(&json, "json", false, "print JSON")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {

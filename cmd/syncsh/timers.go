@@ -24,7 +24,7 @@ func newTimers() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "timers",
 		Short: "List, retry or discard failed timers",
-		Long: `Counts the pending timers and lists those whose call failed, up to 1,000.
+		Long: `Shows the number of pending timers and lists up to 1,000 timers whose call failed.
 
 A timer is retried automatically once a deploy restores its missing method, or
 the migration that blocked it has finished. Other failed timers wait until you

@@ -37,13 +37,14 @@ func newUserAdd() *cobra.Command {
 is shown only once. If the user exists, its permissions and secret are replaced.
 
   read[:OBJECTS]  query, watch and list objects
-  call[:OBJECTS]  also call them
+  call[:OBJECTS]  also call their methods
   deploy          also deploy, check, create and drop
-  admin           also users, members, settings, transfer, snapshot and backup
+  admin           also manage users, members, settings, leadership and backups,
+                  and take snapshots
 
 Each permission includes those above it. OBJECTS is a comma-separated list of
-names; a trailing * matches any suffix. OBJECT.METHOD grants one method, but
-none of the object's state, watches or events.`,
+names; a trailing * matches any suffix. OBJECT.METHOD allows calling one method,
+without access to the object's state, watches or events.`,
 		Example: `  syncsh user add anna read call:counter,kv* --key-file cluster.key -c 10.0.0.1:7400
   syncsh user add ben call:board.take,board.mine --key-file cluster.key
   syncsh user add ci deploy --key-file cluster.key >ci.txt`,

@@ -28,8 +28,8 @@ changed or repaired. The data directory must not be in use by a node.
 
 Exits with 0 if there is no corruption. Otherwise it prints a line 'damaged:
 FILE@OFFSET: why' for each problem and exits with 1. A torn write that a crash left
-at the end of the log is not corruption: the next start truncates it. Compare the
-digest with that of a running node in 'syncsh status'.`,
+at the end of the log is not corruption: the node truncates it on its next start.
+You can compare the printed digest with a running node's in 'syncsh status'.`,
 		Example: `  syncsh verify ./n1
   syncsh verify backup.snap --json
   syncsh verify s3://backups/shop`,

@@ -20,16 +20,16 @@ func newWatch() *cobra.Command {
 		Use:   "watch [OBJECT[.PATH]]",
 		Short: "Stream changes and events as they commit",
 		Long: `Prints the changes to an object or a path inside it, or the events of a topic, one
-per line, until Ctrl-C. Paths use Lua syntax. A watch of an object or path starts
-with its current value. A watch of a topic starts with the next event or, with
+per line, until Ctrl-C. Paths use Lua syntax. A watch on an object or path starts
+with its current value. A watch on a topic starts with the next event or, with
 --from, after a log index. You can watch an object and topics together.
 
 If the node fails, the watch resumes on another one, with the next event or the
 path's current value. If no node is reachable for --timeout, it reports that and
 keeps waiting.
 
-Each line is INDEX PATH = VALUE or INDEX OBJECT emits TOPIC(VALUES). JSON lines
-have a kind: picture (the initial value), change, removed, event or lagged.`,
+Each line is 'INDEX PATH = VALUE' or 'INDEX OBJECT emits TOPIC(VALUES)'. In JSON,
+the 'kind' field is picture (the initial value), change, removed, event or lagged.`,
 		Example: `  syncsh watch counter
   syncsh watch 'kv.data.colour' --json
   syncsh watch --topic tanks --from 0

@@ -25,10 +25,10 @@ func newWeb() *cobra.Command {
 		Long: `Serves two URLs on this host until Ctrl-C, and forwards their requests to the
 cluster with your credentials. If a node fails, it switches to another.
 
-The first is a web console: nodes, call rates and latencies, objects with their
-state and source, and a prompt.
+The first URL is a web console that shows nodes, call rates, latencies, and each
+object's state and source. It also has a Lua prompt.
 
-The second is the HTTP API of docs/HTTP.md, for programs that have neither
+The second is the HTTP API (see docs/HTTP.md), for programs that have neither
 credentials nor the node's certificate.
 
 Both URLs contain a secret that changes with every run. Anyone who knows it has

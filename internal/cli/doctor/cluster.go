@@ -69,7 +69,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
 	if s.FailedTimers > 0 {
-		checks = append(checks, Check{"timers", "", Warn, fmt.Sprintf("%d failed", s.FailedTimers), "'syncsh timers' lists them, and retries or discards them"})
+		checks = append(checks, Check{"timers", "", Warn, fmt.Sprintf("%d failed", s.FailedTimers), "use 'syncsh timers' to list, retry or discard the failed timers"})
 	}
 	for _, n := range s.Nodes {
 		if n.FilesMax != 0 {
@@ -104,7 +104,7 @@ func health(s *client.Status) Check {
 	case s.Health != client.Healthy:
 		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "see below; calls need a quorum: a majority of the voters must be up, be connected and have disk space"
 	case s.Tolerates == 0 && s.Voters > 1:
-		c.Status, c.Advice = Warn, "the next failure stops the cluster: start the nodes that are down, or promote others"
+		c.Status, c.Advice = Warn, "one more failure will stop the cluster: start the nodes that are down, or promote others"
 	}
 	return c
 }
@@ -133,7 +133,7 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 		}
 		if n.Via != "" {
 			checks = append(checks, Check{"reach", of + "/tcp", Warn, "not reachable from this host, but reachable from " + n.Via,
-				"expected through a port-forward or tunnel; clients here can't fail over to this address"})
+				"this is normal with a port-forward or tunnel; clients here can't fail over to this address"})
 			continue
 		}
 		tcp := Check{"reach", of + "/tcp", OK, fmt.Sprintf("responded in %.1f ms", n.RoundTripMs), ""}
@@ -221,7 +221,7 @@ func versions(nodes []client.StatusNode) Check {
 	case len(machines) > 1:
 		c.Status, c.Advice = Warn, "a lagging node still has the older machine version; if this persists, check its log"
 	case len(builds) > 1:
-		c.Status, c.Advice = Warn, "expected during an upgrade; afterwards run one version everywhere"
+		c.Status, c.Advice = Warn, "expected during an upgrade; afterwards, run the same version on every node"
 	}
 	return c
 }
@@ -234,7 +234,7 @@ func architectures(nodes []client.StatusNode) Check {
 	case len(archs) == 0:
 		c.Status, c.Seen, c.Advice = Warn, "no node reported its architecture", "upgrade the nodes"
 	case len(archs) > 1:
-		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch 'diverged' in syncsh status"
+		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch for 'diverged' in 'syncsh status'"
 	}
 	return c
 }

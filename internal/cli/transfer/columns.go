@@ -199,7 +199,7 @@ func (c *column) number(text string) (float64, error) {
 	n, err := strconv.ParseFloat(text, 64)
 	switch {
 	case err != nil || !decimalNumber.MatchString(text):
-		return 0, errors.New("is not a number; save numbers without units and thousands separators, and pass --decimal ',' for decimal commas")
+		return 0, errors.New("is not a number; save numbers without units or thousands separators, and pass --decimal ',' for decimal commas")
 	case lualib.CheckInteger(text) != nil:
 		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
 	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):

@@ -55,7 +55,7 @@ func (f *csvFile) next() (Row, error) {
 			return Row{}, &RowError{f.line + 1, err}
 		}
 		if f.limit.N == 0 {
-			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a quote left open?", errRowSize)}
+			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
 		}
 		// Skip blank rows, repeated headers and rows before the line where the import
 		// resumes. Do not skip a malformed row that extends past that line, such as one

@@ -95,7 +95,7 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 		return csvRows(file, sample, o)
 	}
 	if len(o.Types) > 0 || o.Delimiter != 0 || o.HeaderLine != 0 || o.Decimal != "" {
-		return nil, errors.New("--type, --delimiter, --header-line and --decimal are for CSV, and the input is JSON Lines")
+		return nil, errors.New("--type, --delimiter, --header-line and --decimal apply only to CSV, but the input is JSON Lines")
 	}
 	return jsonRows(file, o), nil
 }
