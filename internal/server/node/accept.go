@@ -46,6 +46,7 @@ func (n *Node) countClient() bool {
 		return true
 	}
 	n.clients.Add(-1)
+	n.refusedClients.Add(1)
 	n.log.Warn("too many connections: accepting only health probes and administrators", "limit", n.usersLimit(), "open_files", FilesMax(), "memory_allows", n.connectionsMax())
 	return false
 }

@@ -60,7 +60,8 @@ type holders struct {
 	machine   atomic.Pointer[luafsm.Memory] // as last reported by the applier
 	entering  Holder                        // partially received peer messages
 
-	overcommitted bool // the limits exceed the node's memory, and a warning was logged
+	refusedClients atomic.Uint64 // see countClient
+	overcommitted  bool          // the limits exceed the node's memory, and a warning was logged
 }
 
 // Requests returns the holder for partially received requests and HTTP request bodies.
@@ -144,7 +145,7 @@ func (l *loop) memory(logBytes uint64) (list []wire.HolderUsage) {
 	list = append(list,
 		wire.HolderUsage{Name: "queues", Bytes: int64(l.replica.QueuedBytes()) + l.readers.bytes.Load(), Limit: b.Queues},
 		wire.HolderUsage{Name: "log", Bytes: int64(logBytes), Limit: b.Log},
-		wire.HolderUsage{Name: "connections", Bytes: l.clients.Load() * connectionBytes, Limit: b.Connections})
+		wire.HolderUsage{Name: "connections", Bytes: l.clients.Load() * connectionBytes, Limit: b.Connections, Shed: l.refusedClients.Load()})
 	if b.Snapshots > 0 {
 		list = append(list, wire.HolderUsage{Name: "snapshots", Bytes: int64(l.dir.SnapshotBytes()), Limit: b.Snapshots})
 	}

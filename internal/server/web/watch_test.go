@@ -325,6 +325,7 @@ func TestConnectionLimit(t *testing.T) {
 	for _, path := range []string{"/livez", "/readyz", "/metrics", "/v1/status"} {
 		s.expect(200, `/.`, "GET "+path, "")
 	}
+	s.expect(200, `/syncsh_memory_shed_total\{holder="connections"\} [1-9]`, "GET /metrics", "")
 	admin, err := client.Dial(ctx, client.Config{Addrs: []string{s.node.Addr()}})
 	if err != nil || !warned.Load() {
 		t.Fatalf("an administrator: %v; warned: %v", err, warned.Load())
