@@ -199,7 +199,7 @@ type upgrade struct {
 	scripts  []command.Script // the scripts being deployed
 	later    []func() error   // functions that start stepwise migrations; they run after ordinary migrations
 	stepwise int              // number of objects that later ticks will migrate
-	finished []*object        // objects whose halted migration this deploy completed
+	finished []*object        // objects whose migration had halted and has now completed
 }
 
 func (u *upgrade) deploys(script string) bool {

@@ -91,7 +91,7 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 	return nil, ""
 }
 
-// ownerOf returns the object that set a timer, or nil if it has been dropped.
+// ownerOf returns the object that set the timer t, or nil if that object has been dropped.
 func (r *roots) ownerOf(t *state.Table) *object {
 	o := r.named(textOf(t, nil, "object"))
 	if o == nil || t.GetString(nil, "born") != lua.LNumber(o.born) {

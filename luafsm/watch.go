@@ -28,7 +28,7 @@ const TopicAll = "*"
 // A Watch is a subscription to a state path or an event topic. It is reference-counted: the
 // caller must call Release once for each time that a Machine method has returned it.
 type Watch struct {
-	topic string     // empty for a path
+	topic string     // empty when watching a path
 	last  lua.LValue // the current value at the path; nil if that is a table
 	rank  int        // sort order in Changes, among the watches affected by one command
 	refs  atomic.Int64

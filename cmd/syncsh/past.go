@@ -40,7 +40,7 @@ func addPastFlags(cmd *cobra.Command) *pastFlags {
 	return f
 }
 
-// An asked value holds the history that a command queries, and the command's progress bar.
+// The asked type holds the history that a command queries, and the command's progress bar.
 type asked struct {
 	*past.Past
 	bar *tty.Bar

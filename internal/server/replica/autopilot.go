@@ -86,7 +86,8 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v) because a new node has taken its name", l.Name, l.ID)
 		}
-		// After a cluster-wide outage, allow deadAfterMs to return, as for a voter.
+		// After a cluster-wide outage, give the learner deadAfterMs to return, like a
+		// voter.
 		if l.demotedMs >= removeAfterMs && l.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s, which has not come back since it was demoted", l.Name)
 		}

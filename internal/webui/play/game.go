@@ -185,7 +185,8 @@ func (g *game) describe() (command.Result, error) {
 	return g.described.result, nil
 }
 
-// connection is the prompt's client. The shell's own lookups bypass the simulated network.
+// A connection links the playground's prompt to the simulated cluster. Requests that the
+// shell makes for itself, such as describing objects, bypass the simulated network.
 type connection struct {
 	spec.Connection
 	g *game
