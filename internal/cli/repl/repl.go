@@ -314,6 +314,7 @@ func (t *terminal) readInput(indent int) (string, error) {
 		io.WriteString(os.Stdout, pasteOn) // readline will report the error if the terminal is unusable
 		defer io.WriteString(os.Stdout, pasteOff)
 	}
+	_ = t.keys.makeRaw() // readline prints the prompt first, and would miss keys typed in between
 	t.reading.Store(true)
 	line, err := t.rl.ReadlineWithDefault(strings.Repeat(" ", indent))
 	t.reading.Store(false)

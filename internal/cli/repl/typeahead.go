@@ -54,8 +54,11 @@ var otherKeys = strings.NewReplacer(
 	deleteSequence, string(deleteKey),
 )
 
-// makeRaw switches the terminal to raw mode for readline.
+// makeRaw switches the terminal to raw mode for readline, unless it already has.
 func (t *typeahead) makeRaw() error {
+	if t.cooked.Load() != nil {
+		return nil
+	}
 	fd := readline.GetStdin()
 	cooked, err := readline.GetState(fd)
 	if err != nil {
@@ -68,7 +71,7 @@ func (t *typeahead) makeRaw() error {
 }
 
 func (t *typeahead) exitRaw() error {
-	if cooked := t.cooked.Load(); cooked != nil {
+	if cooked := t.cooked.Swap(nil); cooked != nil {
 		return readline.Restore(readline.GetStdin(), cooked)
 	}
 	return nil
