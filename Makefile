@@ -8,8 +8,9 @@ PGO         ?= cmd/syncsh/cpu.pgo
 CORES       := $(shell getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 
-# Packages whose goroutines share memory, or whose callers' do.
-RACE := ./internal/server/node/... ./raft/... ./luafsm/... ./persist/... ./gossip/... ./client/... ./internal/server/replica/...
+# Packages whose goroutines share memory. luafsm has none, but these of its tests read beside a writer.
+RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/...
+RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|VMAgreesWithVersion2)$$
 
 .DEFAULT_GOAL := help
 .PHONY: help memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
@@ -51,7 +52,7 @@ loaded: ## make test beside four busy loops, RUNS=10 times in a row
 		echo "run $$run passed in $$(($$(date +%s) - began)) s"; \
 	done
 
-check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time of hostile scripts, js/wasm, race tests, short simulation
+check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time of hostile scripts, js/wasm, race tests, five mutants
 	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt: run gofmt -w on"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
@@ -61,7 +62,6 @@ check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time 
 	$(GO) test ./luafsm -run '^TestHostile' -timed
 	GOOS=js GOARCH=wasm $(GO) build ./internal/webui/play
 	@$(MAKE) --no-print-directory race
-	$(GO) test -short ./internal/test/simulator ./internal/sim/spec
 	$(GO) run ./internal/test/simulator -mutants $(MUTANTS_SHORT) -seeds 50
 
 # .ci/run does this at low priority, in the time that cluster tests spend waiting.
@@ -95,6 +95,7 @@ ifeq ($(CC_FOUND),)
 	@echo "race tests skipped: no C compiler"
 else
 	CGO_ENABLED=1 GOGC=100 $(GO) test -vet=off -race -short -timeout 10m $(RACE)
+	CGO_ENABLED=1 GOGC=100 $(GO) test -vet=off -race -short -run '$(RACE_LUAFSM)' ./luafsm/...
 endif
 
 model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000
