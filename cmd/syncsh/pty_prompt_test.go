@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -212,4 +213,15 @@ func TestLostOutputFails(t *testing.T) {
 			t.Errorf("%v with %q: exit code %d, %q", args, input, cmd.ProcessState.ExitCode(), &stderr)
 		}
 	}
+}
+
+// Output that arrives just as the prompt appears is followed by a new prompt.
+func TestPromptSurvivesTimers(t *testing.T) {
+	t.Parallel()
+	p, cmd := sit(t)
+	p.sees(prompt)
+	for i := range 300 {
+		p.enters(fmt.Sprintf("after(%f, function() print(-%d - 1) end)", float64(i%30)/1e5, i), fmt.Sprintf("%d\n", -i-1))
+	}
+	p.leave(cmd)
 }

@@ -79,23 +79,8 @@ type terminal struct {
 	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
 	editing  atomic.Bool            // the line was ended by editKey
 
-	reading  atomic.Bool // readline is reading a line
+	screen   screen
 	out, err io.Writer
-}
-
-// screen writes output above the line being edited. While code is running, it writes
-// directly to the terminal instead, because readline stays in editing mode briefly after
-// Enter and would redraw its prompt in the middle of the output.
-type screen struct {
-	reading      *atomic.Bool
-	above, plain io.Writer
-}
-
-func (s *screen) Write(b []byte) (int, error) {
-	if s.reading.Load() {
-		return s.above.Write(b)
-	}
-	return s.plain.Write(b)
 }
 
 func runTerminal(ctx context.Context, conf Config) error {
@@ -113,7 +98,9 @@ func runTerminal(ctx context.Context, conf Config) error {
 	}
 	defer rl.Close()
 	t.rl, t.history = rl, newHistory(rl, &t.cells)
-	t.out, t.err = tty.Guard{Terminal: &screen{&t.reading, rl.Stdout(), rl.Config.Stdout}}, tty.Guard{Terminal: &screen{&t.reading, rl.Stderr(), rl.Config.Stderr}}
+	t.screen.redraws = rl.Terminal.IsReading
+	t.out = tty.Guard{Terminal: &screenWriter{&t.screen, rl.Stdout(), rl.Config.Stdout}}
+	t.err = tty.Guard{Terminal: &screenWriter{&t.screen, rl.Stderr(), rl.Config.Stderr}}
 	defer t.history.file.Close()
 	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
 		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours}})
@@ -315,9 +302,9 @@ func (t *terminal) readInput(indent int) (string, error) {
 		defer io.WriteString(os.Stdout, pasteOff)
 	}
 	_ = t.keys.makeRaw() // readline prints the prompt first, and would miss keys typed in between
-	t.reading.Store(true)
+	t.screen.beginLine()
 	line, err := t.rl.ReadlineWithDefault(strings.Repeat(" ", indent))
-	t.reading.Store(false)
+	t.screen.reading.Store(false)
 	return strings.TrimRight(t.cells.text([]rune(line)), "\n"), err
 }
 
@@ -403,7 +390,7 @@ func (t *terminal) follow(ctx context.Context) {
 		}
 		if after := t.promptText(); after != before {
 			t.rl.SetPrompt(after)
-			if t.reading.Load() {
+			if t.screen.reading.Load() {
 				t.rl.Refresh()
 			}
 		}

@@ -2,20 +2,24 @@ package repl
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 )
 
-// TestScreen: what an input prints does not go through readline, which may still take the
-// line for typed.
+// Output goes through readline only while a line is edited, and only once readline redraws it.
 func TestScreen(t *testing.T) {
-	var reading atomic.Bool
 	var above, plain strings.Builder
-	s := &screen{&reading, &above, &plain}
-	s.Write([]byte("result")) // of a Builder
-	reading.Store(true)
-	s.Write([]byte("timer")) // as above
-	if above.String() != "timer" || plain.String() != "result" {
-		t.Errorf("%q above the line, %q without one", above.String(), plain.String())
+	polls := 0
+	s := &screenWriter{&screen{redraws: func() bool {
+		if above.Len() > 0 {
+			t.Error("wrote before readline would redraw the prompt")
+		}
+		polls++
+		return polls == 3
+	}}, &above, &plain}
+	s.Write([]byte("result"))
+	s.beginLine()
+	s.Write([]byte("timer"))
+	if above.String() != "timer" || plain.String() != "result" || polls != 3 {
+		t.Errorf("%q above the line after %d polls, %q without one", &above, polls, &plain)
 	}
 }
