@@ -46,6 +46,7 @@ func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn
 	if err != nil {
 		return nil, err
 	}
+	nc = wire.Socket(nc)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	var k *conn
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))

@@ -160,6 +160,7 @@ func (n *Node) accept() {
 			time.Sleep(TickInterval)
 			continue
 		}
+		conn = wire.Socket(conn)
 		queue := fromAnywhere
 		if n.book.isOf(conn.RemoteAddr()) {
 			queue = fromMember

@@ -3,7 +3,6 @@
 package node
 
 import (
-	"runtime"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,12 +11,8 @@ import (
 // monotonic reads a monotonic clock that, unlike Go's, keeps running while the host is
 // suspended. A lease must not outlive a suspension.
 func monotonic() time.Duration {
-	clock := int32(7) // CLOCK_BOOTTIME
-	if runtime.GOOS == "darwin" {
-		clock = 6 // CLOCK_MONOTONIC, the equivalent on macOS
-	}
 	var t unix.Timespec
-	if err := unix.ClockGettime(clock, &t); err != nil {
+	if err := readClock(&t); err != nil {
 		panic("node: failed to read the boot-time clock: " + err.Error()) // available since Linux 2.6.39 and macOS 10.12
 	}
 	return time.Duration(t.Nano())

@@ -150,7 +150,7 @@ func sameUser(a, b access.User) bool {
 // dialNode connects to a node over TCP and authenticates as a member.
 func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	keys := n.keys()
+	conn, keys := wire.Socket(conn), n.keys()
 	if err != nil || keys == nil {
 		return conn, err
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/syncsh/syncsh/internal/wire"
 	"golang.org/x/sys/unix"
 )
 
@@ -17,6 +18,9 @@ func directWrite(conn net.Conn) func(b []byte) int {
 	}
 	if p, ok := conn.(*peeked); ok {
 		conn = p.Conn
+	}
+	if s, ok := conn.(wire.PartialWriter); ok {
+		return s.WriteSome
 	}
 	sc, ok := conn.(syscall.Conn)
 	if !ok {
