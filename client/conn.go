@@ -22,6 +22,8 @@ const (
 	outBytesKept = 1 << 20
 	// writeBytesMax limits a single write, so that a long upload's progress is visible.
 	writeBytesMax = 256 << 10
+	// directBytesMax limits a write that is made while holding the client's lock.
+	directBytesMax = 16 << 10
 )
 
 // A conn is a connection to one node. A reader goroutine receives responses and runs
@@ -106,12 +108,22 @@ func (k *conn) send(r *request) {
 	}
 }
 
-// flush sends the queued requests. On an in-process connection it writes them directly,
-// unless the writer goroutine is busy or the node's buffer is full.
+// flush sends the queued requests. If the writer goroutine is idle, it writes them itself to
+// an in-process node. It does the same for a lone request on a socket, since no other
+// request would share the write.
 func (k *conn) flush() {
-	if n := len(k.out); k.local != nil && k.written+uint64(n) == k.queued && k.local.WriteNow(k.out) == n {
-		k.out, k.written = k.out[:0], k.queued
-	} else {
+	if k.written+uint64(len(k.out)) == k.queued && k.err == nil {
+		n := 0
+		if k.local != nil {
+			n = k.local.WriteNow(k.out)
+		} else if s, ok := k.nc.(wire.PartialWriter); ok && k.c.open == 1 && !k.several.Load() && len(k.out) <= directBytesMax {
+			n = s.WriteSome(k.out)
+		}
+		if n > 0 {
+			k.out, k.written = k.out[:copy(k.out, k.out[n:])], k.written+uint64(n)
+		}
+	}
+	if len(k.out) > 0 {
 		k.wakeWriter()
 	}
 }
