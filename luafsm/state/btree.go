@@ -29,29 +29,33 @@ type node struct {
 	epoch uint64
 	items []item
 	kids  []*node // nil in a leaf; otherwise one more than items
-	// heads holds abbreviated keys, in key order. search compares them first, because
-	// reading an item and its string costs two cache misses.
-	//
 	// If skip >= 0, all keys are strings with a common prefix of skip bytes, and a head is
 	// the next eight bytes, zero-padded. If skip is -1, a head is key.n.
 	skip  int
-	heads *[nodeMax]uint64 // nil in a leaf with few items
+	*abbr // nil in a leaf with few items
+}
+
+// abbr holds a node's abbreviated keys. search compares them first, because reading an item
+// and its string costs two cache misses.
+type abbr struct {
+	prefix [16]byte        // the start of the common prefix
+	heads  [nodeMax]uint64 // in key order
 }
 
 // newNode allocates an empty node together with its heads.
 func (s *Store) newNode() *node {
 	both := &struct {
 		node
-		room [nodeMax]uint64
+		room abbr
 	}{node: node{epoch: s.epoch, skip: -1}}
-	both.heads = &both.room
+	both.abbr = &both.room
 	return &both.node
 }
 
 // thinned returns a copy of n without heads if n is a leaf with few items, and otherwise n.
 // n must be writable.
 func (n *node) thinned() *node {
-	if n.heads == nil || n.kids != nil || len(n.items) > headlessMax-4 {
+	if n.abbr == nil || n.kids != nil || len(n.items) > headlessMax-4 {
 		return n
 	}
 	return &node{epoch: n.epoch, skip: -1, items: n.items}
@@ -74,7 +78,7 @@ func search(items []item, k key) (int, bool) {
 
 // search returns the position, or insertion point, of k in n.items.
 func (n *node) search(k key) (int, bool) {
-	if n.heads == nil {
+	if n.abbr == nil {
 		return search(n.items, k)
 	}
 	h, ok := n.head(k)
@@ -87,7 +91,7 @@ func (n *node) search(k key) (int, bool) {
 		end++
 	}
 	i, ok := search(n.items[lo:end], k)
-	if !ok && n.skip > 0 && len(n.items) > 0 && !n.shares(k, 0) { // compare with item 0 every time, so that it stays in the CPU cache
+	if !ok && n.skip > 0 && len(n.items) > 0 && !n.hasPrefix(k) {
 		return n.outside(k), false
 	}
 	return lo + i, ok
@@ -113,6 +117,14 @@ func (n *node) head(k key) (uint64, bool) {
 		return 0, false
 	}
 	return eightBytes(k.s[n.skip:]), true
+}
+
+// hasPrefix is like shares, but reads an item only if the common prefix is long.
+func (n *node) hasPrefix(k key) bool {
+	if n.skip > len(n.prefix) {
+		return n.shares(k, 0)
+	}
+	return string(n.prefix[:n.skip]) == k.s[:n.skip]
 }
 
 // shares reports whether k starts with the same n.skip bytes as item i. k must be a string
@@ -144,11 +156,11 @@ func eightBytes(s string) uint64 {
 // index recomputes n.skip and n.heads.
 func (n *node) index() {
 	n.skip = -1
-	if len(n.items) == 0 || n.heads == nil && len(n.items) <= headlessMax {
+	if len(n.items) == 0 || n.abbr == nil && len(n.items) <= headlessMax {
 		return
 	}
-	if n.heads == nil {
-		n.heads = new([nodeMax]uint64)
+	if n.abbr == nil {
+		n.abbr = new(abbr)
 	}
 	first, last := n.items[0].key, n.items[len(n.items)-1].key
 	if first.isString() && last.isString() { // the keys are sorted, so all of them are strings
@@ -156,6 +168,7 @@ func (n *node) index() {
 		for n.skip < min(len(first.s), len(last.s)) && first.s[n.skip] == last.s[n.skip] {
 			n.skip++
 		}
+		copy(n.prefix[:], first.s)
 	}
 	for i := range n.items {
 		n.heads[i], _ = n.head(n.items[i].key)
@@ -163,7 +176,7 @@ func (n *node) index() {
 }
 
 func (n *node) put(i int, it item) {
-	if n.items = with(n.items, i, it); n.heads == nil {
+	if n.items = with(n.items, i, it); n.abbr == nil {
 		n.index()
 		return
 	}
@@ -195,7 +208,7 @@ func (n *node) rehead(i int) {
 
 func (n *node) take(i int) item {
 	it := n.items[i]
-	if n.heads != nil {
+	if n.abbr != nil {
 		copy(n.heads[i:], n.heads[i+1:len(n.items)])
 	}
 	n.items = without(n.items, i)
@@ -276,11 +289,11 @@ func (s *Store) own(n *node) *node {
 		return n
 	}
 	s.retain(n.epoch, nodeBytes+cap(n.items)*itemBytes)
-	if n.heads == nil {
+	if n.abbr == nil {
 		return &node{epoch: s.epoch, skip: -1, items: slices.Clone(n.items)}
 	}
 	c := s.newNode()
-	c.items, c.kids, c.skip, *c.heads = slices.Clone(n.items), slices.Clone(n.kids), n.skip, *n.heads
+	c.items, c.kids, c.skip, *c.abbr = slices.Clone(n.items), slices.Clone(n.kids), n.skip, *n.abbr
 	return c
 }
 

@@ -33,7 +33,10 @@ func checkNodes(t *testing.T, n *node) {
 		if n.skip >= 0 && (!it.key.isString() || it.key.s[:n.skip] != n.items[0].key.s[:n.skip]) {
 			t.Fatalf("item %d, %q, does not share %d bytes with %q", i, it.key.s, n.skip, n.items[0].key.s)
 		}
-		if want, ok := n.head(it.key); n.heads != nil && (!ok || n.heads[i] != want) {
+		if n.skip > 0 && !n.hasPrefix(it.key) {
+			t.Fatalf("item %d, %q, lacks the node's prefix %q", i, it.key.s, n.prefix)
+		}
+		if want, ok := n.head(it.key); n.abbr != nil && (!ok || n.heads[i] != want) {
 			t.Fatalf("head %d of %q is %x, want %x", i, it.key.s, n.heads[i], want)
 		}
 		if at, ok := n.search(it.key); at != i || !ok {

@@ -32,12 +32,12 @@ func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) {
 	for more := true; more; {
 		more = false
 		for _, n := range nodes[:count] {
-			if n != nil && n.heads != nil {
+			if n != nil && n.abbr != nil {
 				sum += n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[nodeMax-1]
 			}
 		}
 		for i, n := range nodes[:count] {
-			if nodes[i] = nil; n == nil || n.heads == nil {
+			if nodes[i] = nil; n == nil || n.abbr == nil {
 				continue
 			}
 			h, _ := n.head(stringKey(string(keys[i])))
