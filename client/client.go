@@ -247,7 +247,7 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mode Mode, payload []byte) (Result, error) {
 	backoff, tried := Backoff{}, false
 	// At the deadline, prefer the last attempt's error to a plain timeout.
-	var last error = errorf(CodeNoLeader, "deadline exceeded before the call was sent; nothing happened")
+	var last error
 	for {
 		c.mu.Lock()
 		generation, leaving := c.generation, c.rotate
@@ -256,7 +256,9 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 			c.pause(ctx, retryMin)
 		}
 		left := time.Until(end)
-		if left <= 0 {
+		if left <= 0 && !tried {
+			return command.Result{}, errorf(CodeNoLeader, "deadline exceeded before the call was sent; nothing happened")
+		} else if left <= 0 {
 			return command.Result{}, last
 		}
 		r := request{op: op, mode: mode, payload: payload}

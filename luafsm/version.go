@@ -236,7 +236,9 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			return q.method(v, d, dst)
 		}
 	}
-	if err != nil && !errors.As(err, &f) {
+	if known, ok := errors.AsType[*failure](err); ok {
+		f = known
+	} else if err != nil {
 		f = &failure{command.CodeBadArgument, err.Error()}
 	}
 	if f != nil {

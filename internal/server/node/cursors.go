@@ -40,7 +40,8 @@ func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm
 		id, _ := d.Uint()
 		cs.close(func(k *cursor) bool { return k.client == c && k.id == id })
 	case command.Page:
-		q, err := command.DecodePageQuery(&d)
+		fields := d // a copy, so that other queries don't allocate a decoder
+		q, err := command.DecodePageQuery(&fields)
 		if err != nil || q.Cursor == 0 {
 			break
 		}

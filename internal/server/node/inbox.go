@@ -169,11 +169,12 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 // smallBatch is the batch size above which an fsync costs little per call.
 const smallBatch = 256
 
-// hasSmallBatch reports whether between 1 and smallBatch-1 requests are waiting.
+// hasSmallBatch reports whether between 1 and smallBatch-1 requests are waiting, and the
+// first of them is not a query.
 func (b *inbox) hasSmallBatch() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.in.requests) > 0 && len(b.in.requests) < smallBatch
+	return len(b.in.requests) > 0 && len(b.in.requests) < smallBatch && b.in.requests[0].req.Op != wire.OpQuery
 }
 
 // take returns the waiting inputs, and reuses the buffers of spare for the next ones.

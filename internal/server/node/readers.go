@@ -53,6 +53,7 @@ type readers struct {
 	wake    sync.Cond // signalled when a client is waiting or the pool closes
 	clients map[replica.Replier]*clientReads
 	waiting []*clientReads // clients in turn order, except those being served
+	spare   *clientReads   // the last one emptied, for reuse
 	queued  int
 	closed  bool
 }
@@ -120,7 +121,10 @@ func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 		}
 		c := r.clients[q.Ticket.To]
 		if c == nil {
-			c = &clientReads{from: q.Ticket.To, reads: make([]read, 0, min(len(queries)-i, 16))}
+			if c, r.spare = r.spare, nil; c == nil {
+				c = new(clientReads)
+			}
+			c.from = q.Ticket.To
 			r.clients[q.Ticket.To] = c
 			r.waiting = append(r.waiting, c)
 		}
@@ -158,7 +162,11 @@ func (r *readers) take(turn []read) (*clientReads, []read) {
 	n := min(len(c.reads), readsTurnMax)
 	turn = append(turn[:0], c.reads[:n]...)
 	clear(c.reads[:n])
-	c.reads = c.reads[n:]
+	if n == len(c.reads) && cap(c.reads) <= readsTurnMax {
+		c.reads = c.reads[:0]
+	} else {
+		c.reads = c.reads[n:]
+	}
 	return c, turn
 }
 
@@ -172,6 +180,7 @@ func (r *readers) put(c *clientReads, done int, left []read) {
 	}
 	if len(c.reads) == 0 {
 		delete(r.clients, c.from)
+		c.from, r.spare = nil, c
 		return
 	}
 	r.waiting = append(r.waiting, c)

@@ -62,6 +62,9 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 			kind = byLease
 		}
 		r.reads.Add(len(q.Payload))
+		if r.readQueues[kind] == nil {
+			r.readQueues[kind] = make([]Query, 0, r.lastRound)
+		}
 		r.readQueues[kind] = append(r.readQueues[kind], q)
 		r.readsDue = true
 	default:
@@ -100,6 +103,7 @@ func (r *Replica) beginReads() {
 			r.failReads(queries, command.CodeNoLeader, "no leader is known; an election may be in progress")
 		default:
 			r.readRounds[ask()] = readRound{queries, r.mono, readKind(kind)}
+			r.lastRound = min(len(queries), 1024)
 		}
 	}
 }
