@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -116,7 +117,7 @@ func (k *conn) flush() {
 		n := 0
 		if k.local != nil {
 			n = k.local.WriteNow(k.out)
-		} else if s, ok := k.nc.(wire.PartialWriter); ok && k.c.open == 1 && !k.several.Load() && len(k.out) <= directBytesMax {
+		} else if s, ok := k.nc.(socket.PartialWriter); ok && k.c.open == 1 && !k.several.Load() && len(k.out) <= directBytesMax {
 			n = s.WriteSome(k.out)
 		}
 		if n > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -46,7 +47,7 @@ func (c *Client) openConn(ctx context.Context, addr string, ahead []byte) (*conn
 	if err != nil {
 		return nil, err
 	}
-	nc = wire.Socket(nc)
+	nc = socket.Wrap(nc)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	var k *conn
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))

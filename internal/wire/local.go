@@ -12,10 +12,3 @@ type Local interface {
 	// WriteNow writes all of b or nothing, without blocking. It returns len(b) or 0.
 	WriteNow(b []byte) int
 }
-
-// PartialWriter is implemented by the connections that Socket wraps.
-type PartialWriter interface {
-	// WriteSome writes as much of b as fits without blocking, and returns the number of
-	// bytes. It ignores errors, leaving them for the next Write.
-	WriteSome(b []byte) int
-}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -160,7 +161,7 @@ func (n *Node) accept() {
 			time.Sleep(TickInterval)
 			continue
 		}
-		conn = wire.Socket(conn)
+		conn = socket.Wrap(conn)
 		queue := fromAnywhere
 		if n.book.isOf(conn.RemoteAddr()) {
 			queue = fromMember

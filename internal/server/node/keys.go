@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -150,7 +151,7 @@ func sameUser(a, b access.User) bool {
 // dialNode connects to a node over TCP and authenticates as a member.
 func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	conn, keys := wire.Socket(conn), n.keys()
+	conn, keys := socket.Wrap(conn), n.keys()
 	if err != nil || keys == nil {
 		return conn, err
 	}

@@ -6,7 +6,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/socket"
 	"golang.org/x/sys/unix"
 )
 
@@ -19,7 +19,7 @@ func directWrite(conn net.Conn) func(b []byte) int {
 	if p, ok := conn.(*peeked); ok {
 		conn = p.Conn
 	}
-	if s, ok := conn.(wire.PartialWriter); ok {
+	if s, ok := conn.(socket.PartialWriter); ok {
 		return s.WriteSome
 	}
 	sc, ok := conn.(syscall.Conn)

@@ -1,6 +1,6 @@
 //go:build !race
 
-package wire
+package socket
 
 import (
 	"io"
@@ -13,19 +13,17 @@ import (
 // rawBytesMax keeps a raw system call short, since the scheduler can't preempt it.
 const rawBytesMax = 256 << 10
 
-// Socket returns conn with cheaper reads and writes. An ordinary system call wakes the
-// runtime's monitor thread in case the call blocks, and on a lightly loaded process that
-// thread costs more than the call. A network socket never blocks, so raw calls are safe.
-func Socket(conn net.Conn) net.Conn {
+// Wrap returns conn with cheaper reads and writes, if it is a TCP connection.
+func Wrap(conn net.Conn) net.Conn {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			return &socket{tcp, raw}
+			return &rawConn{tcp, raw}
 		}
 	}
 	return conn
 }
 
-type socket struct {
+type rawConn struct {
 	*net.TCPConn
 	raw syscall.RawConn
 }
@@ -35,7 +33,7 @@ func rawCall(trap, fd uintptr, b []byte) (int, syscall.Errno) {
 	return max(int(n), 0), errno
 }
 
-func (s *socket) Read(b []byte) (int, error) {
+func (s *rawConn) Read(b []byte) (int, error) {
 	var n int
 	var errno syscall.Errno
 	err := s.raw.Read(func(fd uintptr) bool {
@@ -53,7 +51,7 @@ func (s *socket) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (s *socket) Write(b []byte) (int, error) {
+func (s *rawConn) Write(b []byte) (int, error) {
 	var n int
 	var errno syscall.Errno
 	err := s.raw.Write(func(fd uintptr) bool {
@@ -73,7 +71,7 @@ func (s *socket) Write(b []byte) (int, error) {
 }
 
 // WriteSome implements PartialWriter.
-func (s *socket) WriteSome(b []byte) (n int) {
+func (s *rawConn) WriteSome(b []byte) (n int) {
 	if len(b) > 0 {
 		s.raw.Write(func(fd uintptr) bool {
 			n, _ = rawCall(syscall.SYS_WRITE, fd, b)
@@ -83,6 +81,6 @@ func (s *socket) WriteSome(b []byte) (n int) {
 	return n
 }
 
-func (s *socket) failed(op string, errno syscall.Errno) error {
+func (s *rawConn) failed(op string, errno syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: os.NewSyscallError(op, errno)}
 }

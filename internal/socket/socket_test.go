@@ -1,4 +1,4 @@
-package wire
+package socket
 
 import (
 	"bytes"
@@ -28,12 +28,12 @@ func tcpPair(t *testing.T) (ours, theirs *net.TCPConn) {
 	return ours, theirs
 }
 
-func TestSocketCarriesMoreThanItsBuffers(t *testing.T) {
+func TestCarriesMoreThanItsBuffers(t *testing.T) {
 	a, b := tcpPair(t)
 	sent := bytes.Repeat([]byte("0123456789abc"), 2<<20)
 	go func() {
 		defer a.Close()
-		from, n := Socket(a), 0
+		from, n := Wrap(a), 0
 		if w, ok := from.(PartialWriter); ok {
 			n = w.WriteSome(sent)
 		}
@@ -41,15 +41,15 @@ func TestSocketCarriesMoreThanItsBuffers(t *testing.T) {
 			t.Errorf("wrote %d + %d bytes: %v", n, more, err)
 		}
 	}()
-	if got, err := io.ReadAll(Socket(b)); err != nil || !bytes.Equal(got, sent) {
+	if got, err := io.ReadAll(Wrap(b)); err != nil || !bytes.Equal(got, sent) {
 		t.Fatalf("read %d of %d bytes: %v", len(got), len(sent), err)
 	}
 }
 
 // net/http and the client's messages depend on the form of a connection's errors.
-func TestSocketFailsLikeTCP(t *testing.T) {
+func TestFailsLikeTCP(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("Socket changes nothing here")
+		t.Skip("Wrap changes nothing here")
 	}
 	for name, breaks := range map[string]func(ours, theirs *net.TCPConn){
 		"closed":   func(ours, _ *net.TCPConn) { ours.Close() },
@@ -70,7 +70,7 @@ func TestSocketFailsLikeTCP(t *testing.T) {
 			}
 			return causes
 		}
-		if got, want := outcome(Socket), outcome(func(c net.Conn) net.Conn { return c }); got != want {
+		if got, want := outcome(Wrap), outcome(func(c net.Conn) net.Conn { return c }); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}

@@ -1,9 +1,0 @@
-//go:build !linux || race
-
-package wire
-
-import "net"
-
-// Socket returns conn. Only Linux has a stable interface for raw system calls, and the race
-// detector would not see that they order a write before its read.
-func Socket(conn net.Conn) net.Conn { return conn }
