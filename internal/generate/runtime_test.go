@@ -347,6 +347,31 @@ print(e.code, str(e.happened).lower())`,
 		want: "timeout false",
 	},
 	{
+		name: "large batches take turns, in order",
+		py: `
+futures = together(*[()] * 3000)
+print([f.result() for f in futures] == list(range(1, 3001)))`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			c.execute(w, r, func(string) bool { return true })
+		},
+		want: "True",
+	},
+	{
+		name: "results held for the next batch don't wait for its response",
+		py: `
+futures = together(*[()] * 400)
+print(futures[249].result(), futures[250].done())`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if c.executed.Load() == 0 {
+				c.execute(w, r, func(string) bool { return true })
+				return
+			}
+			io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		},
+		want: "250 False",
+	},
+	{
 		name: "a mirror of an older node",
 		ts:   `await cluster.mirror("o").catch((e) => console.log(e.detail))`,
 		py:   `print(pool.submit(cluster.mirror, "o").exception().detail)`,

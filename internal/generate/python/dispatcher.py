@@ -16,6 +16,7 @@ from .lane import _Call, _complete, _Kind, _Lane, _wake
 from .threads import _join, _Worker
 
 _LINES = 1024  # calls per batch: a session's window
+_OVERLAP = 128  # calls per batch from which the node and the callers work at the same time
 _STALL = 0.05  # seconds for which a batch in flight delays the next one
 _LANES = 32  # batches in flight; each has a thread, a connection and a session
 _LANES_IDLE = 4  # that are kept after a stall
@@ -26,6 +27,7 @@ class _Flight:
 
     def __init__(self, calls: list[_Call], lane: _Lane, worker: _Worker):
         self.calls, self.lane, self.worker = calls, lane, worker
+        self.open = len(calls)
         self.stalled = self.finished = False
         self.done = threading.Lock()
         self.done.acquire()
@@ -37,6 +39,9 @@ class _Dispatcher:
     Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes
     longer than _STALL is left to its lane, and other calls continue on another. Only those wait
     that must follow one of its calls, or that would be refused like one of them.
+
+    Many calls are split into two batches that take turns, so that the node executes one while the callers
+    handle the other's results. These are held until the next batch is sent: woken callers would keep the GIL.
 
     Callers touch only the inbox, which needs no lock, so a signal handler can interrupt them anywhere.
     """
@@ -54,6 +59,7 @@ class _Dispatcher:
         self._refused: set[object] = set()  # objects whose calls are being retried
         self._busy: set[object] = set()  # objects and callers whose ordered calls are in flight or parked
         self._stalled: list[_Flight] = []
+        self._held: collections.deque[list[_Call]] = collections.deque()  # ended, but their callers are not woken yet
         self._idle: list[tuple[_Lane, _Worker]] = []
         self._size_max = math.inf
         self._due = math.inf  # no deadline is earlier
@@ -66,6 +72,8 @@ class _Dispatcher:
             if time.monotonic() >= self._due:
                 self._expire()
             sent = len(self._stalled) < _LANES and self._dispatch(self._batch())
+            if not sent or self._stalled:
+                self._release()
             if not self._stalled:
                 self._retire(keep=_LANES_IDLE)
         self.stopped = True
@@ -135,7 +143,9 @@ class _Dispatcher:
     def _batch(self) -> list[_Call]:
         calls: list[_Call] = []
         waiting, size = self._waiting, 0
-        while waiting and len(calls) < _LINES:
+        callers = len(waiting) + sum(map(len, self._held.copy()))
+        most = min(_LINES, callers if callers < 2 * _OVERLAP else callers * 5 // 8)
+        while waiting and len(calls) < most:
             call = waiting[0]
             if type(call) is not _Call:
                 if not call.done():
@@ -168,12 +178,24 @@ class _Dispatcher:
             self._reconsider()
         return True
 
+    def _release(self) -> None:
+        """Wakes the callers of held calls. Any thread may call it."""
+        while True:
+            try:
+                ended = self._held.popleft()
+            except IndexError:
+                return
+            self._finish(ended, self._finisher)
+
     def _fly(self, flight: _Flight) -> None:
         """Runs on the lane's thread."""
 
         def report(ended: list[_Call]) -> None:
+            flight.open -= len(ended)
             if ended:
-                self._finish(ended, self._finisher)
+                self._held.append(ended)
+            if flight.open or flight.stalled or len(flight.calls) < _OVERLAP:
+                self._release()
             if flight.stalled:
                 self.inbox.put(True)
 
@@ -182,5 +204,5 @@ class _Dispatcher:
         finally:
             self._size_max = min(self._size_max, flight.lane.size_max)
             flight.finished = True
-            flight.done.release()
             report([c for c in flight.calls if c.answer is None and not c.abandoned])  # their deadline has passed
+            flight.done.release()

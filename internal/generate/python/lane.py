@@ -21,20 +21,24 @@ class _Call:
     abandoned. So a call that is reported as not sent is never sent.
     """
 
-    abandoned = in_flight = False
-    maybe = False  # an earlier attempt may have taken effect
-    last: SyncshError | None = None  # why the last attempt failed
-    answer: Any = None  # a list of values, or an error
-    index = 0  # in the log, once it has taken effect
-    waiter: Any  # a lock to release, or a future
-    loop: Any = None  # the event loop or worker that completes the future
-    caller: object = None  # set if later calls of this caller, or to this object, must follow this one
+    __slots__ = (
+        "abandoned", "answer", "by", "caller", "in_flight", "index", "last", "line", "loop", "maybe", "nodes", "object",
+        "returns", "timeout", "waiter",
+    )  # fmt: skip
 
     def __init__(self, nodes: _Nodes, line: Any, returns: int, timeout: float):
         self.nodes, self.returns, self.timeout = nodes, returns, timeout
         self.object = str(line[0] if type(line) is list else line.get("create") or line.get("drop"))
         self.line = _encode(line).encode()
         self.by = time.monotonic() + timeout
+        self.abandoned = self.in_flight = False
+        self.maybe = False  # an earlier attempt may have taken effect
+        self.last: SyncshError | None = None  # why the last attempt failed
+        self.answer: Any = None  # a list of values, or an error
+        self.index = 0  # in the log, once it has taken effect
+        self.waiter: Any = None  # a lock to release, or a future
+        self.loop: Any = None  # the event loop or worker that completes the future
+        self.caller: object = None  # set if later calls of this caller, or to this object, must follow this one
 
     def pending(self, now: float) -> bool:
         return self.answer is None and not self.abandoned and now < self.by
@@ -103,14 +107,15 @@ class _Lane:
         self._session, self._serial = 0, 1  # the sequence number of the batch's first call
 
     def send(self, calls: list[_Call], report: typing.Callable[[list[_Call]], object]) -> None:
-        """Retries a batch until its calls have ended, which it reports as they do, and after every failed attempt.
+        """Retries a batch until its calls have ended, which it reports as they do.
 
+        It also reports when an attempt has been sent or has failed.
         A call keeps its sequence number and its bytes in all attempts.
         """
         nodes, timeout = calls[0].nodes, min([c.timeout for c in calls])
         pause, patience = 0.01, min(nodes._first_try(timeout), timeout / 3 if self._kind == "renewal" else timeout)
         began = time.monotonic()
-        while left := [c for c in calls if c.answer is None and c.pending(began)]:
+        while left := [c for c in calls if c.pending(began)]:
             failed = self._attempt(calls, left, patience, report)
             if not failed:
                 break
@@ -157,7 +162,7 @@ class _Lane:
                 call.in_flight = call.pending(now)
             body = b"\n".join([c.line if c.in_flight else b"null" for c in calls])
             self._read(self.link.request(path, body, head), calls, refused, report)
-            if any(c.in_flight and c not in refused for c in left):
+            if [c for c in left if c.in_flight and c not in refused]:
                 raise ValueError("the response is incomplete")
             # An overloaded object or leader is the same through every node.
             if any(p["status"] >= 503 and p["code"] != "overloaded" for p in refused.values()):

@@ -123,6 +123,8 @@ class _Link:
         self.began = time.monotonic()
         try:
             self._send(path, body, head)
+            if body:
+                yield ""  # the caller may use the time that the node needs
             status, headers = self._read_headers()
             self._used = time.monotonic()
             if status >= 300:
