@@ -15,7 +15,7 @@ from urllib.parse import quote
 from .dispatcher import _Dispatcher
 from .lane import _Call, _complete, _Kind, _Lane, _wake
 from .link import _Nodes
-from .mirror import _Mirror
+from .mirror import _Mirror, _UnlimitedMirror
 from .threads import _UNFINISHED, _in_event_loop, _join, _spawn, _Worker
 from .values import SyncshError
 from .watch import _url_path, _Watch
@@ -89,7 +89,7 @@ class Cluster(_Nodes):
         In an event loop it returns at once: use `async with` or `await`. Reads raise SyncshError
         "stale" while the copy is older than max_staleness seconds.
         """
-        mirror = _Mirror(self, object, path, max_staleness)
+        mirror = (_UnlimitedMirror if max_staleness is None else _Mirror)(self, object, path, max_staleness)
         self._mirrors.append(mirror)
         mirror._start()
         self._live_mirrors()

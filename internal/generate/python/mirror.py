@@ -45,7 +45,7 @@ class _Mirror:
 
     def _reset(self) -> None:
         """Starts without a value or threads, as a forked child must too."""
-        self._view: tuple[Any, float] = _UNREADABLE  # the value, and until when it may be read without the lock
+        self._show(_UNREADABLE)
         self._changed = threading.Condition()
         self._tree: _Tree | None = None
         self._current, self._loading_at = -math.inf, 0.0  # when it was last known to be current; when a page came
@@ -173,12 +173,16 @@ class _Mirror:
                 self._changed.wait(min(by - now, 3600))
             raise SyncshError(**vars(self._error))
 
+    def _show(self, view: tuple[Any, float]) -> None:
+        """Sets the value, and until when it may be read without the lock."""
+        self._view = view
+
     def _publish(self) -> None:
         """Requires the lock."""
         if self._tree is None or self._error is not None or self._index < self._required:
-            self._view = _UNREADABLE
+            self._show(_UNREADABLE)
         else:
-            self._view = self._tree.share(), self._current + self._limit
+            self._show((self._tree.share(), self._current + self._limit))
         self._changed.notify_all()
 
     def _end(self, error: SyncshError) -> None:
@@ -243,7 +247,7 @@ class _Mirror:
 
     def _apply(self, changes: list[dict[str, Any]]) -> None:
         with self._changed:
-            self._view = _UNREADABLE  # readers now wait for the lock, and the view's reference doesn't force a copy
+            self._show(_UNREADABLE)  # readers now wait for the lock, and the view's reference doesn't force a copy
             tree, self._tree = self._tree, None  # if this fails, nobody sees half a call
             if tree is not None:
                 tree.apply(changes)
@@ -315,6 +319,26 @@ class _Mirror:
             if index > max(self._index, self._required):
                 self._required, self._stuck_at = index, self._index
                 self._publish()
+
+
+class _ValueUnlessShown:
+    """Unlike a property, it gives way to an attribute of the instance."""
+
+    def __get__(self, mirror: _Mirror | None, _: object = None) -> Any:
+        return self if mirror is None else mirror.snapshot()[0]
+
+
+class _UnlimitedMirror(_Mirror):
+    """A mirror without max_staleness. It needs no clock, so its value is a plain attribute while readable."""
+
+    value: Any = _ValueUnlessShown()
+
+    def _show(self, view: tuple[Any, float]) -> None:
+        if view is _UNREADABLE:
+            with contextlib.suppress(AttributeError):
+                del self.value
+        else:
+            self.value = view[0]
 
 
 def _reset_mirrors() -> None:

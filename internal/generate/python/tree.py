@@ -26,10 +26,13 @@ class _Tree:
 
     def load(self, page: dict[str, Any]) -> None:
         table = self._reach([0, *page["path"][self._depth :]])
+        values = page["values"]
+        if set(map(type, values)) in ({int}, {str}):  # equal values share one object, which saves memory and cache misses
+            values = map(dict(zip(values, values)).__getitem__, values)
         if "keys" in page:
-            table.update(zip(page["keys"], page["values"]))
+            table.update(zip(page["keys"], values))
         else:
-            table.extend(page["values"])
+            table.extend(values)
 
     def apply(self, changes: list[dict[str, Any]]) -> None:
         """Applies the changes of whole calls."""

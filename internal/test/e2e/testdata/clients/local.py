@@ -33,9 +33,9 @@ def plain(v):
     return [plain(x) for x in v] if isinstance(v, list) else v
 
 
-def values_follow_writes_and_never_change():
+def values_follow_writes_and_never_change(max_staleness):
     kept = []
-    with cluster.mirror("world", "root") as m:
+    with cluster.mirror("world", "root", max_staleness=max_staleness) as m:
         for i in range(300):
             world.stir()
             assert plain(m.value) == plain(world.get()), (m.value, world.get())
@@ -46,11 +46,11 @@ def values_follow_writes_and_never_change():
         Counter(cluster).inc()
         assert m.snapshot()[1] > before
     assert all(part == was for part, was in kept)
-    assert code(m.snapshot) == "closed"
+    assert code(m.snapshot) == code(lambda: m.value) == "closed"
 
 
 def readers_see_whole_calls():
-    with cluster.mirror("world", "pair") as m:
+    with cluster.mirror("world", "pair", max_staleness=None) as m:
         seen = queue.Queue()
         m.on_change(lambda pair: (Counter(cluster).inc(), seen.put(pair["b"])))
         moves = [world.submit.move() for _ in range(500)]
@@ -142,7 +142,8 @@ async def asyncio_forms():
 
 with LocalNode("local.lua", "counter", "queue", timeout=120) as cluster:
     world = World(cluster)
-    values_follow_writes_and_never_change()
+    values_follow_writes_and_never_change(10)
+    values_follow_writes_and_never_change(None)
     readers_see_whole_calls()
     large_tables_load_in_pages()
     a_mirror_reports_staleness_and_drops()
