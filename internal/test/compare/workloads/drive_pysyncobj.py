@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from load import TIMEOUT, Measurement, Operation, serve, weight
+from load import TIMEOUT, Measurement, Operation, serve, time_lookups, weight
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 
 prefix, address, *peers = sys.argv[1:]
@@ -71,12 +71,14 @@ def open_accounts(first: int, end: int, balance: int) -> None:
     bank.open(first, end, balance, sync=True, timeout=TIMEOUT)
 
 
+def look_up(accounts: list[str]) -> None:
+    for account in accounts:
+        bank.balance(account)
+
+
 def run(load: dict[str, Any]) -> dict[str, float]:
     if load["workload"] == "local read":  # a lookup, so never more than one in flight
-        m = Measurement(load)
-        for _, args in m.operations():
-            bank.balance(*args)
-        return m.sample()
+        return time_lookups(load, look_up)
 
     finished: queue.Queue[int] = queue.Queue()
 

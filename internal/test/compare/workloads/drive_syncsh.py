@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import sys
 from typing import Any
 
-from bank_client import AsyncBank, Bank, Cluster
-from load import TIMEOUT, Measurement, serve
+from bank_client import AsyncBank, Bank, Cluster, Mirror
+from load import TIMEOUT, Measurement, serve, time_lookups
 
 cluster = Cluster(sys.argv[1], timeout=TIMEOUT)
 
@@ -22,13 +23,15 @@ async def run_tasks(m: Measurement) -> None:
     await asyncio.gather(*(loop() for _ in range(m.in_flight)))
 
 
+def look_up(balances: Mirror, accounts: list[str]) -> None:
+    for account in accounts:
+        balances.value[account]
+
+
 def run(load: dict[str, Any]) -> dict[str, float]:
     if load["workload"] == "local read":  # a lookup, so never more than one in flight
-        with cluster.mirror("bank", "balances") as balances:
-            m = Measurement(load)
-            for _, (account,) in m.operations():
-                balances.value[account]
-            return m.sample()
+        with cluster.mirror("bank", "balances", max_staleness=None) as balances:  # PySyncObj has no limit either
+            return time_lookups(load, functools.partial(look_up, balances))
 
     m = Measurement(load)
     if m.in_flight > 1:

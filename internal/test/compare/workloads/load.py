@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 TIMEOUT = 60
+BLOCK = 100  # local reads that are timed together
 
 # A method's name and its arguments.
 Operation = tuple[str, tuple[Any, ...]]
@@ -45,7 +46,7 @@ class Measurement:
         if self.workload == "counter":
             return "increment", ()
         source = random.randrange(self.accounts)
-        if self.workload in ("read", "local read"):
+        if self.workload == "read":
             return "balance", (f"account:{source}",)
         target = (source + random.randrange(1, self.accounts)) % self.accounts
         amount = random.randint(1, 10)
@@ -55,6 +56,19 @@ class Measurement:
     def sample(self) -> dict[str, float]:
         seconds, ops = time.perf_counter() - self.start, len(self.latencies)
         return {"ops": ops, "seconds": seconds, "p99": sorted(self.latencies)[ops * 99 // 100], "moved": self.moved}
+
+
+def time_lookups(load: dict[str, Any], look_up: Callable[[list[str]], None]) -> dict[str, float]:
+    """Times local reads in blocks, since choosing a key and reading the clock cost more than a lookup."""
+    blocks: list[float] = []
+    end = time.perf_counter() + load["seconds"]
+    while time.perf_counter() < end:
+        accounts = [f"account:{i}" for i in random.choices(range(load["accounts"]), k=BLOCK)]
+        start = time.perf_counter()
+        look_up(accounts)
+        blocks.append(time.perf_counter() - start)
+    p99 = sorted(blocks)[len(blocks) * 99 // 100] / BLOCK
+    return {"ops": len(blocks) * BLOCK, "seconds": sum(blocks), "p99": p99, "moved": 0}
 
 
 def serve(**handlers: Callable[..., Any]) -> None:
