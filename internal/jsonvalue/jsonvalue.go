@@ -163,30 +163,7 @@ func AppendNumber(b []byte, f float64) []byte {
 
 // AppendText appends s, which must be valid UTF-8, as a JSON string.
 func AppendText[T string | []byte](b []byte, s T) []byte {
-	const hex = "0123456789abcdef"
-	b = append(b, '"')
-	from := 0
-	for i := range len(s) {
-		c := s[i]
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		b = append(b, s[from:i]...)
-		from = i + 1
-		switch c {
-		case '"', '\\':
-			b = append(b, '\\', c)
-		case '\n':
-			b = append(b, `\n`...)
-		case '\r':
-			b = append(b, `\r`...)
-		case '\t':
-			b = append(b, `\t`...)
-		default:
-			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		}
-	}
-	return append(append(b, s[from:]...), '"')
+	return lualib.QuoteJSON(b, s, "\t\n\r")
 }
 
 // appendString appends valid UTF-8. The strict style escapes it as json.encode does in methods.

@@ -20,35 +20,31 @@ func AppendJSONString(b []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return b, ErrJSONText
 	}
+	return QuoteJSON(b, s, "\b\t\n\f\r"), nil
+}
+
+// QuoteJSON appends valid UTF-8 as a JSON string. The control characters in short get
+// their two-letter escapes, and all others \u00xx.
+func QuoteJSON[T string | []byte](b []byte, s T, short string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')
 	from := 0
-	for i := 0; i < len(s); i++ {
+	for i := range len(s) {
 		c := s[i]
 		if c >= ' ' && c != '"' && c != '\\' {
 			continue
 		}
-		b = append(b, s[from:i]...)
-		from = i + 1
-		switch c {
-		case '"', '\\':
+		b, from = append(b, s[from:i]...), i+1
+		switch {
+		case c >= ' ':
 			b = append(b, '\\', c)
-		case '\b':
-			b = append(b, `\b`...)
-		case '\t':
-			b = append(b, `\t`...)
-		case '\n':
-			b = append(b, `\n`...)
-		case '\f':
-			b = append(b, `\f`...)
-		case '\r':
-			b = append(b, `\r`...)
+		case strings.IndexByte(short, c) >= 0:
+			b = append(b, '\\', "btn.fr"[c-'\b'])
 		default:
 			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
 		}
 	}
-	b = append(b, s[from:]...)
-	return append(b, '"'), nil
+	return append(append(b, s[from:]...), '"')
 }
 
 // AppendJSONNumber appends the shortest representation that parses back to f. As in
