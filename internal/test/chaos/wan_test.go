@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -224,16 +225,17 @@ func failover(b *testing.B, c *cluster) {
 	target(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
 
-// oneShot takes the fastest `syncsh call` to a distant leader. The start of the process is no round
-// trip: half of one is allowed for it.
+// oneShot takes the fastest `syncsh call` to a distant leader, less the start of the process.
 func oneShot(b *testing.B, c *cluster) {
 	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.fronts[c.leader()].addr.String())
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
-	most := 5.5
+	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
+	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
 	if len(c.site.binaries) > 0 { // machine version 1 takes a commit to open the session
-		most = 6.5
+		most = 6
 	}
-	target(b, "round-trips", float64(took[0])/float64(c.links.geography.clients), 2, most)
+	b.ReportMetric(trips, "exactly")
+	target(b, "round-trips", math.Round(trips), 2, most) // the fraction is work, such as an fsync
 }
 
 // TestSlowLink: a call that takes longer than the base election timeout to cross the link
