@@ -245,7 +245,7 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 }
 
 func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mode Mode, payload []byte) (Result, error) {
-	backoff, tried := Backoff{}, false
+	var backoff Backoff
 	// At the deadline, prefer the last attempt's error to a plain timeout.
 	var last error
 	for {
@@ -255,7 +255,7 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		if leaving { // the client is about to switch nodes; give it a moment
 			c.pause(ctx, retryMin)
 		}
-		left := time.Until(end)
+		left, tried := time.Until(end), last != nil
 		if left <= 0 && !tried {
 			return command.Result{}, errorf(CodeNoLeader, "deadline exceeded before the call was sent; nothing happened")
 		} else if left <= 0 {
@@ -269,7 +269,6 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		if question := (&request{op: op}).repeatable(); question && tried && left < time.Second && CodeOf(err) == CodeTimeout {
 			return command.Result{}, last // this attempt had too little time, so the previous error is more informative
 		}
-		tried = true
 		if err == nil || !c.tryAgain(err, generation) {
 			return res, err
 		}

@@ -119,8 +119,7 @@ func (c *Client) openSession() {
 			c.sess = nil
 		}
 		code, why := CodeOf(err), "malformed response from the node"
-		var e *Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*Error](err); ok {
 			why = e.Message // omit the code, which the new error adds again
 		}
 		if code == CodeTimeout || code == CodeOK {

@@ -533,8 +533,7 @@ func argumentMessage(o *object, mt *method, err error) string {
 }
 
 func argumentCode(err error) command.Code {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.code
 	}
 	return command.CodeBadArgument

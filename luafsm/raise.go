@@ -39,8 +39,7 @@ func blame(L *lua.LState, operand int, format string, args ...any) {
 
 // raise raises an error from a meter, lualib or package state as a Lua error.
 func (x *exec) raise(err error) {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		x.L.Error(&lua.LUserData{Value: &raised{fatal: x.kill(f)}, Metatable: lua.LNil}, 0)
 	}
 	if err == lualib.ErrStringTooLarge {

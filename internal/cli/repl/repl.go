@@ -334,8 +334,7 @@ func interrupted(interrupts <-chan os.Signal) bool {
 // report prints an error with its source line, traceback and advice, where available.
 func (t *terminal) report(err error) {
 	text := shell.ErrorText(err, t.console.Session.JSON.Load())
-	var failed *command.Error
-	if errors.As(err, &failed) && failed.Code == command.CodeScript { // another client may have redeployed the script
+	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Code == command.CodeScript { // another client may have redeployed the script
 		ctx, cancel := context.WithTimeout(context.Background(), shell.CompleteTimeout)
 		t.console.Session.Refresh(ctx) // on failure, the cached source is shown
 		cancel()

@@ -44,9 +44,6 @@ func builtinHelp(there []builtin, name string, width int) string {
 	return strings.TrimRight(tty.Columns(rows, "", width), "\n")
 }
 
-// Builtins returns the sorted names of the built-in functions.
-func Builtins() []string { return namesOf(builtins) }
-
 func namesOf(there []builtin) []string {
 	var names []string
 	for _, b := range there {

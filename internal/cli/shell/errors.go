@@ -46,8 +46,7 @@ const errorTextMax = 8 << 10
 // ErrorText formats an error for display. It truncates long messages unless whole is true.
 func ErrorText(err error, whole bool) string {
 	text := err.Error()
-	var call *command.Error
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*command.Error](err); ok {
 		text = strings.Replace(text, call.Message, raisedText(call), 1)
 	}
 	if whole || len(text) <= errorTextMax {
@@ -136,8 +135,7 @@ func errorMetatable(l *lua.LState) *lua.LTable {
 
 // Raise raises err as a Lua error. A failed call is raised as an error object.
 func (s *Session) Raise(l *lua.LState, err error) {
-	var call *command.Error
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*command.Error](err); ok {
 		l.Error(s.errorObject(call), 0)
 	}
 	l.Error(lua.LString(err.Error()), 1)

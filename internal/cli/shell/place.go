@@ -22,8 +22,7 @@ var placeName = regexp.MustCompile(`([A-Za-z0-9_.-]+):(\d+)(?::(\d+))?:`)
 // DeployPlace returns a newline and the source excerpt for a deploy error, to be appended
 // to its message. It returns "" for other errors.
 func DeployPlace(err error) string {
-	var d *deploy.Error
-	if errors.As(err, &d) {
+	if _, ok := errors.AsType[*deploy.Error](err); ok {
 		if place := PlaceOf(err, "", &command.Description{}); place != "" {
 			return "\n" + place
 		}
@@ -51,8 +50,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 		source = input
 	}
 	scripts := d.Scripts
-	var refused *deploy.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*deploy.Error](err); ok {
 		scripts = slices.Concat(scripts, refused.Scripts)
 	}
 	for _, sc := range scripts {

@@ -210,8 +210,7 @@ func (p *testRun) eventually(l *lua.LState) int {
 	}
 	for end := p.world.Elapsed() + within; ; {
 		values, err := shell.Call(l, fn)
-		var api *lua.ApiError
-		if errors.As(err, &api) {
+		if api, ok := errors.AsType[*lua.ApiError](err); ok {
 			l.Error(api.Object, 0)
 		}
 		if len(values) > 0 && lua.LVAsBool(values[0]) {

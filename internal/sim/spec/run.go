@@ -170,8 +170,7 @@ func (p *testRun) test(l *lua.LState) error {
 // p.place. Only the first error is recorded, because an error in a background task makes
 // the other tasks fail too.
 func (p *testRun) locate(err error) error {
-	var api *lua.ApiError
-	if errors.As(err, &api) && p.place == "" {
+	if api, ok := errors.AsType[*lua.ApiError](err); ok && p.place == "" {
 		p.place = regexp.MustCompile(regexp.QuoteMeta(p.file.Path) + `:\d+`).FindString(api.StackTrace)
 	}
 	return err
@@ -187,8 +186,7 @@ func (p *testRun) failed(err error) *failure {
 	default:
 		f.message = shell.ErrorText(err, false)
 	}
-	var exit *shell.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*shell.ExitError](err); ok {
 		f.message = fmt.Sprintf("the test called exit(%d)", exit.Code)
 	}
 	// If the message starts with a location, move that to f.place so that it is printed

@@ -122,8 +122,7 @@ func find(seeds uint64) (seed uint64, by string) {
 	playAll(1, seeds, func(s uint64, err error) bool {
 		if seed == 0 || s < seed {
 			seed, by = s, err.Error()
-			var f *failure
-			if errors.As(err, &f) {
+			if f, ok := errors.AsType[*failure](err); ok {
 				by = string(f.check)
 				if f.check == ownInvariant {
 					by += ": " + strings.SplitN(f.err.Error(), "\n", 2)[0]
