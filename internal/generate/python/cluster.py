@@ -58,7 +58,7 @@ class Cluster(_Nodes):
         self._run({"drop": object}, "write", 0, self.timeout)
 
     def submit(self, object: str, method: str, *args: Any, returns: int = 1) -> concurrent.futures.Future[Any]:
-        """call() without waiting. A thread's calls are sent in order, and the program's exit waits for them.
+        """call() without waiting. A thread's calls keep their order unless one is retried. The program's exit waits for them.
 
         The futures' callbacks share one thread. They may make calls, but must not wait for another future.
         """
