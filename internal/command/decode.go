@@ -39,20 +39,20 @@ type Command struct {
 // Decode decodes a command from the log, including the kinds that only a leader proposes.
 func Decode(b []byte) (Command, error) {
 	login, b := DecodeBy(b)
+	d := codec.NewDecoder(b)
+	h, err := DecodeHead(&d)
+	if err == nil {
+		c, err := DecodeFields(h, &d)
+		c.Login = login
+		return c, err
+	}
 	if version, ok := DecodeUpgrade(b); ok {
 		return Command{Head: Head{Kind: Upgrade}, Login: login, Version: version}, nil
 	}
 	if member, demoted, ok := DecodeDemoted(b); ok {
 		return Command{Head: Head{Kind: Demoted}, Login: login, Member: member, Demoted: demoted}, nil
 	}
-	d := codec.NewDecoder(b)
-	h, err := DecodeHead(&d)
-	if err != nil {
-		return Command{}, err
-	}
-	c, err := DecodeFields(h, &d)
-	c.Login = login
-	return c, err
+	return Command{}, err
 }
 
 // timerIDMax is the largest integer that a Lua number holds exactly.

@@ -79,3 +79,11 @@ func TestBatchCommands(t *testing.T) {
 		t.Error("a rejected batch yields commands")
 	}
 }
+
+// A rehearsal decodes millions of calls, so decoding one must not build errors along the way.
+func TestDecodeCallIsCheap(t *testing.T) {
+	cmd := AppendCall(nil, 1, 2, "counter", "inc", nil)
+	if n := testing.AllocsPerRun(100, func() { Decode(cmd) }); n > 3 {
+		t.Errorf("%v allocations, want the decoder and two names", n)
+	}
+}
