@@ -1,4 +1,7 @@
-"""Measures how long a write takes to appear in another process's mirror: mirror_lag.py BANK.LUA"""
+"""Measures how long a write takes to appear in another process's mirror, and the cost of a read.
+
+Generate bank_client.py from bank.lua onto PYTHONPATH, then run: mirror_lag.py BANK.LUA
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import random
 import statistics
 import sys
 import time
+import timeit
 from multiprocessing.connection import Connection
 from typing import Any
 
@@ -57,6 +61,10 @@ def main() -> None:
                 bank.submit.increment()
         pipe.send(len(sent))
         lags = [seen - began for began, seen in zip(sent, pipe.recv())]
+        for limit in 10, None:
+            with cluster.mirror("bank", "count", max_staleness=limit) as mirror:
+                seconds = min(timeit.repeat("mirror.value", globals={"mirror": mirror}, number=1_000_000))
+            print(f"reading the value with max_staleness={limit}: {seconds * 1e3:.0f} ns")
     call, idle, busy = statistics.median(latencies), statistics.median(lags[:IDLE_CALLS]), sorted(lags[IDLE_CALLS:])
     print(f"idle, median: a call takes {call * 1e3:.2f} ms, and is visible {idle * 1e3:.2f} ms after it was sent ({idle / call:.1f}x)")
     print(f"{ACCOUNTS:,} entries, 1,000 writes a second: p99 from sending to visible {busy[len(busy) * 99 // 100] * 1e3:.1f} ms")
