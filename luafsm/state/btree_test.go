@@ -95,3 +95,22 @@ func TestSearchBehindCommonPrefix(t *testing.T) {
 		}
 	}
 }
+
+// A key that lacks a node's common prefix sorts outside the node, even if its head falls within.
+func TestSearchChecksThePrefix(t *testing.T) {
+	for _, length := range []int{1, 8, 16, 17, 40} { // around the size of abbr.prefix
+		prefix := strings.Repeat("m", length)
+		n := NewStore().newNode()
+		for _, tail := range []string{"1", "3", "5"} {
+			n.put(len(n.items), item{key: stringKey(prefix + tail)})
+		}
+		for at := range length {
+			for other, want := range map[string]int{"a": 0, "z": len(n.items)} {
+				k := prefix[:at] + other + prefix[at+1:] + "2"
+				if got, found := n.search(stringKey(k)); got != want || found {
+					t.Errorf("%q is at %d, %v; want %d", k, got, found, want)
+				}
+			}
+		}
+	}
+}
