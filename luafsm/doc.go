@@ -25,9 +25,9 @@
 // Start with Apply in machine.go. The files form these groups:
 //
 //   - State machine: machine.go applies commands and roots.go indexes objects. limits.go,
-//     quota.go, holders.go, autopilot.go and users.go hold the replicated configuration.
-//     upgrade.go raises the machine version, and quirks.go lists how earlier versions
-//     differ.
+//     quota.go, quotashares.go, autopilot.go and users.go hold the replicated
+//     configuration. upgrade.go raises the machine version, and quirks.go lists how
+//     earlier versions differ.
 //   - Runtime: source.go, dialect.go, code.go and memo.go compile scripts; program.go,
 //     define.go and modules.go load them. exec.go holds the budget and context of a running
 //     call, meta.go the operators, and owner.go the object that a call acts for. strict.go
@@ -36,14 +36,14 @@
 //   - Interpreters: interpreter.go is their interface. vm*.go run the bytecode, and
 //     gophervm.go replays entries of machine versions 1 and 2.
 //   - Library: sandbox.go is the allowlist. base.go, tables.go, ordered.go, json.go and
-//     own.go implement the functions that need the state or the call, and host.go connects
-//     the pure ones in internal/lua.
+//     callcontext.go implement the functions that need the state or the call, and host.go
+//     connects the pure ones in internal/lua.
 //   - Deploys: deploy.go deploys, creates and drops. instances.go selects the instances
 //     that a deploy affects, startup.go handles startup files, history.go keeps what a
 //     deploy replaced, and stepwise.go runs migrations in steps.
-//   - Sessions: sessions.go makes a retried command take effect once, chosen.go handles ids
-//     that clients choose, and streak.go batches the writes of consecutive calls.
-//   - Timers: timers.go sets and fires them, and failed.go keeps those that failed.
+//   - Sessions: sessions.go makes a retried command take effect once, sessionids.go handles
+//     ids that clients choose, and streak.go batches the writes of consecutive calls.
+//   - Timers: timers.go sets and fires them, and failedtimers.go keeps those that failed.
 //     waits.go retries timers and migration steps that were blocked by a migration or the
 //     quota.
 //   - Readers: version.go has versions, snapshots and query dispatch; describe.go, page.go
