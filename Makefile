@@ -13,7 +13,7 @@ RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/..
 RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|VMAgreesWithVersion2)$$
 
 .DEFAULT_GOAL := help
-.PHONY: help memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -35,9 +35,15 @@ run: build ## build, then open the REPL (or run what is piped in)
 
 # Without cgo, as the binary that tests build, so that all is compiled once. The compiler and
 # most tests have a small heap and much garbage, which is collected less often.
-test check warm: export CGO_ENABLED := 0
-test check warm: export GOGC := 400
-test check warm: export GOMEMLIMIT := 2GiB
+quick test check warm: export CGO_ENABLED := 0
+quick test check warm: export GOGC := 400
+quick test check warm: export GOMEMLIMIT := 2GiB
+
+# Packages whose tests start processes, or wait for real nodes and their timeouts.
+SLOW := /cmd/syncsh$$ /internal/test/(e2e|chaos)$$ /internal/server/(node|web)$$ /internal/generate$$ /internal/webui/page$$ /gossip$$ /syncsh/syncsh$$
+
+quick: ## run the tests that need no processes, with fewer seeds
+	$(GO) test -vet=off -short -timeout 5m $$($(GO) list ./... | grep -Ev $(foreach pattern,$(SLOW),-e '$(pattern)'))
 
 # Twice as many packages at a time as there are cores, the longest first: tests of clusters
 # mostly wait.
