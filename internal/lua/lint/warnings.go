@@ -1,0 +1,14 @@
+package lint
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// Warnings reports what scripts say to no effect, although they load. Unlike the findings of
+// Check, warnings don't fail a deploy.
+func Warnings(scripts []command.Script) []luafsm.Finding {
+	return slices.Concat(Annotations(scripts), Escapes(scripts))
+}
