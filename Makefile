@@ -80,7 +80,7 @@ warm: ## fill the build caches for check, upgrade and distcheck
 	-$(GO) build -trimpath -pgo=$(PGO) -o /dev/null ./cmd/syncsh
 
 # The releases, whose programs and data must keep working.
-RELEASES := 93d06b2 3d08e19
+RELEASES := 93d06b2 3d08e19 fe5d888f
 APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 MODULE  := github.com/syncsh/syncsh
 

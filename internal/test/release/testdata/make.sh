@@ -31,6 +31,9 @@ fi
 ./syncsh settings instructions 100000
 ./syncsh run "$here/after.lua"
 ./syncsh settings instructions 1000000
+if [ "$machine" -ge 3 ]; then
+	. "$here/machine3/features.sh"
+fi
 if [ "$machine" = 1 ]; then
 	./syncsh run "$here/faults1.lua"
 	./syncsh drop gone

@@ -4,7 +4,11 @@
 ./syncsh eval 'for i = 1, 5 do object("tenant" .. i, "tenant") end
 accounts:remind(0.5, "first") accounts:remind(0.6, "second")
 work:arm(0, "fire") work:arm(0.5, "gone")'
-./syncsh deploy "$here"/machine2/v2/{accounts,bonus,tenant,work}.lua &
+migrated=("$here"/machine2/v2/{accounts,tenant,work}.lua)
+if [ "$machine" = 2 ]; then
+	migrated+=("$here/machine2/v2/bonus.lua") # later versions reject its use of an object in mid-migration
+fi
+./syncsh deploy "${migrated[@]}" &
 deploy=$!
 until (./syncsh status || true) | grep migrating; do :; done
 sleep 0.6
