@@ -104,7 +104,9 @@ type checkedFunc struct {
 	of     string             // the variable that the method is defined on
 	object *checked
 	chunk  bool
-	inner  []*checkedFunc // nested functions
+	// literal is true for a function expression, as opposed to a function statement.
+	literal bool
+	inner   []*checkedFunc // nested functions
 }
 
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }
@@ -187,7 +189,7 @@ func (c *checker) run() {
 	c.checkHelpers(used)
 	client, chunk := c.clientOnly(), c.chunkOnly()
 	for _, p := range c.pending {
-		if (!client[p.fn] || p.client) && !(p.loading && chunk[p.fn]) && !(p.runs && !p.fn.chunk && used[p.fn] == nil) {
+		if (!client[p.fn] || p.client) && !(p.loading && p.fn.runsAtLoad(chunk)) && !(p.runs && !p.fn.chunk && used[p.fn] == nil) {
 			c.findings = append(c.findings, p.f)
 		}
 	}
@@ -197,7 +199,14 @@ func (c *checker) run() {
 // and by other such helpers. If a method obtains one of them indirectly, the state machine
 // detects the reference when it loads the script.
 func (c *checker) chunkOnly() map[*checkedFunc]bool {
-	return c.namedBy(func(f, h *checkedFunc, out map[*checkedFunc]bool) bool { return f.chunk || f == h || out[f] })
+	return c.namedBy(func(f, h *checkedFunc, out map[*checkedFunc]bool) bool { return f == h || f.runsAtLoad(out) })
+}
+
+// runsAtLoad reports whether f appears to run only while the script loads. That holds for
+// the chunk, for the helpers in chunkOnly, and for function expressions in either, such as
+// the argument of pcall.
+func (f *checkedFunc) runsAtLoad(chunkOnly map[*checkedFunc]bool) bool {
+	return f.chunk || chunkOnly[f] || f.literal && f.outer.runsAtLoad(chunkOnly)
 }
 
 // clientOnly returns the helpers used only by local methods and by other such helpers. They
@@ -655,7 +664,7 @@ func (c *checker) expr(e ast.Expr) {
 	case *ast.UnaryLenOpExpr:
 		c.expr(e.Expr)
 	case *ast.FunctionExpr:
-		c.function(e, &checkedFunc{}, false)
+		c.function(e, &checkedFunc{literal: true}, false)
 	}
 }
 

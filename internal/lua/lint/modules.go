@@ -52,16 +52,25 @@ func IsModule(s command.Script) bool {
 	return f == nil && returnsValue(src.Chunk)
 }
 
-func returnsValue(chunk []ast.Stmt) bool {
-	if len(chunk) == 0 {
+// returnsValue reports whether a block ends by returning one value, either directly or from
+// a nested block.
+func returnsValue(block []ast.Stmt) bool {
+	if len(block) == 0 {
 		return false
 	}
-	last, ok := chunk[len(chunk)-1].(*ast.ReturnStmt)
-	if !ok || len(last.Exprs) != 1 {
-		return false
+	switch last := block[len(block)-1].(type) {
+	case *ast.DoBlockStmt:
+		return returnsValue(last.Stmts)
+	case *ast.IfStmt:
+		return returnsValue(last.Then) || returnsValue(last.Else)
+	case *ast.ReturnStmt:
+		if len(last.Exprs) != 1 {
+			return false
+		}
+		call, isCall := last.Exprs[0].(*ast.FuncCallExpr)
+		return !isCall || call.Receiver == nil // a client script may end in `return counter:get()`
 	}
-	call, isCall := last.Exprs[0].(*ast.FuncCallExpr)
-	return !isCall || call.Receiver == nil // a client script may end in `return counter:get()`
+	return false
 }
 
 // forLocalMethods reports whether name is a client-only global used inside a module's
