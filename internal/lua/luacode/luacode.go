@@ -109,8 +109,12 @@ func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Tex
 // tokens are given, run-time errors include column numbers.
 func Compile(chunk []ast.Stmt, tokens []ast.Token, name string, d *Dialect) (proto *lua.FunctionProto, err error) {
 	defer func() {
-		if e, ok := recover().(*Error); ok {
-			err = e
+		switch v := recover().(type) {
+		case nil:
+		case *Error:
+			err = v
+		default: // a bug in the compiler or the dialect
+			panic(v)
 		}
 	}()
 	if err := Incompatible(); err != nil {
