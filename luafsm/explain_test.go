@@ -191,6 +191,50 @@ func TestExplainIsTheCall(t *testing.T) {
 	}
 }
 
+// Under a quota that a call just fits or just exceeds, its explanation has the call's result,
+// including the size in the error message.
+func TestExplainRespectsQuota(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("box.lua", `
+local Box = object "box"
+function Box:init()
+  self.rows, self.list = {}, {}
+  for i = 1, 20 do
+    self.rows["r" .. i] = {name = ("n"):rep(i), tags = {"a", {deep = i}}}
+    self.list[i] = {i, {"x"}}
+  end
+end
+local function pad(self) self.pad = ("x"):rep(50000) end
+function Box.replicated:grow() pad(self) end
+function Box.replicated:delete() self.rows = nil pad(self) end
+function Box.replicated:edit_and_delete() self.rows.r3.tags[2].deep = "longer" self.rows.r4 = {} self.rows = false pad(self) end
+function Box.replicated:rescue() self.kept = {self.rows.r5.tags} self.rows = nil pad(self) end
+function Box.replicated:rename() self.a_longer_name, self.rows = self.rows, nil end
+function Box.replicated:bury() self.list[1][3] = self.rows self.rows, self.list = nil, nil pad(self) end
+function Box.replicated:shift() table.remove(self.list, 2) table.insert(self.list, 1, {}) pad(self) end
+function Box.replicated:later() emit("set", {1}) return after(60, "grow", {1, "two"}) end
+function Box.replicated:quiet() cancel(1) pad(self) end
+function Box.replicated:shrink() self.rows.r20 = {} end`)
+	r.call("box", "later")
+	base := r.m
+	for _, method := range []string{"grow", "delete", "edit_and_delete", "rescue", "rename", "bury", "shift", "later", "quiet", "shrink"} {
+		r.m = restored(t, base)
+		if res := r.call("box", method); res.Code != command.CodeOK {
+			t.Fatalf("%s: %s", method, show(res))
+		}
+		needed := r.m.Usage().Bytes
+		for _, quota := range []int64{needed, needed - 1, 1} {
+			r.m = restored(t, base)
+			r.set(settingQuota, float64(quota))
+			explained := show(decodeResult(t, r.explain("box", method).Result))
+			res := r.call("box", method)
+			if explained != show(res) || overQuota(res) != (quota < needed && method != "shrink") {
+				t.Errorf("%s needs %d of %d bytes: explained %q, but the call returned %q", method, needed, quota, explained, show(res))
+			}
+		}
+	}
+}
+
 func TestKeys(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("demo.lua", `

@@ -108,9 +108,26 @@ func (m *Machine) admit() error {
 	if ceiling == 0 || m.store.Size() <= ceiling || m.used() <= ceiling {
 		return nil
 	}
+	return m.overQuota(m.used())
+}
+
+// admitInFork is like admit, for a machine on a fork of a state that used the given bytes.
+func (m *Machine) admitInFork(used int64) error {
+	if m.current.ceiling == 0 {
+		return nil
+	}
+	room := max(m.limits.quota()-used, 0)
+	if growth := m.store.Growth(countedSections, room); growth > room {
+		return m.overQuota(used + growth)
+	}
+	return nil
+}
+
+// overQuota returns the error for a call that would raise the usage to the given bytes.
+func (m *Machine) overQuota(used int64) error {
 	m.prog.x.blocker = waitRoom
 	return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the state would grow to %d bytes, the limit is %d; delete data or raise the setting %s",
-		m.used(), m.limits.quota(), settingQuota)}
+		used, m.limits.quota(), settingQuota)}
 }
 
 // An ObjectSize is the size of one object's state, as counted against the quota.

@@ -25,6 +25,7 @@ type Version struct {
 	users  *access.Users
 	code   *code
 	limits limits
+	used   int64 // quota usage
 
 	described  uint64 // see Machine
 	voters     int    // see Machine.SetMembers
@@ -35,9 +36,10 @@ type Version struct {
 // is independent of the state's size.
 func (m *Machine) Publish() *Version {
 	m.shared = true
+	used := m.used() // first, because it may create sections
 	return &Version{
 		state: m.store.Publish(), index: m.index, clock: m.clock, roots: m.roots, users: m.users, code: m.code, limits: *m.limits,
-		described: m.described, voters: m.voters, queryClock: m.queryClock,
+		described: m.described, voters: m.voters, queryClock: m.queryClock, used: used,
 	}
 }
 
