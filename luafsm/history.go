@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -9,7 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous}.
+// sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous,
+// rollback}. The last field is true if that deploy undid the one before.
 const sectionDeploys = "deploys"
 
 // previousBytesMax limits the total size of the sources that are kept after a deploy
@@ -45,6 +47,9 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 		}
 		previous, _ := m.code.source(s.Name)
 		t := m.store.NewTable(0, 4)
+		if m.lastDeployReplaced(s) != nil && !m.limits.has(quirkNoRollbackRecord) {
+			sure(t.SetString("rollback", lua.LTrue))
+		}
 		sure(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
 			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t.UserData()))
 	}
@@ -56,6 +61,27 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 			sure(t.SetString("previous", lua.LNil))
 		}
 	}
+}
+
+// lastDeployReplaced returns the record of a script's last deploy if that deploy replaced
+// exactly s with another source, and otherwise nil.
+func (m *Machine) lastDeployReplaced(s command.Script) *state.Table {
+	t, ok := state.TableOf(m.store.Section(sectionDeploys).GetString(nil, s.Name))
+	if !ok || t.GetString(nil, "previous") != lua.LString(s.Source) || slices.Contains(m.code.scripts, s) {
+		return nil
+	}
+	return t
+}
+
+// reinstated returns a line for a deploy's report about each script that the deploy returns
+// to the source that was last rolled back.
+func (m *Machine) reinstated(scripts []command.Script) (lines []string) {
+	for _, s := range scripts {
+		if t := m.lastDeployReplaced(s); t != nil && t.GetString(nil, "rollback") == lua.LTrue {
+			lines = append(lines, fmt.Sprintf("%s: reinstates the source that was rolled back at index %d", s.Name, numberOf(t, nil, "index")))
+		}
+	}
+	return lines
 }
 
 // deployments returns the entries of section, which may be nil, sorted by script name.

@@ -601,6 +601,11 @@ func (m *Machine) Has(object string) bool { return m.roots.named(object) != nil 
 // DryRun runs a command as Apply would at the next index with the given clock, appends its
 // result to dst, and rolls it back. A deploy's result values are the lines of its report.
 func (m *Machine) DryRun(cmd []byte, clock int64, dst []byte) []byte {
+	return m.dryRun(cmd, clock, dst, func() {})
+}
+
+// dryRun is like DryRun, and calls inspect just before the rollback.
+func (m *Machine) dryRun(cmd []byte, clock int64, dst []byte, inspect func()) []byte {
 	was, limits := *m, *m.limits
 	m.shared = true // force a copy before the roots are modified
 	m.clock = max(m.clock, clock)
@@ -613,6 +618,7 @@ func (m *Machine) DryRun(cmd []byte, clock int64, dst []byte) []byte {
 	if failed != nil {
 		dst = m.failed(dst[:start], was.prog.x, failed)
 	}
+	inspect()
 	m.store.Rollback()
 	was.prog.x.fold() // fold first, so that restoring m also discards the dry run's charges
 	*m, *m.limits = was, limits

@@ -90,6 +90,15 @@ const (
 	quirkNoDeployHistory quirk = 3
 )
 
+// Quirks of version 3.
+const (
+	// A node's last offer of a startup file still counts after a deploy has replaced that
+	// source and another has restored it, so the node's next start can undo the rollback.
+	quirkOffersOutliveRollback quirk = 4
+	// Deploys don't record that they restore the source that the last deploy replaced.
+	quirkNoRollbackRecord quirk = 4
+)
+
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

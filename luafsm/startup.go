@@ -70,15 +70,32 @@ func (m *Machine) setLineage(script string, l lineage) {
 func (m *Machine) noteDeployed(scripts []command.Script) {
 	for _, s := range scripts {
 		l := m.lineageOf(s.Name)
-		if old, ok := m.code.source(s.Name); ok && l.sources == "" {
+		old, ok := m.code.source(s.Name)
+		if ok && l.sources == "" {
 			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // under machine version 1, offers are the only record of deploys
 				l.sources = withRecord(l.sources, l.offers[i:i+hashBytes], sourcesMax)
 			}
 			l.sources = withRecord(l.sources, hashOf(old), sourcesMax)
 		}
 		l.sources = withRecord(l.sources, hashOf(s.Source), sourcesMax)
+		if old != s.Source && !m.limits.has(quirkOffersOutliveRollback) {
+			l.forgetOffers(hashOf(s.Source))
+		}
 		m.setLineage(s.Name, l)
 	}
+}
+
+// forgetOffers removes the offers of a source that is being deployed. A node that offered it
+// before a rollback has missed the deploy that was rolled back. If its file has changed
+// since, it may hold that very version, so the change must not count as an edit.
+func (l *lineage) forgetOffers(source string) {
+	var kept strings.Builder
+	for i := 0; i+2*hashBytes <= len(l.offers); i += 2 * hashBytes {
+		if offer := l.offers[i:][:2*hashBytes]; offer[hashBytes:] != source {
+			kept.WriteString(offer)
+		}
+	}
+	l.offers = kept.String()
 }
 
 // stale returns the reason why a node's file must not replace the deployed source, or "" if
@@ -89,7 +106,7 @@ func (l lineage) stale(node, offered, deployed string) string {
 		last = l.offers[i+hashBytes:][:hashBytes]
 	}
 	switch {
-	case last == deployed: // the node last offered the deployed source, so any other source is an edit
+	case last == deployed: // the node has offered the deployed source since its deploy, so any other source is an edit
 		return ""
 	case last == offered:
 		return "it has not changed since this node last started, and the cluster runs another version"

@@ -8,7 +8,8 @@ import (
 )
 
 // Each step is "WHO SOURCE RUNS": a node starts with a source, or an operator deploys it, and
-// then the cluster runs a source. "upgrade" raises the machine version.
+// then the cluster runs a source. "upgrade" raises the machine version to 2, and "current" to
+// the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",
@@ -17,6 +18,11 @@ func TestStartupNeverUndoesADeploy(t *testing.T) {
 		"revert the file":            "upgrade; n1 A A; n2 A A; n1 B B; n2 B B; n1 A A; n2 B A",
 		"the file lags behind":       "upgrade; n1 A A; deploy B B; deploy C C; n1 B C",
 		"operator rolls back":        "upgrade; n1 A A; n1 B B; deploy A A; n1 B A",
+		"late start after rollback":  "current; n1 A A; n2 A A; n1 B B; deploy A A; n2 B A; n2 B A; n2 C C",
+		"late start after revert":    "current; n1 A A; n2 A A; n1 B B; n1 A A; n2 B A",
+		"edit again after rollback":  "current; n1 A A; n1 B B; deploy A A; n1 A A; n1 B B",
+		"same source deployed again": "current; n1 A A; n1 B B; deploy B B; n1 A A",
+		"rollback under version 2":   "upgrade; n1 A A; n2 A A; n1 B B; deploy A A; n2 B B",
 		"deployed by version 1":      "deploy A A; deploy B B; upgrade; n1 A B; n1 A B; n2 A B; n1 C C; n3 A C; n3 B C",
 		"in step with version 1":     "deploy A A; upgrade; n1 A A; n1 B B; n2 A B",
 		"deploy soon after upgrades": "deploy A A; upgrade; deploy B B; n1 A B",
@@ -26,6 +32,10 @@ func TestStartupNeverUndoesADeploy(t *testing.T) {
 			words := strings.Fields(step)
 			if words[0] == "upgrade" {
 				r.cmd(command.AppendUpgrade(nil, 2))
+				continue
+			}
+			if words[0] == "current" {
+				r.cmd(command.AppendUpgrade(nil, MachineVersion))
 				continue
 			}
 			scripts := []command.Script{{Name: "p.lua", Source: `local P = object "p" function P.query:get() return "` + words[1] + `" end`}}

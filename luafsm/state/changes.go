@@ -22,6 +22,14 @@ type Observer interface {
 // transaction (a dry run) are not reported.
 func (s *Store) Observe(o Observer) { s.observer = o }
 
+// Report passes the changes of the open transaction to o, as Commit would. It is for a dry
+// run, and may be called only when the transactions nested in it have ended.
+func (s *Store) Report(o Observer) {
+	defer s.Observe(s.observer)
+	s.Observe(o)
+	s.observe()
+}
+
 type slot struct {
 	t *Table
 	k key
