@@ -7,6 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -40,7 +41,7 @@ func (s *Session) printField(f *field) error {
 	c.Source.Query = func(query []byte, _ bool) (command.Result, error) {
 		return t.proc.cluster.Exec(t.ctx, wire.OpQuery, wire.Stale, query)
 	}
-	out := bufio.NewWriterSize(s, scan.PageBytes)
+	out := bufio.NewWriterSize(&tty.WholeCharacters{To: s}, scan.PageBytes)
 	defer out.Flush()
 	defer out.WriteByte('\n')
 	return streamTable(out, c, path, page)

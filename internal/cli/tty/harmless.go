@@ -1,6 +1,7 @@
 package tty
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -86,6 +87,31 @@ type Guard struct{ Terminal io.Writer }
 
 func (g Guard) Write(p []byte) (int, error) {
 	if _, err := io.WriteString(g.Terminal, escapeExcept(colours, string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// WholeCharacters belongs between a buffer and a Guard. If a write ends in the middle of a
+// character, it holds those bytes back until the next write.
+type WholeCharacters struct {
+	To   io.Writer
+	held []byte
+}
+
+func (w *WholeCharacters) Write(p []byte) (int, error) {
+	text := p
+	if len(w.held) > 0 {
+		text = append(w.held, p...)
+	}
+	end := len(text)
+	for i := max(end-utf8.UTFMax, 0); i < end; i++ {
+		if !utf8.FullRune(text[i:]) {
+			end = i
+		}
+	}
+	w.held = bytes.Clone(text[end:])
+	if _, err := w.To.Write(text[:end]); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -48,3 +48,20 @@ func TestCanvas(t *testing.T) {
 		}
 	}
 }
+
+// A buffer may be flushed in the middle of a character, which must not be escaped for that.
+func TestWholeCharacters(t *testing.T) {
+	const text = "東京 ö 🙂\xe6 end\n"
+	for size := 1; size <= len(text); size++ {
+		var b strings.Builder
+		w := &WholeCharacters{To: Guard{&b}}
+		for part := range slices.Chunk([]byte(text), size) {
+			if n, err := w.Write(part); n != len(part) || err != nil {
+				t.Fatalf("wrote %d of %d bytes: %v", n, len(part), err)
+			}
+		}
+		if b.String() != Harmless(text) {
+			t.Errorf("in writes of %d bytes: %q", size, b.String())
+		}
+	}
+}
