@@ -28,7 +28,7 @@ index to standard error. To stream the events that follow the export, run
 JSON Lines has one line {"$key":...,"$value":...} per entry, from which 'syncsh
 import' reproduces the data exactly. CSV is for spreadsheets: it has a column for
 the key and one for each field, loses types, and puts an apostrophe before text
-that would run as a formula.`,
+that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 		Example: `  syncsh export kv.data >data.jsonl
   syncsh export 'shop.orders["2026"]' --format csv >orders.csv`,
 		Args: cobra.ExactArgs(1),
@@ -57,8 +57,13 @@ that would run as a formula.`,
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			x.Source = pageSource(ctx, c, f.mode())
-			err := write(tty.Stdout)
-			switch clearBar(); {
+			err := write(&tty.WholeCharacters{To: tty.Stdout})
+			clearBar()
+			if err == nil && x.Apostrophes > 0 {
+				fmt.Fprintf(tty.Stderr, "syncsh: added a leading apostrophe to %s that a spreadsheet would run as a formula; 'syncsh import --apostrophes strip' removes it\n",
+					tty.Count(x.Apostrophes, "cell"))
+			}
+			switch {
 			case errors.Is(err, transfer.ErrNoTable):
 				return fmt.Errorf("%s %w; use 'syncsh eval' to print other values", args[0], err)
 			case err == nil && f.json:

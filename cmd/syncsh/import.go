@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,6 +28,7 @@ import (
 type importFlags struct {
 	transfer.Options
 	delimiter, resume string
+	onRefusal         string
 	from              transfer.Position
 }
 
@@ -44,7 +46,11 @@ titles above the header are skipped.
 
 Each row is applied once, even across failovers. The first row that can't be read
 or whose call fails stops the import: all earlier rows are applied, and no later
-ones. The error shows the line number and the --resume value to continue from.`,
+ones. The error shows the line number and the --resume value to continue from.
+
+A method may also refuse a row by returning nil or false. The import then stops
+if the method is a built-in queue's put, and otherwise ends with a warning,
+unless the result is annotated as a previous value. --on-refusal overrides this.`,
 		Example: `  syncsh import kv set users.csv --key id
   syncsh import kv set users.csv --key id --type age=integer,admin=boolean
   syncsh import kv set users.csv --key id --resume 52001
@@ -75,9 +81,13 @@ ones. The error shows the line number and the --resume value to continue from.`,
 	fs.StringToStringVar(&o.Types, "type", nil, "CSV column types, as `column=type`: "+strings.Join(transfer.TypeNames, ", "))
 	fs.StringVar(&o.delimiter, "delimiter", "", "the `character` between CSV cells, or tab (default: detected)")
 	fs.IntVar(&o.HeaderLine, "header-line", 0, "the `line` of the CSV header (default: detected)")
-	fs.StringVar(&o.Decimal, "decimal", "", "the decimal `separator` in CSV numbers: '.' or ','")
+	fs.StringVar(&o.Decimal, "decimal", "", "the decimal `separator` in text that is converted to a number: '.' or ','")
+	fs.StringVar(&o.Apostrophes, "apostrophes", "", "the `action` for apostrophes that 'syncsh export' adds to CSV cells: strip or keep (default: keep, with a warning)")
+	fs.StringVar(&o.onRefusal, "on-refusal", "", "the `action` if the method returns nil or false: stop, warn or ignore (default: see above)")
 	fs.StringVar(&o.resume, "resume", "", "start at this line, or at the `position` printed by an earlier import")
 	completeFlag(cmd, "format", transfer.CSV, transfer.JSONLines)
+	completeFlag(cmd, "apostrophes", transfer.ApostrophesKeep, transfer.ApostrophesStrip)
+	completeFlag(cmd, "on-refusal", transfer.RefusalModes...)
 	objectAndMethod := f.completeCall(true)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) < 2 {
@@ -115,6 +125,10 @@ func (o *importFlags) check(file string) (err error) {
 		return usage("--delimiter %q: expected tab, or a single character other than a quote or newline", o.delimiter)
 	case o.Decimal != "" && o.Decimal != "." && o.Decimal != ",":
 		return usage("--decimal %s: expected . or ,", o.Decimal)
+	case o.Apostrophes != "" && o.Apostrophes != transfer.ApostrophesKeep && o.Apostrophes != transfer.ApostrophesStrip:
+		return usage("--apostrophes %s: expected strip or keep", o.Apostrophes)
+	case o.onRefusal != "" && !slices.Contains(transfer.RefusalModes, o.onRefusal):
+		return usage("--on-refusal %s: expected stop, warn or ignore", o.onRefusal)
 	case o.Key != "" && o.NoKey:
 		return usage("--key and --no-key are mutually exclusive")
 	}
@@ -135,6 +149,9 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 		return usage("%s:%s is a %s method; import requires a replicated method", l.Object, l.Method, m.Kind)
 	}
 	o.Params, o.Declared = signature.Of(m).Params, signature.ReadTypes(d.Scripts)
+	object, _ := d.Object(l.Object)
+	o.Method, l.Returns = l.Object+":"+l.Method, signature.Of(m).Returns
+	l.OnRefusal = cmp.Or(o.onRefusal, transfer.DefaultRefusalMode(object.Script, l.Method, l.Returns))
 	o.Note = func(text string) { fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", in.Name(), text) }
 	rows, err := transfer.NewRows(in, o.Options)
 	if err != nil {
@@ -143,27 +160,49 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 	progress := newImportProgress(l, in, f.json)
 	err = l.Load(ctx, rows, o.from)
 	progress.bar.Clear()
-	var stopped *transfer.Stopped
-	if !errors.As(err, &stopped) {
-		if err != nil {
-			return err
+	return reportImport(ctx, l, f, o, in.Name(), err)
+}
+
+// warnedLinesMax limits the line numbers in the warning about rows that may have been refused.
+const warnedLinesMax = 10
+
+// reportImport prints the outcome of an import, given the error that ended it.
+func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *importFlags, file string, err error) error {
+	result := map[string]any{"rows": l.Applied}
+	if n := l.Refused.Count; n > 0 {
+		result["refused"], result["refused_lines"] = n, l.Refused.Lines(math.MaxInt)
+		if l.OnRefusal == transfer.RefusalWarn {
+			o.Note(fmt.Sprintf("%s returned nil or false for %s (line %s), which it may have refused; pass --on-refusal stop if so, otherwise --on-refusal ignore",
+				o.Method, tty.Count(n, "row"), l.Refused.Lines(warnedLinesMax)))
 		}
-		return f.print(map[string]any{"rows": l.Applied}, "imported %s", tty.Count(l.Applied, "row"))
+	}
+	stopped, isStopped := errors.AsType[*transfer.Stopped](err)
+	switch {
+	case err == nil:
+		return f.print(result, "imported %s", tty.Count(l.Applied, "row"))
+	case errors.Is(err, transfer.ErrPastEnd):
+		return usage("%s: --resume %s: %v", file, o.resume, err)
+	case !isStopped:
+		return err
 	}
 	if f.json {
-		if err := printJSON(map[string]any{"rows": l.Applied, "line": stopped.Resume.Line, "resume": stopped.Resume.String()}); err != nil {
+		result["line"], result["resume"] = stopped.Resume.Line, stopped.Resume.String()
+		if err := printJSON(result); err != nil {
 			return err
 		}
 	}
 	if ctx.Err() != nil { // main prints no error after an interrupt, so print the advice here
-		fmt.Fprintf(tty.Stderr, "syncsh: %s\n", resumeAdvice(l.Applied, stopped))
+		fmt.Fprintf(tty.Stderr, "syncsh: %s\n", resumeAdvice(l, stopped))
 		return shell.ErrInterrupted
 	}
-	return fmt.Errorf("%s: %w; %s", in.Name(), err, resumeAdvice(l.Applied, stopped))
+	return fmt.Errorf("%s: %w; %s", file, err, resumeAdvice(l, stopped))
 }
 
-func resumeAdvice(applied int, s *transfer.Stopped) string {
-	done := fmt.Sprintf("imported %s before line %d", tty.Count(applied, "row"), s.Resume.Line)
+func resumeAdvice(l *transfer.Loader, s *transfer.Stopped) string {
+	done := fmt.Sprintf("imported %s before line %d", tty.Count(l.Applied, "row"), s.Resume.Line)
+	if n := l.Refused.Count; n > 0 && l.OnRefusal == transfer.RefusalStop {
+		done = fmt.Sprintf("import the %s in line %s separately; %s", tty.Count(n, "refused row"), l.Refused.Lines(math.MaxInt), done)
+	}
 	switch {
 	case s.Resume.Session == 0:
 		return fmt.Sprintf("%s and no later rows; to continue from there, run the same command with --resume %v", done, s.Resume)

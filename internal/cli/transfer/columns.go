@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -29,13 +30,15 @@ const (
 // TypeNames lists the valid values of Options.Types.
 var TypeNames = []string{typeString, typeNumber, typeInteger, typeBoolean, typeJSON}
 
-// column converts the cells of one column of a CSV file.
+// column converts the cells of one column of a CSV file, or the strings in one field of a
+// JSON Lines file.
 type column struct {
 	index    int
 	name     string
 	typ      string
 	required bool   // the type annotation requires a value; only a string cell may be empty
 	decimal  string // decimal separator; if empty, either is accepted when unambiguous
+	inJSON   bool   // the column is a field of a JSON object
 }
 
 // columnsOf returns the named columns of a header, and the key column.
@@ -66,7 +69,8 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		return i, i >= 0
 	}
 	missing := func(name, why string) error {
-		return fmt.Errorf("no column %q %s; the header in line %d has %.40q", name, why, l.headerLine, l.header[:min(len(l.header), 20)])
+		return fmt.Errorf("no column %q %s; the header in line %d has %.40q; pass --header-line if that is not the header",
+			name, why, l.headerLine, l.header[:min(len(l.header), 20)])
 	}
 	params := append(slices.Clone(o.Params), signature.Field{}, signature.Field{})
 	keyParam, rowParam := params[0], params[0]
@@ -152,7 +156,7 @@ func (c *column) appendCell(b []byte, cell string) ([]byte, error) {
 	case c.typ == typeString:
 		return codec.AppendString(b, cell), nil
 	case text == "":
-		return nil, fmt.Errorf("column %q is empty, but the method requires a value", c.name)
+		return nil, fmt.Errorf("%v is empty, but the method requires a value", c)
 	case c.typ == typeBoolean:
 		if v, ok := booleans[strings.ToLower(text)]; ok {
 			return codec.AppendBool(b, v), nil
@@ -173,7 +177,15 @@ func (c *column) appendCell(b []byte, cell string) ([]byte, error) {
 			return codec.AppendNumber(b, n), nil
 		}
 	}
-	return nil, fmt.Errorf("column %q: %.40q %w", c.name, cell, err)
+	return nil, fmt.Errorf("%v: %.40q %w", c, cell, err)
+}
+
+// String names the column in errors.
+func (c *column) String() string {
+	if c.inJSON {
+		return fmt.Sprintf("field %q", c.name)
+	}
+	return fmt.Sprintf("column %q", c.name)
 }
 
 var booleans = map[string]bool{"true": true, "yes": true, "1": true, "false": false, "no": false, "0": false}
@@ -185,6 +197,7 @@ var (
 )
 
 func (c *column) number(text string) (float64, error) {
+	text = strings.Replace(text, "\u2212", "-", 1) // the minus sign of some locales
 	if n, err := strconv.ParseInt(text, 10, 53); err == nil {
 		return float64(n), nil
 	}
@@ -199,7 +212,9 @@ func (c *column) number(text string) (float64, error) {
 	n, err := strconv.ParseFloat(text, 64)
 	switch {
 	case err != nil || !decimalNumber.MatchString(text):
-		return 0, errors.New("is not a number; save numbers without units or thousands separators, and pass --decimal ',' for decimal commas")
+		return 0, fmt.Errorf("is not a number; %s", c.numberAdvice(text))
+	case lualib.CheckInteger(text) != nil && c.inJSON:
+		return 0, errors.New("is too large to represent exactly as a number; annotate the field as a string")
 	case lualib.CheckInteger(text) != nil:
 		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
 	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):
@@ -208,4 +223,17 @@ func (c *column) number(text string) (float64, error) {
 		return 0, errors.New("is not an integer up to 2^53")
 	}
 	return n, nil
+}
+
+// numberAdvice explains how to correct text that is not a number.
+func (c *column) numberAdvice(text string) string {
+	switch {
+	case !strings.ContainsFunc(text, unicode.IsDigit) || strings.HasPrefix(text, "#"): // such as n/a or #DIV/0!
+		return "enter a number, or leave it empty if the method does not require it"
+	case strings.HasPrefix(text, "(") || strings.HasSuffix(text, "-"):
+		return "save negative numbers with a leading minus sign"
+	case c.decimal == "." && decimalNumber.MatchString(strings.Replace(text, ",", ".", 1)):
+		return "pass --decimal ',' if that is a decimal comma, or save numbers without thousands separators"
+	}
+	return "save numbers with the digits 0-9, and without units or thousands separators"
 }

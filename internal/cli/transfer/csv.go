@@ -21,18 +21,26 @@ type csvFile struct {
 	columns []column
 	key     column // the Options.Key column; index is -1 if there is none
 	from    int
-	note    func(string)
-	total   bool // the warning about a row of totals has been printed
+	options *Options
+
+	// Each of these warnings is printed once.
+	warnedOfTotal, warnedOfApostrophe bool
 }
 
-func csvRows(file io.Reader, sample []byte, o Options) (Rows, error) {
-	l, err := findLayout(sample, &o)
+func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
+	l, err := findLayout(sample, o)
 	if err != nil {
 		return nil, err
 	}
-	f := &csvFile{layout: l, limit: &io.LimitedReader{R: file}, from: max(o.From, l.headerLine+1), note: o.Note}
-	if f.columns, f.key, err = columnsOf(l, &o); err != nil {
+	f := &csvFile{layout: l, limit: &io.LimitedReader{R: file}, from: max(o.From, l.headerLine+1), options: o}
+	named := l // f.layout keeps the header as written, to recognize a repetition
+	named.header = slices.Clone(l.header)
+	f.handleApostrophes(l.headerLine, named.header)
+	if f.columns, f.key, err = columnsOf(named, o); err != nil {
 		return nil, err
+	}
+	if o.NoKey {
+		o.notef("--no-key has no effect on CSV")
 	}
 	f.reader = l.reader(f.limit)
 	f.reader.ReuseRecord = true
@@ -65,16 +73,34 @@ func (f *csvFile) next() (Row, error) {
 		}
 		var args []byte
 		if err == nil {
-			args, err = f.args(cells)
+			f.handleApostrophes(f.line, cells)
+			if args, err = f.args(cells); err != nil && isTotal(cells[0]) {
+				err = fmt.Errorf("%w; if this row is a total, delete it", err)
+			}
 		}
 		if err != nil {
 			return Row{}, &RowError{f.line, err}
 		}
-		if f.note != nil && !f.total && isTotal(cells[0]) {
-			f.total = true
-			f.note(fmt.Sprintf("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0]))
+		if !f.warnedOfTotal && isTotal(cells[0]) {
+			f.warnedOfTotal = true
+			f.options.notef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
 		return Row{f.line, args}, nil
+	}
+}
+
+// handleApostrophes removes the apostrophes that an export adds, or warns that they are
+// kept. They are not removed by default, because the file may have another origin.
+func (f *csvFile) handleApostrophes(line int, cells []string) {
+	for i, cell := range cells {
+		switch {
+		case !hasApostrophe(cell):
+		case f.options.Apostrophes == ApostrophesStrip:
+			cells[i] = cell[1:]
+		case f.options.Apostrophes == "" && !f.warnedOfApostrophe:
+			f.warnedOfApostrophe = true
+			f.options.notef("line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
+		}
 	}
 }
 

@@ -26,6 +26,8 @@ type Export struct {
 
 	// Index is set to the log index of the exported state.
 	Index uint64
+	// Apostrophes is set to the number of CSV cells that got a leading apostrophe.
+	Apostrophes int
 }
 
 // table reads one version of the table that is being exported.

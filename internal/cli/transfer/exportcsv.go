@@ -9,8 +9,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
@@ -44,14 +42,14 @@ func (x *Export) CSV(w io.Writer) error {
 	out := csv.NewWriter(bufio.NewWriterSize(w, sampleBytes))
 	cells, position := make([]string, len(header)), map[string]int{}
 	for i, name := range header {
-		cells[i], position[name] = inert(name), i
+		cells[i], position[name] = x.inert(name), i
 	}
 	if err := out.Write(cells); err != nil {
 		return err
 	}
 	err = x.each(t, func(e command.Entry) (err error) {
 		clear(cells)
-		if cells[0], err = cellOf(e.Key); err != nil {
+		if cells[0], err = x.cellOf(e.Key); err != nil {
 			return err
 		}
 		for name, value := range fieldsOf(e.Value) {
@@ -59,7 +57,7 @@ func (x *Export) CSV(w io.Writer) error {
 			if i == 0 { // the field was added after the header was written
 				return fmt.Errorf("the export is incomplete: %v, and the newer version has a field %q that is not in the header", scan.ErrLost, name)
 			}
-			if cells[i], err = cellOf(value); err != nil {
+			if cells[i], err = x.cellOf(value); err != nil {
 				return err
 			}
 		}
@@ -132,22 +130,21 @@ func isRecord(value []byte) bool {
 }
 
 // cellOf formats a UTF-8 string as spreadsheet-safe text, and any other value as JSON.
-func cellOf(value []byte) (string, error) {
+func (x *Export) cellOf(value []byte) (string, error) {
 	if r := codec.NewReader(value); r.Peek() == codec.KindString {
 		if text := r.String(); utf8.ValidString(text) {
-			return inert(text), nil
+			return x.inert(text), nil
 		}
 	}
 	text, err := jsonvalue.AppendExact(nil, value, nil)
 	return string(text), err
 }
 
-// inert adds a leading apostrophe to text that a spreadsheet would run as a formula. It
-// accounts for spreadsheets that trim leading spaces or accept full-width signs.
-func inert(text string) string {
-	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }))
-	if strings.ContainsRune("=+-@＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 {
-		return "'" + text
+// inert adds a leading apostrophe to text that a spreadsheet would run as a formula.
+func (x *Export) inert(text string) string {
+	if !needsApostrophe(text) {
+		return text
 	}
-	return text
+	x.Apostrophes++
+	return "'" + text
 }

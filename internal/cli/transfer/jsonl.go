@@ -3,6 +3,7 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +24,7 @@ const (
 	valueField = "$value"
 )
 
-func jsonRows(file io.Reader, o Options) Rows {
+func jsonRows(file io.Reader, o *Options) Rows {
 	lines, line := bufio.NewScanner(file), 0
 	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
 	return func() (Row, error) {
@@ -32,7 +33,7 @@ func jsonRows(file io.Reader, o Options) Rows {
 			if line++; len(text) == 0 || line < o.From {
 				continue
 			}
-			args, err := jsonArgs(text, &o)
+			args, err := jsonArgs(text, o)
 			if err != nil {
 				return Row{}, &RowError{line, err}
 			}
@@ -88,7 +89,7 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 // their declared types.
 func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 	for i, param := range o.Params[:min(len(args), len(o.Params))] {
-		if args[i], err = convert(args[i], param, o.Declared); err != nil {
+		if args[i], err = convert(args[i], param, o); err != nil {
 			return nil, err
 		}
 		row, isObject := args[i].(map[string]any)
@@ -96,7 +97,7 @@ func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 			continue
 		}
 		for _, f := range o.Declared.Resolve(param.Type).Fields {
-			if row[f.Name], err = convert(row[f.Name], f, o.Declared); err != nil {
+			if row[f.Name], err = convert(row[f.Name], f, o); err != nil {
 				return nil, err
 			} else if row[f.Name] == nil {
 				delete(row, f.Name)
@@ -108,8 +109,9 @@ func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 
 // convert converts a JSON value to the type of f. A string is parsed like a CSV cell, and
 // an integer may become a string; other mismatches are errors.
-func convert(v any, f signature.Field, declared signature.Types) (any, error) {
-	c := column{name: f.Name, typ: typeOf(f.Type, declared, 0), required: !f.Optional, decimal: "."}
+func convert(v any, f signature.Field, o *Options) (any, error) {
+	declared := o.Declared
+	c := column{name: f.Name, typ: typeOf(f.Type, declared, 0), required: !f.Optional, decimal: cmp.Or(o.Decimal, "."), inJSON: true}
 	if c.typ == typeString && !declared.Only(f.Type, signature.String) {
 		return v, nil // any type is accepted
 	}

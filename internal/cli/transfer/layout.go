@@ -152,9 +152,7 @@ func (l *layout) check(sample []byte, o *Options) error {
 		return fmt.Errorf("line %d may be a title or the header; pass --header-line", l.headerLine)
 	}
 	for _, title := range l.titles {
-		if o.Note != nil {
-			o.Note(fmt.Sprintf("line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine))
-		}
+		o.notef("line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine)
 	}
 	return nil
 }

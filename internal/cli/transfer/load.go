@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 const (
@@ -60,14 +61,16 @@ func ParsePosition(text string) (p Position, err error) {
 	return Position{int(numbers[0]), numbers[1], numbers[2]}, nil
 }
 
-// Stopped is returned when an import ends early. Every row before Resume.Line was applied.
-// Later rows may have been applied only if Resume has a session.
+// Stopped is returned when an import ends early. Every row before Resume.Line was applied,
+// except for those in Loader.Refused. Later rows may have been applied only if Resume has a
+// session.
 type Stopped struct {
 	Resume Position
+	Line   int // the line that Err refers to
 	Err    error
 }
 
-func (e *Stopped) Error() string { return fmt.Sprintf("line %d: %v", e.Resume.Line, e.Err) }
+func (e *Stopped) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 func (e *Stopped) Unwrap() error { return e.Err }
 
 // Loader calls a method exactly once for each row, in order, and stops at the first
@@ -81,31 +84,46 @@ type Loader struct {
 	Cluster        Cluster
 	Object, Method string
 	Timeout        time.Duration // how long to keep retrying a row
+	// OnRefusal is one of RefusalModes; the default is RefusalWarn. Returns lists the
+	// method's annotated results.
+	OnRefusal string
+	Returns   []signature.Field
 	// Started, if set, is called with the starting position before the first row is sent.
 	// If the process dies, it is safe to resume from that position. pipelined is false on
 	// machine version 1, which has no ordered sessions: rows are then sent one at a time.
 	Started func(from Position, pipelined bool)
 	// Progress, if set, is called when Applied has grown.
 	Progress func()
-	// Applied is the number of rows applied so far.
+	// Applied is the number of rows applied so far. Under RefusalStop, it excludes refused
+	// rows.
 	Applied int
+	// Refused holds the rows for which the method returned nil or false. It omits those that
+	// Stopped.Resume would repeat.
+	Refused Refusals
 
 	session  uint64
-	acked    uint64 // the sequence number of window[0], minus 1
-	window   []Row  // rows sent but not yet known to be applied
-	bytes    int    // total size of the rows in l.window
-	size     int    // current limit on len(window)
+	acked    uint64    // the sequence number of window[0], minus 1
+	window   []sentRow // starts with the oldest row that is not known to be applied
+	bytes    int       // total size of the rows in l.window
+	size     int       // current limit on len(window)
 	sizeMax  int
-	unknown  uint64 // calls up to this sequence number may have been applied without a response
+	unknown  uint64 // calls up to this sequence number may have been applied
 	inFlight int
 	fastest  time.Duration // shortest response time so far
 	answers  chan answer
 }
 
+type sentRow struct {
+	Row
+	applied bool
+	refused bool // the method ran, and returned nil or false
+}
+
 type answer struct {
-	serial uint64
-	took   time.Duration
-	err    error
+	serial  uint64
+	took    time.Duration
+	refused bool
+	err     error
 }
 
 type parsed struct {
@@ -119,6 +137,23 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 	if err := l.open(ctx, from); err != nil {
 		return err
 	}
+	err := l.load(ctx, rows, from)
+	if stopped, ok := errors.AsType[*Stopped](err); ok && l.OnRefusal == RefusalStop && l.Refused.Count > 0 {
+		first := l.Refused.runs[0].firstLine
+		if errors.Is(stopped.Err, ErrRefused) {
+			stopped.Line = first
+		}
+		// The rows in flight behind a refused one still run. If they were all refused too,
+		// the import can simply resume at the first.
+		if l.Refused.onlyAtEnd() && stopped.Resume.Session == 0 {
+			l.Refused = Refusals{}
+			return &Stopped{Position{Line: first}, first, ErrRefused}
+		}
+	}
+	return err
+}
+
+func (l *Loader) load(ctx context.Context, rows Rows, from Position) error {
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	ahead, interrupted := readAhead(reading, rows), ctx.Done()
@@ -132,6 +167,11 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 			failed = false
 			continue
 		}
+		// After a refusal, stop once every row that an earlier run may have applied is sent.
+		if end == nil && l.mustStop() && l.acked+uint64(len(l.window)) >= l.unknown {
+			end = ErrRefused
+			continue
+		}
 		next := ahead
 		if end != nil || failed || len(l.window) >= l.size || l.bytes >= windowBytesMax {
 			next = nil
@@ -139,7 +179,7 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 		select {
 		case row := <-next:
 			if end = row.err; end == nil {
-				l.window, l.bytes, nextLine = append(l.window, row.Row), l.bytes+len(row.Args), row.Line+1
+				l.window, l.bytes, nextLine = append(l.window, sentRow{Row: row.Row}), l.bytes+len(row.Args), row.Line+1
 				l.send(len(l.window) - 1)
 			}
 		case a := <-l.answers:
@@ -150,14 +190,22 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 			}
 		}
 	}
-	if errors.Is(end, io.EOF) {
+	switch {
+	case errors.Is(end, ErrPastEnd):
+		return end
+	case errors.Is(end, io.EOF) && l.mustStop():
+		return &Stopped{Position{Line: nextLine}, nextLine, ErrRefused}
+	case errors.Is(end, io.EOF):
 		return nil
 	}
 	if bad := (*RowError)(nil); errors.As(end, &bad) {
 		nextLine, end = bad.Line, bad.Err
 	}
-	return &Stopped{l.position(nextLine, l.acked >= l.unknown || l.unknown == anySerial && ctx.Err() == nil), end}
+	return &Stopped{l.position(nextLine, l.acked >= l.unknown || from.Session != 0 && ctx.Err() == nil), nextLine, end}
 }
+
+// mustStop reports whether a refused row ends the import.
+func (l *Loader) mustStop() bool { return l.OnRefusal == RefusalStop && l.Refused.Count > 0 }
 
 // anySerial is the value of Loader.unknown in a resumed import, because the earlier run may
 // have applied any number of rows.
@@ -220,9 +268,13 @@ func (l *Loader) call(i int) []byte {
 func (l *Loader) send(i int) {
 	serial, sent := l.acked+uint64(i)+1, time.Now()
 	l.inFlight++
-	l.Cluster.Do(client.OpPropose, client.Linearizable, l.attemptTimeout(), l.call(i), func(_ client.Result, err error) {
-		l.answers <- answer{serial, time.Since(sent), err}
+	l.Cluster.Do(client.OpPropose, client.Linearizable, l.attemptTimeout(), l.call(i), func(r client.Result, err error) {
+		l.answers <- answer{serial, time.Since(sent), l.isRefusal(r, err), err}
 	})
+}
+
+func (l *Loader) isRefusal(r client.Result, err error) bool {
+	return err == nil && l.OnRefusal != RefusalIgnore && refuses(r.Values, l.Returns)
 }
 
 // attemptTimeout returns the timeout of one attempt, which leaves time to try other nodes.
@@ -231,7 +283,7 @@ func (l *Loader) attemptTimeout() time.Duration { return max(l.Timeout/3, min(l.
 // take processes a response and reports whether its call was applied.
 func (l *Loader) take(a answer) bool {
 	l.inFlight--
-	if !l.record(a.serial, a.err) {
+	if !l.record(a.serial, a.refused, a.err) {
 		return false
 	}
 	if l.fastest = min(l.fastest, a.took); a.took < 2*l.fastest+queueDelayMax {
@@ -242,21 +294,24 @@ func (l *Loader) take(a answer) bool {
 	return true
 }
 
-// record notes the outcome of an attempt and reports whether the call was applied. If so,
-// all earlier calls were applied too. CodeForgotten also means that the call was applied:
-// the cluster forgets a result only after the client has acknowledged it. In this case,
-// that client was the interrupted import.
-func (l *Loader) record(serial uint64, err error) bool {
+// record notes the outcome of an attempt and reports whether the call was applied.
+// CodeForgotten also means that the call was applied: the cluster forgets a result only
+// after the client has acknowledged it. In this case, that client was the interrupted import.
+//
+// A row leaves the window only once its own result has arrived, even if a later result shows
+// that it was applied. Its result may be a refusal.
+func (l *Loader) record(serial uint64, refused bool, err error) bool {
 	if code := client.CodeOf(err); err != nil && code != command.CodeHappened && code != command.CodeForgotten {
 		if code.Outcome() == command.Unknown {
 			l.unknown = max(l.unknown, serial)
 		}
 		return false
 	}
-	for ; l.acked < serial; l.acked++ {
-		l.bytes -= len(l.window[0].Args)
-		l.window[0], l.window = Row{}, l.window[1:]
-		l.Applied++
+	row := &l.window[serial-l.acked-1]
+	row.applied, row.refused = true, refused
+	l.unknown = max(l.unknown, serial)
+	for len(l.window) > 0 && l.window[0].applied {
+		l.acknowledge()
 	}
 	if l.Progress != nil {
 		l.Progress()
@@ -264,23 +319,42 @@ func (l *Loader) record(serial uint64, err error) bool {
 	return true
 }
 
+// acknowledge counts the oldest row, which has been applied, and removes it from the window.
+func (l *Loader) acknowledge() {
+	row := l.window[0]
+	l.window[0], l.window = sentRow{}, l.window[1:]
+	l.bytes -= len(row.Args)
+	l.acked++
+	l.Refused.record(row.Line, row.refused)
+	if !row.refused || l.OnRefusal != RefusalStop {
+		l.Applied++
+	} else if l.unknown == anySerial {
+		// The cluster still had this result, so the earlier run did not get further than one
+		// window from here.
+		l.unknown = l.acked + command.SessionWindow
+	}
+}
+
 // retry resends the oldest call until its outcome is known, and then resends the others.
 func (l *Loader) retry(ctx context.Context) error {
 	var pause client.Backoff
 	for deadline := time.Now().Add(l.Timeout); len(l.window) > 0; time.Sleep(pause.Next()) {
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.attemptTimeout())
-		_, err := l.Cluster.Exec(attempt, client.OpPropose, client.Linearizable, l.call(0))
-		if cancel(); l.record(l.acked+1, err) {
+		r, err := l.Cluster.Exec(attempt, client.OpPropose, client.Linearizable, l.call(0))
+		if cancel(); l.record(l.acked+1, l.isRefusal(r, err), err) {
 			break
 		}
 		code := client.CodeOf(err)
 		if code.Retry() != command.Never && ctx.Err() == nil && time.Now().Before(deadline) {
 			continue
 		}
-		return &Stopped{l.position(l.window[0].Line, code.Settles() || l.acked >= l.unknown), err}
+		line := l.window[0].Line
+		return &Stopped{l.position(line, code.Settles() || l.acked >= l.unknown), line, err}
 	}
-	for i := range l.window {
-		l.send(i)
+	for i, row := range l.window {
+		if !row.applied {
+			l.send(i)
+		}
 	}
 	return nil
 }

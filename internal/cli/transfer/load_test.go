@@ -31,11 +31,13 @@ type lossy struct {
 	random  *rand.Rand
 	delayed [][]byte
 	left    int // requests until the cluster is gone for good; negative: never
+
+	onRefusal string // for the Loader
 }
 
-func newLossy(t *testing.T, seed uint64) *lossy {
+func newLossy(t *testing.T, seed uint64, script string) *lossy {
 	c := &lossy{Cluster: shelltest.New(), random: rand.New(rand.NewPCG(seed, 0)), left: -1}
-	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: tally}}); err != nil {
+	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: script}}); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -94,7 +96,7 @@ func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line in
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &Loader{Cluster: c, Object: "tally", Method: "add", Timeout: timeout}
+	l := &Loader{Cluster: c, Object: "tally", Method: "add", Timeout: timeout, OnRefusal: c.onRefusal}
 	err = l.Load(context.Background(), rows, from)
 	var state strings.Builder
 	if err := (&Export{Source: source(c.Cluster), Object: "tally"}).CSV(&state); err != nil {
@@ -105,7 +107,7 @@ func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line in
 
 func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 	for seed := range uint64(10) {
-		c, bad := newLossy(t, seed), []string{`{"bad":true}`, `{"n":`}[seed%2]
+		c, bad := newLossy(t, seed, tally), []string{`{"bad":true}`, `{"n":`}[seed%2]
 		l, state, err := c.load(t, Position{}, time.Hour, 300, bad)
 		var stopped *Stopped
 		if !errors.As(err, &stopped) || stopped.Resume != (Position{Line: 300}) || l.Applied != 299 || state != "n,299" {
@@ -119,7 +121,7 @@ func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 
 func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 	for seed := range uint64(6) {
-		c := newLossy(t, seed)
+		c := newLossy(t, seed, tally)
 		c.left = 200
 		_, _, err := c.load(t, Position{}, 50*time.Millisecond, 0, "")
 		var stopped *Stopped
@@ -136,6 +138,48 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 		c.left = -1
 		if _, state, err := c.load(t, from, time.Hour, 0, ""); err != nil || state != "n,400" {
 			t.Errorf("seed %d, from %v: state %q, %v", seed, from, state, err)
+		}
+	}
+}
+
+// Refusals are found even if their responses are lost, and each row is either applied once
+// or reported.
+func TestLoadStopsAtRefusal(t *testing.T) {
+	const script = `local T = object "tally"
+function T:init() self.n, self.room = 0, 250 end
+function T.replicated:add(row)
+  if row.skip or self.n >= self.room then return nil end
+  self.n = self.n + 1
+  return self.n
+end`
+	for seed := range uint64(20) {
+		c := newLossy(t, seed, script)
+		c.onRefusal = RefusalStop
+		if seed%2 == 0 { // all rows after the 250th are refused
+			l, state, err := c.load(t, Position{}, time.Hour, 0, "")
+			stopped, _ := errors.AsType[*Stopped](err)
+			if !errors.Is(err, ErrRefused) || stopped.Resume != (Position{Line: 251}) || l.Applied != 250 || l.Refused.Count != 0 || !strings.HasPrefix(state, "n,250\n") {
+				t.Errorf("seed %d: %d rows, %d refused, state %q, %v", seed, l.Applied, l.Refused.Count, state, err)
+			}
+			continue
+		}
+		// The rows in flight behind line 100 are accepted, up to the limit.
+		l, state, err := c.load(t, Position{}, time.Hour, 100, `{"skip":true}`)
+		stopped, _ := errors.AsType[*Stopped](err)
+		if !errors.Is(err, ErrRefused) || stopped.Line != 100 || !strings.HasPrefix(state, fmt.Sprintf("n,%d\n", l.Applied)) ||
+			stopped.Resume != (Position{Line: l.Applied + l.Refused.Count + 1}) || l.Refused.Count > 0 && !strings.HasPrefix(l.Refused.Lines(1), "100") {
+			t.Errorf("seed %d: %d rows, refused %q, state %q, %+v", seed, l.Applied, l.Refused.Lines(10), state, stopped)
+		}
+	}
+}
+
+func TestLoadCountsEveryRefusal(t *testing.T) {
+	const script = `local T = object "tally"
+function T.replicated:add(row) return row.n % 2 == 0 and row.n ~= 4 end`
+	for seed := range uint64(10) {
+		l, _, err := newLossy(t, seed, script).load(t, Position{}, time.Hour, 0, "")
+		if got := l.Refused.Lines(3); err != nil || l.Applied != 400 || l.Refused.Count != 201 || got != "1, 3-5, 7, ..." {
+			t.Errorf("seed %d: %d rows, %d refused in lines %s, %v", seed, l.Applied, l.Refused.Count, got, err)
 		}
 	}
 }

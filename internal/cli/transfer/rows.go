@@ -37,19 +37,29 @@ type Options struct {
 	Key    string // the column that is passed as the first argument
 	NoKey  bool   // pass only the value of exported entries
 	From   int    // rows that start before this line are skipped
+	// Decimal is the decimal separator, "." or ",", in text that is converted to a number.
+	Decimal string
 
 	// For CSV:
-	Delimiter  rune
-	HeaderLine int
-	Decimal    string            // the decimal separator, "." or ","
-	Types      map[string]string // column name to one of TypeNames
+	Delimiter   rune
+	HeaderLine  int
+	Types       map[string]string // column name to one of TypeNames
+	Apostrophes string            // ApostrophesKeep or ApostrophesStrip; if empty, they are kept with a warning
 
+	// Method names the method in warnings. If it is empty, the parameters are unknown.
+	Method string
 	// Params lists the method's parameters. Declared holds the named types they may use.
 	Params   []signature.Field
 	Declared signature.Types
 
 	// Note, if set, receives warnings.
 	Note func(text string)
+}
+
+func (o *Options) notef(format string, args ...any) {
+	if o.Note != nil {
+		o.Note(fmt.Sprintf(format, args...))
+	}
 }
 
 // Row holds the arguments of one call.
@@ -90,14 +100,18 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 	if cr := []byte("\r"); bytes.Count(sample, cr) > 2*bytes.Count(sample, []byte("\n")) && !bytes.Contains(firstLine(sample), []byte("\n")) {
 		file, sample = crLines{in}, bytes.ReplaceAll(sample, cr, []byte("\n"))
 	}
-	start := bytes.TrimSpace(sample)
+	input, start := &lineCounter{Reader: file}, bytes.TrimSpace(sample)
 	if o.Format == CSV || o.Format == "" && len(start) > 0 && !bytes.HasPrefix(start, []byte("{")) && !bytes.HasPrefix(start, []byte("[")) {
-		return csvRows(file, sample, o)
+		rows, err := csvRows(input, sample, &o)
+		if err != nil {
+			return nil, err
+		}
+		return checked(rows, input, &o), nil
 	}
-	if len(o.Types) > 0 || o.Delimiter != 0 || o.HeaderLine != 0 || o.Decimal != "" {
-		return nil, errors.New("--type, --delimiter, --header-line and --decimal apply only to CSV, but the input is JSON Lines")
+	if len(o.Types) > 0 || o.Delimiter != 0 || o.HeaderLine != 0 || o.Apostrophes != "" {
+		return nil, errors.New("--type, --delimiter, --header-line and --apostrophes apply only to CSV, but the input is JSON Lines")
 	}
-	return jsonRows(file, o), nil
+	return checked(jsonRows(input, &o), input, &o), nil
 }
 
 // firstLine truncates text one byte past the first carriage return.
