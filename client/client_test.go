@@ -39,6 +39,9 @@ type handler = func(c *wiretest.Conn, r wire.Request, b []byte) []byte
 // start runs a fake node that answers status questions itself.
 func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
 	t.Helper()
+	if n.Welcome.Cluster == "" {
+		n.Welcome.Cluster = "c1"
+	}
 	n.Handle = func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, status)
@@ -523,7 +526,7 @@ func TestRefused(t *testing.T) {
 	wantCode(t, err, CodeDenied, "refused by "+addr+": this node is of another cluster")
 	addr = start(t, &wiretest.Node{Welcome: wire.Welcome{Version: 9}}, nil, echo)
 	_, err = Dial(context.Background(), Config{Addrs: []string{addr}})
-	wantCode(t, err, CodeDenied, "local protocol 4-6, remote 9: no protocol version in common")
+	wantCode(t, err, CodeDenied, "local protocol 4-7, remote 9: no protocol version in common")
 }
 
 func TestNotSyncsh(t *testing.T) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ const (
 // A refusal is the error from a node that rejected the connection.
 type refusal struct {
 	message string
+	foreign bool // the node belongs to another cluster
 	whole   bool // authentication failed, so the message applies to every node and is shown without an address
 }
 
@@ -83,7 +85,7 @@ func (c *Client) greet(nc net.Conn, addr string) (*conn, error) {
 		return nil, err
 	}
 	if why, err := wire.DecodeRefuse(frame); err == nil {
-		return nil, &refusal{why.Text, why.Text == secure.NeedsLogin.Error()}
+		return nil, &refusal{message: why.Text, whole: why.Text == secure.NeedsLogin.Error()}
 	}
 	w, err := wire.DecodeWelcome(frame)
 	if err != nil {
@@ -103,9 +105,22 @@ func (c *Client) checkCluster(w wire.Welcome) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cluster != "" && w.Cluster != "" && c.cluster != w.Cluster {
-		return &refusal{message: fmt.Sprintf("it belongs to cluster %s, not %s", w.Cluster, c.cluster)}
+		return &refusal{message: fmt.Sprintf("it belongs to cluster %s, not %s", w.Cluster, c.cluster), foreign: true}
 	}
 	return nil
+}
+
+// ErrOtherCluster is the cause of a watch's or mirror's error if no node of the client's
+// cluster is reachable and one of its addresses now belongs to another cluster, as after a
+// restore. Test for it with errors.Is.
+var ErrOtherCluster = errors.New("the address belongs to another cluster")
+
+// ClusterID returns the id of the cluster that the client is bound to. It is empty until the
+// client has connected to a node that has a cluster, and never changes afterwards.
+func (c *Client) ClusterID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cluster
 }
 
 type dialed struct {
@@ -126,6 +141,7 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 	defer next.Stop()
 	var failed []string
 	var last *refusal
+	var foreign error
 	refused := 0
 	for len(failed) < len(addrs) {
 		select {
@@ -161,7 +177,9 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 				return d.k, nil
 			}
 			if errors.As(d.err, &last) {
-				refused++
+				if refused++; last.foreign {
+					foreign = ErrOtherCluster
+				}
 			}
 			failed = append(failed, d.addr+": "+cause(d.err))
 			next.Reset(0)
@@ -178,9 +196,9 @@ func (c *Client) connect(ctx context.Context, addrs []string, ahead ...byte) (*c
 		return nil, denied
 	}
 	if refused == len(addrs) {
-		return nil, errorf(CodeDenied, "refused by %s", strings.Join(failed, "; "))
+		return nil, &Error{Code: CodeDenied, Message: "refused by " + strings.Join(failed, "; "), Cause: foreign}
 	}
-	return nil, errorf(CodeNoLeader, "no node reachable: %s", strings.Join(failed, "; "))
+	return nil, &Error{Code: CodeNoLeader, Message: "no node reachable: " + strings.Join(failed, "; "), Cause: foreign}
 }
 
 // unreachable returns the error for a request that timed out waiting for a connection.
@@ -199,9 +217,7 @@ func (c *Client) use(k *conn) {
 	c.rotate = false
 	c.planNearer(k)
 	c.conns = append(c.conns, k)
-	if k.node.Cluster != "" {
-		c.cluster = k.node.Cluster
-	}
+	c.cluster = cmp.Or(c.cluster, k.node.Cluster)
 	c.running.Add(1)
 	go func() {
 		defer c.running.Done()

@@ -96,9 +96,9 @@ func (c *Client) prove(nc net.Conn, addr string, hello []byte) (net.Conn, error)
 	case errors.As(err, &r) && r == secure.Unavailable:
 		return nil, err // another node may be able to check the login
 	case errors.As(err, &r) && r == secure.WrongLogin:
-		return nil, &refusal{err.Error(), true}
+		return nil, &refusal{message: err.Error(), whole: true}
 	case errors.As(err, &r), errors.Is(err, secure.ErrNotProven):
-		return nil, &refusal{addr + " " + err.Error(), true}
+		return nil, &refusal{message: addr + " " + err.Error(), whole: true}
 	}
 	return nil, err
 }

@@ -37,7 +37,7 @@ type MirrorOptions struct {
 // Reads fail with CodeStale while the mirror is partitioned from the cluster, and recover
 // automatically. Other errors are permanent: CodeNotFound if the object was dropped, and
 // CodeDenied if the user has lost access or the nodes belong to another cluster, as after a
-// restore.
+// restore; see [ErrOtherCluster].
 type Mirror struct {
 	c      *Client
 	maxAge time.Duration
@@ -69,7 +69,7 @@ func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
 	running, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go m.follow(running, o)
 	m.mu.Lock()
-	for m.err == nil && ctx.Err() == nil && time.Since(m.current) >= m.maxAge {
+	for m.err == nil && ctx.Err() == nil && m.age() >= m.maxAge {
 		m.wait(ctx)
 	}
 	err := m.err
@@ -100,7 +100,8 @@ func (m *Mirror) follow(ctx context.Context, o MirrorOptions) {
 		OnOutage: func(why error) { update(false, func() { m.outage = why }) },
 		OnProgress: func(p Progress) {
 			update(false, func() {
-				if m.index, m.outage = p.Index, nil; p.Current.After(m.current) {
+				m.index, m.outage = p.Index, nil
+				if now := time.Now(); between(p.Current, now) < between(m.current, now) {
 					m.current = p.Current
 					m.apply()
 				}
@@ -174,13 +175,13 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	defer m.mu.Unlock()
 	if m.index < written {
 		m.sync.Request(written)
-		ctx, cancel := context.WithTimeout(ctx, min(m.c.cfg.Timeout, m.maxAge-time.Since(m.current)))
+		ctx, cancel := context.WithTimeout(ctx, min(m.c.cfg.Timeout, m.maxAge-m.age()))
 		defer cancel()
 		for m.index < written && m.err == nil && ctx.Err() == nil {
 			m.wait(ctx)
 		}
 	}
-	switch age := time.Since(m.current); {
+	switch age := m.age(); {
 	case m.err != nil:
 		return nil, 0, m.err
 	case age > m.maxAge || m.index < written:
@@ -197,12 +198,16 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	return m.tree.get(path), m.index, nil
 }
 
-// Age returns the time since the mirror was last known to be current.
+// Age returns the time since the mirror was last known to be current, including any for
+// which the host was suspended.
 func (m *Mirror) Age() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return time.Since(m.current)
+	return m.age()
 }
+
+// age is Age for a caller that holds mu.
+func (m *Mirror) age() time.Duration { return between(m.current, time.Now()) }
 
 // Changed returns a channel that is closed when the value next changes or is reloaded, or
 // when the mirror stops. To avoid missing a change, call Changed before reading the value.

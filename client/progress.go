@@ -19,6 +19,17 @@ type Progress struct {
 // clockDrift assumes that this host's clock runs at most 1% faster than the node's.
 const clockDrift = 1.01
 
+// suspensionMin is the least gain of the wall clock on the monotonic clock, between two
+// progress reports, that counts as a suspension.
+const suspensionMin = 100 * time.Millisecond
+
+// between returns the time between two readings of time.Now, including any for which the
+// host was suspended. The monotonic clock stops then, and the wall clock may be set back, so
+// it takes whichever has advanced further.
+func between(from, to time.Time) time.Duration {
+	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
+}
+
 // progress handles a Progress frame. The frame may have waited in a buffer, so its arrival
 // time says nothing about how current the watch is. Instead, w.current is set when the
 // watch request is sent, and progress adds the elapsed time that the node reports.
@@ -27,10 +38,17 @@ func (w *watch) progress(frame []byte) error {
 	if err != nil {
 		return err
 	}
+	now := time.Now()
+	if between(w.checked, now)-now.Sub(w.checked) > suspensionMin {
+		w.again = true
+		return errors.New("this host was suspended") // the monotonic clock can't date this node's reports any more
+	}
+	age := now.Sub(w.current)
 	if elapsed := time.Duration(p.ElapsedMs) * time.Millisecond; elapsed > w.elapsed {
-		w.current = w.current.Add(min(time.Duration(float64(elapsed-w.elapsed)*clockDrift), time.Since(w.current)))
+		age = max(age-time.Duration(float64(elapsed-w.elapsed)*clockDrift), 0)
 		w.elapsed = elapsed
 	}
+	w.current, w.checked = now.Add(-age), now // derived from now, so that its two clock readings don't drift apart
 	if w.seen = max(w.seen, p.Index); w.o.Topic != "" {
 		w.spec.After = max(w.spec.After, p.Seq)
 	}

@@ -60,6 +60,9 @@ type WatchOptions struct {
 	// UntilDropped ends the watch with CodeNotFound when the object is dropped. If From is
 	// not 0, a drop at any time after that index also ends the watch.
 	UntilDropped bool
+	// HasValue, with UntilDropped, says that the caller holds the value as of From. If a
+	// stepwise migration has hidden the object since then, the watch yields no initial value.
+	HasValue bool
 }
 
 // WatchKind is the kind of a WatchEvent.
@@ -184,6 +187,7 @@ type watch struct {
 	// between the latest watch request and that moment, as measured by the node.
 	current time.Time
 	elapsed time.Duration
+	checked time.Time // when the watch last looked for a suspension
 	since   time.Time // when the watch started or last heard from a node
 	// answered is set if the last node accepted the connection and responded.
 	answered bool
@@ -222,7 +226,7 @@ func (w *watch) prepare() error {
 		return nil
 	}
 	if o.UntilDropped {
-		w.spec.Seen = o.From
+		w.spec.Seen, w.spec.HasValue = o.From, o.HasValue
 	}
 	keys, err := EncodeArgs(o.Path...)
 	w.spec.Keys = keys
@@ -242,13 +246,16 @@ func (w *watch) run(ctx context.Context) error {
 			if CodeOf(err) == CodeDenied {
 				return err
 			}
-			err := errorf(CodeNoLeader, "no node could serve the watch for %v: %s", w.o.Timeout, cause(err))
+			outage := errorf(CodeNoLeader, "no node could serve the watch for %v: %s", w.o.Timeout, cause(err))
+			if errors.Is(err, ErrOtherCluster) {
+				outage.Cause = ErrOtherCluster
+			}
 			if !w.began || w.o.OnOutage == nil {
-				return err
+				return outage
 			}
 			if !w.blind {
 				w.blind = true
-				w.o.OnOutage(err)
+				w.o.OnOutage(outage)
 			}
 		}
 		// Reconnect immediately if the watch ran for a while. Otherwise back off, so that a
@@ -317,10 +324,20 @@ func (w *watch) connect(ctx context.Context) (*conn, error) {
 	c.mu.Unlock()
 	w.again = false
 	k, err := c.connect(ctx, addrs)
-	if err == nil {
-		w.last = k.addr
+	if err != nil {
+		return nil, err
 	}
-	return k, err
+	w.last = k.addr
+	// Such a node would respond once it has joined a cluster, which may not be the one that
+	// the watch's position belongs to.
+	if k.node.Cluster == "" {
+		k.nc.Close()
+		return nil, fmt.Errorf("%s has not joined a cluster yet", k.addr)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cluster = cmp.Or(c.cluster, k.node.Cluster)
+	return k, nil
 }
 
 // ask sends the watch request, handles the response, and reports whether updates follow.
@@ -328,12 +345,19 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	timeout := max(w.o.Timeout/tryPart, tryMin) // leave time to try another node
 	k.quietMax = timeout + graceMax
 	spec := w.spec
+	if spec.UntilDropped {
+		spec.Seen = max(spec.Seen, w.seen)
+	}
+	if k.node.Version < wire.WatchHasValueSince {
+		spec.HasValue = false
+	}
 	if k.node.Version < wire.WatchOptionsSince {
 		if spec.WatchOptions = (wire.WatchOptions{}); w.o.UntilDropped {
 			return false, fmt.Errorf("%s runs a release that does not support mirrors", k.addr)
 		}
 	}
 	w.current, w.elapsed = time.Now(), 0
+	w.checked = w.current
 	if err := k.sendWatch(wire.Request{ID: id, Mode: w.mode, TimeoutMs: millis(timeout)}, spec); err != nil {
 		return false, err
 	}
@@ -385,7 +409,7 @@ func (w *watch) begin(index uint64) {
 	w.began = true
 }
 
-// picture yields the initial value.
+// picture yields the initial value, unless the caller's copy serves as that.
 func (w *watch) picture(k *conn, res command.Result) error {
 	if w.o.Resume && w.o.From > res.Index {
 		return badArgument("there is no index %d yet, the newest is %d", w.o.From, res.Index)
@@ -394,13 +418,16 @@ func (w *watch) picture(k *conn, res command.Result) error {
 		return fmt.Errorf("%s is lagging: it is at index %d, but the watch has already reached %d", w.last, res.Index, w.seen)
 	}
 	k.quietMax = aliveTimeout
+	if w.spec.HasValue && wire.ValueOmitted(res.Values) {
+		w.seen = res.Index
+		w.begin(res.Index)
+		return nil
+	}
 	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(k) }, 0)
 	if err != nil {
 		return err
 	}
-	if w.seen, w.spec.MustExist = res.Index, w.o.UntilDropped; w.o.UntilDropped {
-		w.spec.Seen = res.Index
-	}
+	w.seen, w.spec.MustExist, w.spec.HasValue = res.Index, w.o.UntilDropped, w.o.UntilDropped
 	w.begin(res.Index)
 	return w.yield(WatchEvent{Kind: WatchValue, Index: res.Index, Value: v})
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -68,7 +69,7 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 		w := &watch{o: WatchOptions{OnProgress: func(Progress) {}}}
 		w.spec.HeartbeatMs = 60_000
 		request := func(took, lag, run time.Duration) bool {
-			w.current, w.elapsed = time.Now().Add(-took), 0
+			w.current, w.elapsed, w.checked = time.Now().Add(-took), 0, time.Now()
 			w.noteResponse()
 			w.current = time.Now().Add(-lag - run)
 			return w.progress(wire.AppendProgress(nil, wire.Progress{ElapsedMs: uint64(run.Milliseconds())})) != nil
@@ -94,5 +95,49 @@ func TestWatchBacksOff(t *testing.T) {
 	}
 	if n := asked.Load(); n > 8 { // two at once, and the six shortest pauses add up to the timeout
 		t.Errorf("asked %d times", n)
+	}
+}
+
+// beforeSuspension returns a reading of time.Now that was followed by a suspension of the host:
+// the wall clock has advanced by d since, and the monotonic clock has not.
+func beforeSuspension(t *testing.T, d time.Duration) time.Time {
+	now := time.Now()
+	then := now.Add(-d)
+	type layout struct {
+		wall      uint64
+		monotonic int64
+	}
+	(*layout)(unsafe.Pointer(&then)).monotonic += int64(d)
+	if !then.Equal(now) || now.Round(0).Sub(then.Round(0)) != d {
+		t.Skip("the layout of time.Time has changed")
+	}
+	return then
+}
+
+// A mirror's age includes the time for which the host was suspended, and a report that waited
+// in a buffer meanwhile does not make it current.
+func TestMirrorAfterSuspension(t *testing.T) {
+	m := &Mirror{c: &Client{}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
+	if _, err := m.Get(t.Context()); CodeOf(err) != CodeStale || m.Age() < time.Hour {
+		t.Errorf("after an hour: an age of %v, and %v", m.Age(), err)
+	}
+	w := &watch{current: m.current, checked: m.current}
+	w.o.OnProgress = func(p Progress) { t.Errorf("reported as current %v ago", time.Since(p.Current)) }
+	if err := w.progress(wire.AppendProgress(nil, wire.Progress{ElapsedMs: 1000})); err == nil {
+		t.Error("the watch does not resubscribe")
+	}
+}
+
+// A node without a cluster may join any, so a watch can't trust its events.
+func TestWatchAtNodeWithoutCluster(t *testing.T) {
+	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") }}
+	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Stop()
+	for _, err := range dial(t, Config{Addrs: []string{addr}}).Watch(t.Context(), WatchOptions{Object: "o", Timeout: retryMin}) {
+		wantCode(t, err, CodeNoLeader, "has not joined a cluster yet")
+		break
 	}
 }

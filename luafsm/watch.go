@@ -114,6 +114,30 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	return p.watch
 }
 
+// Withheld reports whether watches of an object have been told nothing since index because
+// of a stepwise migration that is still unfinished. A copy of the object that was complete at
+// index is then what a watch that had never been interrupted would show.
+//
+// The state does not record when a migration began. The last deploy of the object's code is
+// no earlier, so the result may be false for an index early in the migration.
+func (m *Machine) Withheld(object string, index raft.Index) bool {
+	if !m.Migrating(object) || index > m.index {
+		return false
+	}
+	d := m.prog.class(m.roots.named(object))
+	if d == nil {
+		return false
+	}
+	code, deployed := map[string]bool{}, int64(0)
+	m.prog.modules.addRequired(code, d.script)
+	for script := range code {
+		if t, ok := state.TableOf(m.store.Section(sectionDeploys).GetString(nil, script)); ok {
+			deployed = max(deployed, numberOf(t, nil, "index"))
+		}
+	}
+	return deployed > 0 && int64(index) >= deployed
+}
+
 // WatchDrop returns a watch that receives an empty Change when the object is dropped. That
 // Change precedes the state changes that the drop causes.
 func (m *Machine) WatchDrop(object string) *Watch {

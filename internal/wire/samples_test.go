@@ -101,7 +101,7 @@ func forms() []form {
 			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
 		{"watch-options",
 			func(r *rand.Rand) any {
-				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{r.UintN(2) == 0, r.UintN(2) == 0, 1 + r.Uint64N(1000), randomUint(r), randomUint(r)}}
+				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{r.UintN(2) == 0, r.UintN(2) == 0, 1 + r.Uint64N(1000), randomUint(r), randomUint(r), r.UintN(2) == 0}}
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
 			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},

@@ -33,10 +33,14 @@ const (
 // WatchOptionsSince is the first protocol version that supports WatchOptions.
 const WatchOptionsSince = 6
 
+// WatchHasValueSince is the first protocol version that supports WatchOptions.HasValue.
+const WatchHasValueSince = 7
+
 // Flags of a Watch.
 const (
 	watchPaged = 1 << iota
 	watchUntilDropped
+	watchHasValue
 )
 
 // Watch is the payload of an OpWatch. It names a state path or a topic.
@@ -64,6 +68,17 @@ type WatchOptions struct {
 	// Seen, if not 0, is a log index at which the client saw the object. The watch fails if
 	// that object has since been dropped, even if a new object has the same name.
 	Seen uint64
+	// HasValue says that the client holds the value as of Seen. If a stepwise migration has
+	// hidden the object since then, the watch starts without an initial value instead of
+	// failing; see ValueOmitted.
+	HasValue bool
+}
+
+// ValueOmitted reports whether the values in the response to a path watch are empty, which
+// means that the client's own copy serves as the initial value.
+func ValueOmitted(values []byte) bool {
+	r := codec.NewReader(values)
+	return r.Len() == 0 && r.End() == nil
 }
 
 // AppendWatch appends the payload of an OpWatch: [1, object, [key...], must exist] or
@@ -93,6 +108,9 @@ func AppendWatch(b []byte, w Watch) []byte {
 	if w.UntilDropped {
 		flags |= watchUntilDropped
 	}
+	if w.HasValue {
+		flags |= watchHasValue
+	}
 	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync, w.Seen)
 }
 
@@ -115,8 +133,11 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 		}
 	}
 	if n == 8 {
-		flags := r.UintIn("watch flags", 0, watchPaged|watchUntilDropped)
-		w.WatchOptions = WatchOptions{flags&watchPaged != 0, flags&watchUntilDropped != 0, r.UintIn("heartbeat", 0, math.MaxUint32), r.Uint(), r.Uint()}
+		flags := r.UintIn("watch flags", 0, watchPaged|watchUntilDropped|watchHasValue)
+		w.WatchOptions = WatchOptions{
+			Paged: flags&watchPaged != 0, UntilDropped: flags&watchUntilDropped != 0, HasValue: flags&watchHasValue != 0,
+			HeartbeatMs: r.UintIn("heartbeat", 0, math.MaxUint32), Sync: r.Uint(), Seen: r.Uint(),
+		}
 	}
 	return w, r.End()
 }

@@ -292,3 +292,37 @@ func TestWatchQuietTopic(t *testing.T) {
 	}
 	t.Error("an event is missing")
 }
+
+// A mirror that reconnects during a stepwise migration keeps its value, stays current, and gets
+// the migrated value at the end.
+func TestMirrorReconnectsInMigration(t *testing.T) {
+	n, admin := solo(t, Config{})
+	const head = `local R = object("rates", {version = 2, stepwise = true}) function R:init() end `
+	deployNamed(t, admin, "rates.lua", `local R = object "rates" function R:init() self.eur = 7 end`)
+	var last atomic.Pointer[net.Conn]
+	cl, err := client.Dial(t.Context(), client.Config{Addrs: []string{"solo:1"}, Timeout: patience, Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+		conn, err := n.Dial(ctx)
+		last.Store(&conn)
+		return conn, err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	m := mirrorOf(t, cl, client.MirrorOptions{Object: "rates", Path: []any{"eur"}, MaxStaleness: -1})
+	expect := func(want int64) {
+		t.Helper()
+		mustCall(t, cl, "tally", "inc") // the read waits until the mirror has passed this call
+		if got, err := m.Get(t.Context()); got != want || err != nil {
+			t.Fatalf("read %v, %v; want %d", got, err, want)
+		}
+	}
+	deployNamed(t, admin, "rates.lua", head+`function R:migrate(_, cursor) self.eur = 0; assert(not cursor); return 1 end`)
+	expect(7)
+	(*last.Load()).Close()
+	expect(7)
+	changed := m.Changed()
+	deployNamed(t, admin, "rates.lua", head+`function R:migrate() self.eur = 700 end`)
+	<-changed
+	expect(700)
+}

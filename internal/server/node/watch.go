@@ -52,6 +52,7 @@ type Watch struct {
 	// Guarded by s.mu.
 	handles      []*luafsm.Watch
 	version      *pin      // the state version of the initial value, pinned while more pages remain
+	withheld     bool      // the client's copy serves as the initial value; see luafsm.Machine.Withheld
 	held, loaded int       // bytes of the initial value: currently in memory, and loaded so far
 	queue, taken []*Update // updates not yet returned by Next, and those returned by its last call
 	queued       int       // size of the queued updates, in bytes
@@ -124,6 +125,10 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 	}
 	return w, nil
 }
+
+// WatchedVersion returns the machine version at the latest start or heartbeat of any watch.
+// Every member of the cluster supports it.
+func (n *Node) WatchedVersion() int { return int(n.watches.machine.Load()) }
 
 // newWatch validates a request and creates its watch, within the limit on open watches.
 func (s *watches) newWatch(user access.User, req wire.Request, interrupt func()) (w *Watch, err *command.Error) {

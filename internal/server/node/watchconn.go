@@ -63,7 +63,7 @@ func (c *clientConn) serveWatch(id uint64, w *Watch) {
 	if r := codec.NewReader(res.Values); err != nil || w.spec.Topic != "" && r.Len() > 0 && !r.Bool() {
 		return // the watch was rejected, or the Replay is partial and the client will request the rest
 	}
-	if w.spec.Paged && w.spec.Topic == "" {
+	if w.spec.Paged && w.spec.Topic == "" && !wire.ValueOmitted(res.Values) {
 		err = w.Load(c.ctx, res.Values, func(p Page) ([]byte, error) {
 			if p.First && len(p.Path) == 0 { // already sent as the response
 				return nil, nil

@@ -39,6 +39,7 @@ type watches struct {
 	node    *Node
 	open    atomic.Int64
 	applied atomic.Uint64 // changes up to this index have been passed to the distributor
+	machine atomic.Int64  // see Node.WatchedVersion
 	turns   chan struct{} // semaphore for encoding pages
 
 	newsMu    sync.Mutex
@@ -406,6 +407,7 @@ func (p *probe) Watch(m *luafsm.Machine) {
 	defer v.Release()
 	index, seq := uint64(v.Index()), v.LastEvent()
 	p.confirmed = true
+	s.machine.Store(int64(m.Version()))
 	s.add(func() {
 		s.probing, s.current, s.index, s.seq = false, p.sent, index, seq
 		heartbeat := s.progress(p.sent)

@@ -37,6 +37,7 @@ func errorResult(e *command.Error) []byte {
 // Watch implements replica.Watcher.
 func (w *Watch) Watch(m *luafsm.Machine) {
 	s, index := w.s, uint64(m.Index())
+	s.machine.Store(int64(m.Version()))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -49,6 +50,7 @@ func (w *Watch) Watch(m *luafsm.Machine) {
 		fallthrough
 	default:
 		w.handles = append(w.handles, m.WatchPlace(w.spec.Object, w.keys))
+		w.withheld = w.spec.HasValue && m.Withheld(w.spec.Object, raft.Index(w.spec.Seen))
 	}
 	s.add(func() { s.opened(w, index) })
 }
@@ -65,6 +67,9 @@ func (w *Watch) Gone() bool {
 
 // answer computes the watch's initial result. It runs on a worker of the reader pool.
 func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) []byte {
+	w.s.mu.Lock()
+	withheld := w.withheld
+	w.s.mu.Unlock()
 	var result []byte
 	switch {
 	case w.spec.Topic != "":
@@ -72,6 +77,8 @@ func (w *Watch) answer(querier *luafsm.Querier, v *luafsm.Version, buf []byte) [
 	case w.spec.Seen > 0 && !v.HasSince(w.spec.Object, raft.Index(w.spec.Seen)):
 		text := fmt.Sprintf("the object %q was dropped after index %d, or the cluster was restored", w.spec.Object, w.spec.Seen)
 		result = errorResult(&command.Error{Code: command.CodeNotFound, Message: text})
+	case withheld:
+		result = command.AppendOK(nil, uint64(v.Index()), nil)
 	case w.spec.Paged:
 		result, _ = replica.InitialValue(querier, v, w.pageQuery(nil, nil), w.spec.MustExist, nil)
 	default:
@@ -114,7 +121,8 @@ func (w *Watch) unload() {
 }
 
 // Start waits until the watch has a position in the log. For a topic, the result holds a
-// wire.Replay. For a path, it holds the initial value or, with Paged, its first page.
+// wire.Replay. For a path, it holds the initial value or, with Paged, its first page,
+// unless wire.ValueOmitted.
 func (w *Watch) Start(ctx context.Context) (command.Result, error) {
 	return decodeResult(w.result(ctx))
 }

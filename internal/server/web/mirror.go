@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
@@ -18,9 +17,9 @@ const heartbeatMin = 100 * time.Millisecond
 // A mirror is a stream that keeps a client's local copy of a value up to date. This struct
 // holds the state that a plain watch does not need.
 type mirror struct {
-	cluster string // cluster that the client's value came from; empty if unknown
-	stream  string // identifies the current watch in postSync
-	elapsed int64  // milliseconds reported in the last progress record
+	stream    string // identifies the current watch in postSync
+	announced string // the last stream that the client was told
+	elapsed   int64  // milliseconds reported in the last progress record
 }
 
 // syncer is a stream's entry in Server.streams.
@@ -41,7 +40,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o
 	st.mirror, st.spec.UntilDropped, st.spec.HeartbeatMs = &mirror{}, true, uint64(heartbeat.Milliseconds())
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		cluster, index, _ := strings.Cut(last, ".")
-		st.mirror.cluster = cluster
+		st.cluster, st.spec.HasValue = cluster, true
 		if st.spec.Seen, err = strconv.ParseUint(index, 10, 64); err != nil {
 			return badArgument("invalid Last-Event-ID %q: expected an id received from this stream", last)
 		}
@@ -84,31 +83,23 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 // client's copy. The read is linearizable, so an older value means that the cluster was
 // restored or replaced.
 func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
-	m, cluster := st.mirror, ""
-	if n := st.a.server.node; n != nil {
-		cluster = n.Cluster()
+	if index < st.spec.Seen {
+		return errReplaced(fmt.Sprintf("the mirror's index %d belongs to a different history", st.spec.Seen))
 	}
-	if index < st.spec.Seen || cluster != m.cluster && cluster != "" && m.cluster != "" {
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the cluster was restored or replaced: the mirror's index %d belongs to a different history", st.spec.Seen)}
-	}
-	m.cluster = cluster
-	err := pages(st.pages(index, m.stream))
+	st.mirror.announced = st.mirror.stream
+	err := pages(st.pages(index, st.mirror.stream))
 	st.open = false // pages are complete messages; if a write failed, no later one can succeed
 	return err
 }
 
 // progress returns the record for an update that carries neither changes nor an event.
 func (st *stream) progress(u *node.Update) []byte {
-	st.mirror.elapsed = max(st.mirror.elapsed, u.Current.Sub(st.arrived).Milliseconds())
-	return fmt.Appendf(nil, `{"kind":"progress","index":%d,"elapsed":%d}`, u.Index, st.mirror.elapsed)
-}
-
-// id returns the id of a message that ends at n, a log index or event number. For a mirror,
-// it also records that the stream has reached n.
-func (st *stream) id(n uint64) string {
-	if st.mirror == nil {
-		return strconv.FormatUint(n, 10)
+	m := st.mirror
+	m.elapsed = max(m.elapsed, u.Current.Sub(st.arrived).Milliseconds())
+	b := fmt.Appendf(nil, `{"kind":"progress","index":%d,"elapsed":%d`, u.Index, m.elapsed)
+	if m.announced != m.stream { // the watch has started without a load
+		m.announced = m.stream
+		b = fmt.Appendf(b, `,"stream":%q`, m.stream)
 	}
-	st.spec.Seen = n
-	return st.mirror.cluster + "." + strconv.FormatUint(n, 10)
+	return append(b, '}')
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 // relay is like stream.follow, for a server without a node. It watches through the
 // account's client, which handles failover.
 func (st *stream) relay(ctx context.Context) error {
+	if err := st.checkCluster(); err != nil {
+		return err
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	var mu sync.Mutex // guards st
 	do := func(send func() error) {
@@ -49,21 +53,27 @@ func (st *stream) relay(ctx context.Context) error {
 		o.From, o.AfterEvent = 0, spec.After
 	}
 	if spec.UntilDropped {
-		o.From = spec.Seen
+		o.From, o.HasValue = spec.Seen, spec.HasValue
 	}
 	if spec.HeartbeatMs > 0 {
 		o.OnProgress = func(p client.Progress) { send(&node.Update{Index: p.Index, Seq: p.Seq, Current: p.Current}) }
 	}
-	if spec.Topic != "" {
-		o.OnStart = func(_, seq uint64) { do(func() error { return st.advance(seq) }) }
+	o.OnStart = func(_, seq uint64) {
+		do(st.checkCluster)
+		if spec.Topic != "" {
+			do(func() error { return st.advance(seq) })
+		}
 	}
 	for e, err := range st.a.client.Watch(ctx, o) {
 		switch {
+		case errors.Is(err, client.ErrOtherCluster):
+			return errReplaced("restart 'syncsh web' to use the new one")
 		case err != nil:
 			return err
 		case e.Kind == client.WatchValue:
 			do(func() error { return st.relayValue(e) })
 		case e.Kind != client.WatchLagged: // a lag notice needs no record: the missed updates follow it
+			do(st.checkCluster) // retained events precede OnStart
 			send(updateOf(e))
 		}
 	}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,11 @@ type stream struct {
 	head    bool // HEAD request
 	arrived time.Time
 
+	// cluster is the cluster that the client's cursor or copy came from. It is empty if the
+	// client has not said, and the stream has not begun.
+	cluster string
+	lastID  string // id of the last message
+
 	spec   wire.Watch // for a topic, the cursor advances as events are sent
 	path   command.Path
 	mirror *mirror // nil for a plain watch
@@ -120,9 +126,10 @@ func (st *stream) setTopic(topic, from, last string) (err error) {
 		}
 	}
 	if last != "" {
-		st.spec.Start = wire.WatchAfterNumber
-		if st.spec.After, err = strconv.ParseUint(last, 10, 53); err != nil {
-			return badArgument("invalid Last-Event-ID %q: expected an event number received from this stream", last)
+		number, cluster, _ := strings.Cut(last, ".")
+		st.spec.Start, st.cluster = wire.WatchAfterNumber, cluster
+		if st.spec.After, err = strconv.ParseUint(number, 10, 53); err != nil {
+			return badArgument("invalid Last-Event-ID %q: expected an id received from this stream, or an event number", last)
 		}
 	}
 	return nil
@@ -195,15 +202,22 @@ func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error)
 
 // watch sends the initial value or the retained events, then updates until the watch ends.
 func (st *stream) watch(ctx context.Context) error {
-	w, res, err := st.start(ctx)
-	if err != nil {
+	if err := st.checkCluster(); err != nil {
 		return err
 	}
+	w, res, err := st.start(ctx)
+	if err != nil {
+		return cmp.Or(st.checkCluster(), err)
+	}
 	defer w.Close()
-	if st.spec.Topic != "" {
+	if err := st.checkCluster(); err != nil { // the node may have had no cluster before
+		return err
+	}
+	defer st.syncWith(w.Sync)()
+	switch {
+	case st.spec.Topic != "":
 		err = st.replay(res)
-	} else {
-		defer st.syncWith(w.Sync)()
+	case !wire.ValueOmitted(res.Values):
 		err = st.load(res.Index, func(encode func(node.Page) ([]byte, error)) error { return w.Load(ctx, res.Values, encode, st.write) })
 	}
 	for err == nil {
@@ -241,7 +255,8 @@ func (st *stream) replay(res client.Result) error {
 // advance moves a topic watch's cursor to seq and sends it to the client.
 func (st *stream) advance(seq uint64) error {
 	st.spec.Start, st.spec.After = wire.WatchAfterNumber, seq
-	return st.flush(fmt.Appendf(nil, "id: %d\n\n", seq))
+	st.lastID = st.id(seq)
+	return st.flush(fmt.Appendf(nil, "id: %s\n\n", st.lastID))
 }
 
 // load sends an initial value. The pages function must encode and write each page.
@@ -280,12 +295,16 @@ func (st *stream) send(updates []*node.Update) (bytes int, err error) {
 		pieces, bytes = append(pieces, comma, text), bytes+len(text)
 	}
 	if len(pieces) > 0 {
-		err = st.message(st.id(id), pieces[1:]...)
+		if st.mirror != nil {
+			st.spec.Seen, st.spec.HasValue = id, true
+		}
+		st.lastID = st.id(id)
+		err = st.message(st.lastID, pieces[1:]...)
 	}
 	switch {
 	case err != nil:
-	case st.spec.Topic != "" && seq > st.spec.After:
-		err = st.advance(seq)
+	case st.spec.Topic != "" && st.begun && st.id(max(seq, st.spec.After)) != st.lastID:
+		err = st.advance(max(seq, st.spec.After))
 	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // add slack, because send is called only once a second
 		err = st.flush([]byte(":\n\n"))
 	}

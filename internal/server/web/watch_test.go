@@ -232,7 +232,7 @@ func TestQuietTopic(t *testing.T) {
 		}
 		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
 		// In two steps: until the watch is live, its first cursor must not expire.
-		for _, step := range [][2]string{{"100", "id: 100"}, {"50", "id: 150"}} {
+		for _, step := range [][2]string{{"100", "id: 100." + s.node.Cluster()}, {"50", "id: 150." + s.node.Cluster()}} {
 			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",`+step[0]+`]`)
 			for lines.Text() != step[1] {
 				if !lines.Scan() {
@@ -339,4 +339,82 @@ func TestConnectionLimit(t *testing.T) {
 			t.Fatalf("after the watches have ended: %s", text)
 		}
 	}
+}
+
+// Event numbers start again in a new cluster, so a subscriber of the old one gets an error even
+// if the new one has reached its number.
+func TestEventsOfAnotherCluster(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",5]`)
+		_, id := s.records(ctx, "/v1/watch?topic=news&from=0")()
+		if !strings.HasSuffix(id, "."+s.node.Cluster()) {
+			t.Errorf("the id %q does not name the cluster", id)
+		}
+		for _, last := range []string{"3", "3." + s.node.Cluster()} {
+			if r, _ := s.records(ctx, "/v1/watch?topic=news", "Last-Event-ID: "+last)(); r.Values[0] != 4.0 {
+				t.Errorf("after %s: %+v", last, r)
+			}
+		}
+		for _, last := range []string{"3.00ff", "9.00ff"} {
+			s.expect(404, `/restored or replaced`, "GET /v1/watch?topic=news", "", "Last-Event-ID: "+last)
+		}
+	})
+}
+
+// A server that relays reports a restore as a node does.
+func TestRelayAfterRestore(t *testing.T) {
+	s, restored := newSite(t, node.Config{}), newSite(t, node.Config{})
+	var target atomic.Pointer[node.Node]
+	target.Store(s.node)
+	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{"n1"}, Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+		return target.Load().Dial(ctx)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	server := httptest.NewServer(OfClient(c, nil).http.Handler)
+	defer server.Close()
+	s.url = server.URL
+	target.Store(restored.node)
+	for _, path := range []string{"/v1/mirror/kv?", "/v1/watch?topic=news&"} {
+		s.expect(404, `/"not_found".*restored or replaced`, "GET "+path+"timeout=10ms", "")
+	}
+}
+
+// A mirror that reconnects during a stepwise migration keeps its value, unless it may have missed
+// a change before the migration began.
+func TestMirrorReconnectsInMigration(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		deploy := func(name, source string) uint64 {
+			_, index, err := s.member.Deploy(ctx, []client.Script{{Name: name, Source: source}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return index
+		}
+		last := func(index uint64) string { return fmt.Sprintf("Last-Event-ID: %s.%d", s.node.Cluster(), index) }
+		deploy("plan.lua", `return {version = 1}`)
+		deploy("rates.lua", `local plan = require "plan"
+local R = object("rates", {version = plan.version, stepwise = true})
+function R:init() self.eur = 7 end
+function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor); return not plan.eur end`)
+		began := deploy("plan.lua", `return {version = 2}`)
+		s.expect(503, `/migration`, "GET /v1/mirror/rates/eur?timeout=1s", "", last(began-1))
+
+		deploy("other.lua", `object "other"`)
+		next := s.records(ctx, "/v1/mirror/rates/eur?heartbeat=15s", last(began))
+		r, _ := next()
+		if r.Kind != "progress" {
+			t.Fatalf("reconnected: %+v", r)
+		}
+		s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", r.Stream, began), "")
+		deploy("plan.lua", `return {version = 2, eur = 700}`)
+		for r.Kind == "progress" {
+			r, _ = next()
+		}
+		if r.Kind != "change" || string(r.Value) != "700" {
+			t.Errorf("after the migration: %+v", r)
+		}
+	})
 }
