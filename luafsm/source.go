@@ -294,6 +294,9 @@ func (s *Source) readDocs() {
 	}
 }
 
+// Doc returns the --- comment above a line, without its dashes.
+func (s *Source) Doc(line int) string { return s.docs[line] }
+
 // Column returns the column of the nth occurrence of an identifier on a line, or 1 if none.
 func (s *Source) Column(name string, line, nth int) int {
 	if s.columns == nil { // build an index, since a script may have a finding at every token

@@ -2,7 +2,6 @@ package luafsm
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -34,84 +33,6 @@ func (m *method) private() bool { return m.contract != nil && m.contract.Private
 
 func errPrivate(o *object, m *method) *failure {
 	return &failure{command.CodeNotFound, fmt.Sprintf("%s:%s is private: only timers and other methods can call it", o.name, m.name)}
-}
-
-// readContracts attaches contracts to the methods of strict objects, with a budget of
-// chunkSteps per script.
-func (p *program) readContracts(c *code) error {
-	strict := map[string][]*definition{}
-	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
-		if d := p.defs[name]; d.strict {
-			strict[d.script] = append(strict[d.script], d)
-		}
-	}
-	if len(strict) == 0 {
-		return nil
-	}
-	lines := map[string]map[int]bool{} // lines on which methods are defined, by script
-	for _, d := range p.defs {
-		for _, m := range d.order {
-			if lines[m.script] == nil {
-				lines[m.script] = map[int]bool{}
-			}
-			lines[m.script][m.line] = true
-		}
-	}
-	for _, script := range slices.Sorted(maps.Keys(strict)) {
-		err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readScript(c, script, strict[script], lines[script]) })
-		if f, exhausted := err.(*failure); exhausted {
-			return &failure{f.code, script + ": " + f.text + " while reading annotations"}
-		} else if err != nil {
-			return &failure{command.CodeBadArgument, err.Error()}
-		}
-	}
-	return nil
-}
-
-// readScript reads the contracts of one script's strict objects.
-func (p *program) readScript(c *code, script string, defs []*definition, lines map[int]bool) error {
-	needed := map[string]bool{}
-	p.modules.addRequired(needed, script)
-	for _, d := range defs {
-		for _, m := range d.order {
-			p.modules.addRequired(needed, m.script)
-		}
-	}
-	sources := slices.DeleteFunc(slices.Clone(c.scripts), func(s command.Script) bool { return !needed[s.Name] })
-	for _, s := range sources {
-		if err := p.x.Steps(len(s.Source) / annotationBytesPerStep); err != nil {
-			return err
-		}
-	}
-	annotations, err := signature.ReadStrict(sources)
-	if err != nil {
-		return err
-	}
-	for _, d := range defs {
-		for _, m := range d.order {
-			if m.kind == kindLocal {
-				continue
-			}
-			read, err := annotations.Contract(m.script, m.line, m.arguments())
-			if err == nil {
-				err = p.x.Steps(read.Bytes / annotationBytesPerStep)
-			}
-			if err != nil {
-				return err
-			}
-			m.contract = &contract{read, annotations.Types}
-		}
-	}
-	return annotations.Detached(script, lines)
-}
-
-// arguments returns the parameters that receive a client's arguments. The first declared
-// parameter receives the object, whatever its name.
-func (m *method) arguments() []string {
-	if proto := m.fn.Proto; proto.NumParameters > 0 && proto.DbgLocals[0].Name != "self" {
-		return m.params[1:]
-	}
-	return m.params
 }
 
 type argumentError string
@@ -214,7 +135,7 @@ func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int
 		k.steps += len(t.Text) / compareBytes
 		return isLiteral(v, t.Value)
 	case signature.Named:
-		declared := k.types[t.Text] // Any for a generic parameter
+		declared := k.types.Declared(t) // Any for a generic parameter
 		return aliases < aliasDepthMax && k.fits(&declared, v, aliases+1, inside)
 	case signature.Union:
 		for i := range t.Of {
@@ -259,11 +180,16 @@ func (k *checker) table(t *signature.Type, table *state.Table) bool {
 	for i := range t.Fields {
 		f := &t.Fields[i]
 		k.steps += 1 + len(f.Name)/compareBytes
-		if v := table.GetString(nil, f.Name); k.field(f, v) {
-			entry(nil, v, true)
+		var v lua.LValue
+		if f.Key == nil {
+			v = table.GetString(nil, f.Name)
 		} else {
-			return entry(lua.LString(f.Name), v, false)
+			v = table.Get(nil, keyOf(f))
 		}
+		if !k.field(f, v) {
+			return entry(keyOf(f), v, false)
+		}
+		entry(nil, v, true)
 	}
 	for i := 0; t.Kind == signature.Tuple && i < len(t.Of); i++ {
 		if v := table.GetIndex(nil, i+1); !entry(lua.LNumber(i+1), v, k.value(&t.Of[i], v)) {
@@ -293,16 +219,29 @@ func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue
 		}
 		return k.value(&t.Of[0], v)
 	case t.Kind == signature.Tuple && isIndex && float64(n) <= float64(len(t.Of)),
-		slices.ContainsFunc(t.Fields, func(f signature.Field) bool { return isLiteral(key, f.Name) }):
+		slices.ContainsFunc(t.Fields, func(f signature.Field) bool { return f.Key == nil && isLiteral(key, f.Name) || isLiteral(key, f.Key) }):
 		return true
 	case t.Kind == signature.List, t.Kind == signature.Tuple, t.Of == nil:
 		k.path, k.want = "", ""
 		return false
-	case !k.value(&t.Of[0], key):
-		k.want = "a key of type " + k.want
-		return false
 	}
-	return k.value(&t.Of[1], v)
+	for i := 0; i < len(t.Of); i += 2 {
+		if k.value(&t.Of[i], key) {
+			return k.value(&t.Of[i+1], v)
+		}
+	}
+	k.want = "a key of type " + k.want
+	return false
+}
+
+func keyOf(f *signature.Field) lua.LValue {
+	switch key := f.Key.(type) {
+	case float64:
+		return lua.LNumber(key)
+	case bool:
+		return lua.LBool(key)
+	}
+	return lua.LString(f.Name)
 }
 
 // fieldsPerStep is the number of field names compared with a key per step.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/generate"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -122,8 +124,22 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 	return catalog.Description, nil
 }
 
+// warnOfResults names the objects' methods that return more results than they declare.
+func warnOfResults(d command.Description, objects []command.Object) {
+	var prototypes []string
+	for _, o := range objects {
+		prototypes = append(prototypes, cmp.Or(o.Prototype, o.Name))
+	}
+	for _, f := range lint.ResultsOf(d.Scripts, func(object string) bool { return slices.Contains(prototypes, object) }) {
+		f.Text = "warning: " + f.Text
+		fmt.Fprintln(tty.Stderr, f)
+	}
+}
+
 // fromFiles is the last part of every generator's help text.
 const fromFiles = `
+
+Warns about methods that return more results than their '---@return' lines declare.
 
 If any argument ends in .lua, all arguments are treated as scripts, as in
 'syncsh deploy', and no cluster is needed.`
@@ -148,6 +164,7 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 		if err != nil {
 			return err
 		}
+		warnOfResults(d, objects)
 		if file != "" {
 			if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 				return err

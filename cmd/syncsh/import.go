@@ -148,9 +148,10 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 	if m.Kind != command.Replicated {
 		return usage("%s:%s is a %s method; import requires a replicated method", l.Object, l.Method, m.Kind)
 	}
-	o.Params, o.Declared = signature.Of(m).Params, signature.ReadTypes(d.Scripts)
+	signatures := signature.Read(&d.Description)
+	o.Params, o.Declared = signatures.Of(l.Object, m).Params, signatures.Types
 	object, _ := d.Object(l.Object)
-	o.Method, l.Returns = l.Object+":"+l.Method, signature.Of(m).Returns
+	o.Method, l.Returns = l.Object+":"+l.Method, signatures.Of(l.Object, m).Returns
 	l.OnRefusal = cmp.Or(o.onRefusal, transfer.DefaultRefusalMode(object.Script, l.Method, l.Returns))
 	o.Note = func(text string) { fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", in.Name(), text) }
 	rows, err := transfer.NewRows(in, o.Options)

@@ -32,6 +32,8 @@ end
 --- Joins. Returns the log index of the call, and what was said up to it: all else
 --- comes as events behind that index.
 ---@param name string
+---@return integer index
+---@return string[] lines
 function Chat.replicated:join(name)
   check_name("join(name)", name)
   if not self.people[name] then

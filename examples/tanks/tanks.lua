@@ -64,6 +64,9 @@ end
 
 --- Returns how many tanks there were, how many are left, and how many the regions
 --- have destroyed together.
+---@return integer begun
+---@return integer left
+---@return integer destroyed
 function Tanks.query:sums()
   local sum = 0
   for _, n in pairs(self.count) do
@@ -73,6 +76,8 @@ function Tanks.query:sums()
 end
 
 --- Returns the region and the player that destroyed the last tank; nil before.
+---@return string? region
+---@return string? player
 function Tanks.query:who_was_last()
   if self.last then
     return self.last.region, self.last.player

@@ -262,7 +262,11 @@ func (c *client) typeOf(t signature.Type) string {
 // recordOf returns the generated name of an annotated class, and queues it for output.
 func (c *client) recordOf(name string) string {
 	if c.records[name] == "" {
-		c.records[name] = c.class(name)
+		class := c.types[name].Text
+		if name != class && slices.ContainsFunc(c.order, func(other string) bool { return c.types[other].Text == class }) {
+			class = name // another script's class has the plain name; this one starts with its script's
+		}
+		c.records[name] = c.class(class)
 		c.order = append(c.order, name)
 	}
 	return c.records[name]

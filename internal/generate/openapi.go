@@ -87,8 +87,8 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 
 // define adds the schemas of the classes and aliases that t refers to.
 func define(schemas map[string]Schema, t signature.Type, types signature.Types) {
-	if named, ok := types[t.Text]; ok && t.Kind == signature.Named && schemas[t.Text] == nil {
-		schemas[t.Text] = SchemaOf(named, types)
+	if named, ok := types[t.Text]; ok && t.Kind == signature.Named && schemas[schemaName(t.Text)] == nil {
+		schemas[schemaName(t.Text)] = SchemaOf(named, types)
 		define(schemas, named, types)
 	}
 	for _, o := range t.Of {

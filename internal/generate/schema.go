@@ -2,6 +2,8 @@ package generate
 
 import (
 	"encoding/json"
+	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/lua/signature"
@@ -50,11 +52,19 @@ func SchemaOf(t signature.Type, types signature.Types) Schema {
 		return Schema{"anyOf": of}
 	case signature.Named:
 		if _, ok := types[t.Text]; ok {
-			return reference(t.Text)
+			return reference(schemaName(t.Text))
 		}
 	}
 	return Schema{}
 }
+
+// schemaName returns the name of a type's schema. OpenAPI allows only some ASCII characters
+// there, so any other byte is written in hexadecimal.
+func schemaName(key string) string {
+	return notInSchemaName.ReplaceAllStringFunc(key, func(s string) string { return fmt.Sprintf("-%x", s) })
+}
+
+var notInSchemaName = regexp.MustCompile(`[^\w.-]`)
 
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 

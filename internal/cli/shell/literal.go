@@ -114,7 +114,12 @@ func (s *Session) CallParsed(ctx context.Context, known *command.Description, na
 		if err != nil {
 			return err
 		}
-		declared, types := signature.Of(m), signature.ReadTypes(s.Description().Scripts)
+		about, err := s.about(t.thread, name)
+		if err != nil {
+			return err
+		}
+		signatures := signature.Read(about)
+		declared, types := signatures.Of(name, m), signatures.Types
 		for i, word := range words {
 			param := declared.Param(i)
 			omitted := args[i] == lua.LNil && param.Optional

@@ -74,6 +74,7 @@ type checked struct {
 	prototype string
 	methods   map[string]command.MethodKind
 	fields    map[string]bool // fields of self that are assigned
+	options   map[string]ast.Expr
 	// These counters show whether all of the object's methods are known:
 	//
 	//   - made counts the object() calls that define the object.
@@ -157,6 +158,7 @@ type checker struct {
 	helpers  []*checkedFunc // local functions, ordered by where they end
 	findings []luafsm.Finding
 	requires []Require
+	defined  []defined
 	seen     map[string]int  // occurrences of each identifier per line, for finding columns
 	dry      bool            // first pass: only collect definitions
 	applied  ast.Expr        // the callee of the innermost call
@@ -375,6 +377,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	if luacode.IsLocalFunction(s) {
 		l := c.declare(s.Names[0], s.Line())
 		l.body = &checkedFunc{}
+		c.define(nil, 0, s.Names[0], s.Exprs[0], false)
 		c.function(s.Exprs[0].(*ast.FunctionExpr), l.body, false)
 		c.helpers = append(c.helpers, l.body)
 		return
@@ -429,7 +432,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	}
 	o := c.objects[name.Value]
 	if o == nil {
-		o = &checked{name: name.Value, methods: map[string]command.MethodKind{}, fields: map[string]bool{}}
+		o = &checked{name: name.Value, methods: map[string]command.MethodKind{}, fields: map[string]bool{}, options: map[string]ast.Expr{}}
 		c.objects[name.Value] = o
 	}
 	if len(call.Args) < 2 {
@@ -444,6 +447,9 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	case *ast.TableExpr:
 		for _, f := range a.Fields {
 			k, ok := f.Key.(*ast.StringExpr)
+			if ok {
+				o.options[k.Value] = f.Value
+			}
 			switch {
 			case !ok:
 				c.report("object", call.Line(), "object %s: options must be named, as in {version = 2}", o.name)
@@ -501,11 +507,13 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 		key := &ast.StringExpr{Value: s.Name.Method}
 		key.SetLine(s.Line())
 		c.change(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}, s.Func)
+		c.define(nil, 0, s.Name.Method, s.Func, true)
 		c.function(s.Func, &checkedFunc{}, true)
 		return
 	}
 	c.understood(o)
 	name, of := s.Name.Method, rootName(s.Name.Receiver)
+	c.define(o, kind, name, s.Func, true)
 	switch {
 	case kind == 0:
 		c.report(name, s.Line(), "a method must be defined as %s:m, %s.replicated:m or %s.query:m", of, of, of)

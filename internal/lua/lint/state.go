@@ -99,6 +99,7 @@ func (c *checker) change(e, value ast.Expr) {
 		// tracked.
 		if isField && c.dry {
 			o.methods[k.Value] = kind
+			c.define(o, kind, k.Value, value, false)
 		}
 		return
 	}
@@ -144,6 +145,9 @@ func (c *checker) direct(e ast.Expr) bool {
 
 func (c *checker) replicatedHint() string {
 	m := c.fn.within()
+	if special := resemblesSpecial(m.name); special != "" && m.object.methods[m.name] == command.Local {
+		return "did you mean function " + m.of + ":" + special + "(...)?"
+	}
 	return "write function " + m.of + ".replicated:" + m.name + "(...), or call a replicated method"
 }
 

@@ -10,5 +10,6 @@ import (
 // Warnings reports what scripts say to no effect, although they load. Unlike the findings of
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
-	return slices.Concat(Annotations(scripts), Escapes(scripts))
+	all, parsed := definitions(scripts)
+	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts))
 }

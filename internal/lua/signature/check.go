@@ -1,58 +1,298 @@
 package signature
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A Fault is an error in an annotation.
 type Fault struct {
+	Script    string
 	Line, Col int // one-based position in the script
 	Text      string
 }
 
-// Check reports annotations that are malformed, use an undeclared type or name a parameter
-// that their method lacks. The methods map holds each method's parameter names, keyed by
-// the line of its definition.
-func Check(source string, types Types, methods map[int][]string) (faults []Fault) {
-	lines := strings.Split(source, "\n")
-	var generic []string // generic type names in the current comment
-	for i, line := range lines {
-		at, ok := comment(line)
-		if !ok {
-			generic = nil
-			continue
-		}
-		a := parse(line, at)
-		generic = append(generic, a.generic...)
-		report := func(col int, format string, args ...any) {
-			faults = append(faults, Fault{Line: i + 1, Col: col, Text: fmt.Sprintf(format, args...)})
-		}
-		if a.fault != nil {
-			report(a.fault.Col, "@%s: %s", a.tag, a.fault.Text)
-		}
-		for _, u := range a.used {
-			if _, ok := types[u.name]; !ok && !slices.Contains(generic, u.name) {
-				report(u.at+1, "unknown type '%s'", u.name)
-			}
-		}
-		if a.tag != "param" || a.fault != nil {
-			continue
-		}
-		if params, ok := methods[below(lines, i)]; ok && !slices.Contains(params, a.fields[0].Name) {
-			report(a.at+1, "the method has no parameter '%s'", a.fields[0].Name)
-		}
-	}
-	return faults
+func (f *Fault) Error() string { return fmt.Sprintf("%s:%d:%d: %s", f.Script, f.Line, f.Col, f.Text) }
+
+// A Method is a function in a script. Despite the name, it may be a helper.
+type Method struct {
+	Name   string
+	Script string
+	Line   int                // of the word "function"; 0 if unknown
+	Params []string           // without self
+	Kind   command.MethodKind // 0 if clients can't call the function
+	Strict bool               // it belongs to a strict object
 }
 
-// below returns the one-based number of the first line after the comment at lines[i].
-func below(lines []string, i int) int {
-	for ; i < len(lines); i++ {
-		if _, ok := comment(lines[i]); !ok {
-			break
+// Check reports annotations that are malformed, misspelt or misplaced, use an undeclared
+// type, or name a parameter that their function lacks. The scripts must define the functions.
+func Check(scripts []command.Script, functions []Method) []Fault {
+	c := &checker{resolver: newResolver(readProject(scripts))}
+	byScript := map[string][]Method{}
+	for _, f := range functions {
+		byScript[f.Script] = append(byScript[f.Script], f)
+	}
+	for _, s := range c.scripts {
+		from := len(c.faults)
+		for _, r := range s.runs {
+			c.run(s, r, func(string) bool { return true })
+		}
+		own := byScript[s.name]
+		for _, f := range own {
+			c.function(f)
+		}
+		if slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }) {
+			c.strays(s, own)
+		}
+		slices.SortStableFunc(c.faults[from:], func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
+	}
+	return slices.CompactFunc(c.faults, func(a, b Fault) bool { return a.Script == b.Script && a.Line == b.Line && a.Col == b.Col })
+}
+
+// A checker finds the faults in annotations, both for Check and for strict objects.
+type checker struct {
+	*resolver
+	strict bool // faults fail a deploy
+	faults []Fault
+	read   int // bytes of code and annotations examined for functions
+}
+
+// faultsMax limits the faults that a checker keeps.
+const faultsMax = 1000
+
+func (c *checker) report(s *script, at position, format string, args ...any) {
+	if len(c.faults) < faultsMax {
+		text := fmt.Sprintf(format, args...)
+		c.faults = append(c.faults, Fault{s.name, at.line, at.col, strings.ToValidUTF8(text[:min(len(text), 400)], "")})
+	}
+}
+
+func (c *checker) reportFault(s *script, a *annotation) {
+	c.report(s, position{a.fault.Line, a.fault.Col}, "@%s: %s", a.tag, a.fault.Text)
+}
+
+func (c *checker) reportTag(s *script, a *annotation) {
+	advice := ""
+	if tag := meant(a.tag); tag != "" {
+		advice = "; did you mean @" + tag + "?"
+	}
+	c.report(s, a.position, "@%.64s: unknown annotation%s", a.tag, advice)
+}
+
+func declares(tag string) bool { return tag == "class" || tag == "alias" || tag == "field" }
+
+// run checks the annotations in a run that have, or resemble, a wanted tag.
+func (c *checker) run(s *script, r *run, wanted func(tag string) bool) {
+	parameters := r.typeParameters()
+	hasClass := slices.ContainsFunc(r.annotations, func(a annotation) bool { return a.tag == "class" })
+	for _, a := range r.all() {
+		switch {
+		case a.miss: // ordinary comments may use other tools' tags, except in a class
+			if hasClass && declares(a.tag) {
+				c.reportFault(s, &a)
+			}
+		case !slices.Contains(tags, a.tag):
+			if tag := meant(a.tag); tag != "" && wanted(tag) {
+				c.reportTag(s, &a)
+			}
+		case wanted(a.tag):
+			c.annotation(s, &a, parameters)
 		}
 	}
-	return i + 1
+}
+
+// annotation checks the syntax of an annotation and the names in it.
+func (c *checker) annotation(s *script, a *annotation, parameters map[string]Type) {
+	if a.fault != nil {
+		c.reportFault(s, a)
+	}
+	for _, u := range a.used {
+		if _, ok := parameters[u.name]; ok {
+			continue
+		}
+		switch declared := len(c.declared[u.name]) > 0; {
+		case c.strict && !declared:
+			c.report(s, u.position, "@%s: unknown type '%s'; declare it in this script or in a module that it requires", a.tag, u.name)
+		case !declared:
+			c.report(s, u.position, "unknown type '%s'", u.name)
+		case !c.strict && c.lookups <= lookupsMax && c.home(c.scopeOf(s), u.name) == nil:
+			c.report(s, u.position, "type '%s' has different meanings in %s; declare it in this script or in a module that it requires", u.name, c.declarers(u.name))
+		}
+	}
+}
+
+// claims is what the annotations above a function say about its calls.
+type claims struct {
+	private bool
+	params  []*annotation // by parameter; nil if it is not annotated
+	run     *run          // the run that holds params
+}
+
+// function checks the comments between a function and the code before it.
+func (c *checker) function(f Method) claims {
+	s, found := c.byName[f.Script], claims{params: make([]*annotation, len(f.Params))}
+	if s == nil || f.Line == 0 {
+		return found
+	}
+	var overload *annotation
+	enforced := c.strict && f.Kind != command.Local
+	for _, r := range s.groups[f.Line] {
+		parameters := r.typeParameters()
+		for _, a := range r.all() {
+			c.read += 8 + len(a.text) + len(f.Params)
+			isParam := a.tag == "param" || a.tag == "vararg"
+			switch {
+			case hides(meant(a.tag)):
+				found.private = c.private(s, r, &a, f) || found.private
+			case c.strict && !enforced:
+			case a.miss:
+				if f.Kind != 0 && (isParam || a.tag == "return" && !c.strict) {
+					c.reportFault(s, &a)
+				}
+			case !slices.Contains(tags, a.tag):
+				if enforced && (r.attached(&a) || meant(a.tag) != "") {
+					c.reportTag(s, &a)
+				}
+			case !r.attached(&a):
+				if f.Kind != 0 && (isParam || a.tag == "return" && !c.strict) {
+					c.reportDetached(s, &a)
+				}
+			case enforced && a.tag == "type":
+				c.report(s, a.position, "@type: a strict object can't check it; write ---@param for each parameter")
+			case a.tag == "overload":
+				overload = &a
+			default:
+				if c.strict {
+					c.annotation(s, &a, parameters)
+				}
+				if isParam && a.fault == nil {
+					c.param(s, &a, f, found.params)
+					found.run = r
+				}
+			}
+		}
+	}
+	if enforced && overload != nil && slices.Contains(found.params, nil) {
+		c.report(s, overload.position, "@overload: a strict object can't check it; write ---@param for each parameter")
+	}
+	for _, a := range found.params {
+		c.secondParam(s, a, f, found.params)
+	}
+	return found
+}
+
+func (c *checker) reportDetached(s *script, a *annotation) {
+	c.report(s, position{a.line, 1}, "@%s applies to nothing: it must be directly above the line with the method's 'function'", a.tag)
+}
+
+// private checks an annotation that asks to hide a function, and reports whether it does.
+func (c *checker) private(s *script, r *run, a *annotation, f Method) bool {
+	switch {
+	case f.Kind == 0:
+	case !hides(a.tag):
+		c.reportTag(s, a)
+	case f.Kind == command.Local:
+		c.report(s, a.position, "@%s has no effect on a local method, which runs on the client; make %s a local function", a.tag, f.Name)
+	case !f.Strict:
+		c.report(s, a.position, "@%s has no effect: clients can call %s unless its object has {strict = true}", a.tag, f.Name)
+	case a.tag != "private":
+		c.report(s, a.position, "@%s has no effect: write ---@private to hide %s from clients", a.tag, f.Name)
+	case a.miss:
+		c.reportFault(s, a)
+	case !r.attached(a):
+		c.reportDetached(s, a)
+	default:
+		return true
+	}
+	return false
+}
+
+// param assigns a @param annotation to its parameter.
+func (c *checker) param(s *script, a *annotation, f Method, params []*annotation) {
+	name := a.fields[0].Name
+	switch i := slices.Index(f.Params, name); {
+	case i < 0 && name == "self":
+	case i < 0 && c.strict:
+		c.report(s, a.nameAt, "@%s: the method has no parameter '%s'", a.tag, name)
+	case i < 0:
+		c.report(s, a.nameAt, "the method has no parameter '%s'", name)
+	case params[i] != nil:
+		c.report(s, a.nameAt, "@%s: parameter '%s' is annotated twice", a.tag, name)
+	default:
+		params[i] = a
+	}
+}
+
+// secondParam reports "@param x integer, y integer", where y is only part of a remark.
+func (c *checker) secondParam(s *script, a *annotation, f Method, params []*annotation) {
+	if a == nil {
+		return
+	}
+	rest, ok := strings.CutPrefix(a.fields[0].Doc, ",")
+	if i := slices.Index(f.Params, firstWord(trimSpace(rest))); ok && i >= 0 && params[i] == nil {
+		c.report(s, a.position, "@%s: parameter '%s' needs a ---@param line of its own", a.tag, f.Params[i])
+	}
+}
+
+// functionName matches "function a.name(" and "name = function".
+var functionName = regexp.MustCompile(`\bfunction\s+(?:[\w.]+[.:])?(\w+)\s*\(|(\w+)\s*=\s*function\b`)
+
+// names reports whether a line of code gives a function a name.
+func (c *checker) names(script string, line int, name string) bool {
+	code := c.byName[script].codeAt(line)
+	c.read += 8 * len(code) // a pattern is slower than the parser
+	return slices.ContainsFunc(functionName.FindAllStringSubmatch(code, -1), func(m []string) bool { return m[1] == name || m[2] == name })
+}
+
+// declaresFunction matches the code that LuaLS reads as the declaration of a function.
+var declaresFunction = regexp.MustCompile(`^(local\s+)?([\w.]+\s*=\s*)?function\b`)
+
+// strays reports the @param and @private annotations that seem to be meant for a method, but
+// stand above something else. Helper functions may have annotations of their own.
+func (c *checker) strays(s *script, functions []Method) {
+	// A method is indirect if the line of its function does not name it, as when it is wrapped.
+	claimed, methods, indirect := map[int]bool{}, map[string]bool{}, map[string]bool{}
+	for _, f := range functions {
+		if f.Script == s.name && f.Kind != 0 {
+			claimed[f.Line] = true
+		}
+		if f.Kind != 0 && f.Kind != command.Local && (f.Strict || !c.strict) {
+			if methods[f.Name] = true; !c.names(f.Script, f.Line, f.Name) {
+				indirect[f.Name] = true
+			}
+		}
+	}
+	for _, r := range s.runs {
+		if r.target != 0 && claimed[r.target] || r != s.groups[r.target][0] {
+			continue
+		}
+		code := s.codeAt(r.target)
+		names, isHelper := words(code), declaresFunction.MatchString(code)
+		namesMethod := slices.ContainsFunc(names, func(name string) bool { return indirect[name] || methods[name] && !isHelper })
+		hasParams := slices.Contains(names, "function") || slices.Contains(names, "for")
+		c.reportStrays(s, r.target, func(tag string, miss bool) bool {
+			if hides(tag) {
+				return !isHelper || len(indirect) > 0
+			}
+			return namesMethod || !hasParams && !miss
+		})
+	}
+}
+
+// reportStrays reports those @param and @private annotations above a line, including their
+// near misses, for which wrong returns true.
+func (c *checker) reportStrays(s *script, line int, wrong func(tag string, miss bool) bool) {
+	for _, r := range s.groups[line] {
+		for _, a := range r.all() {
+			c.read += 8
+			if tag := meant(a.tag); (hides(tag) || tag == "param" || tag == "vararg") && wrong(tag, a.miss) {
+				c.reportDetached(s, &a)
+			}
+		}
+	}
 }

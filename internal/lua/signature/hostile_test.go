@@ -15,7 +15,11 @@ func TestManyClasses(t *testing.T) {
 		fmt.Fprintf(&b, "---@class C%d: C%d\n---@field f%d any\n\n", i, i+1, i)
 	}
 	types := ReadTypes([]command.Script{{Source: b.String()}})
-	if n := len(types["C0"].Fields); n != fieldsMax || len(types) != typesMax {
-		t.Errorf("%d classes, the first with %d fields; want %d and %d", len(types), n, typesMax, fieldsMax)
+	fields := 0
+	for _, class := range types {
+		fields += len(class.Fields)
+	}
+	if n := len(types["C0"].Fields); n != fieldsMax || fields > workMax+fieldsMax {
+		t.Errorf("%d fields, %d of them in the first class; want at most %d and %d", fields, n, workMax, fieldsMax)
 	}
 }

@@ -1,370 +1,327 @@
 package signature
 
 import (
-	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// nestingMax limits the nesting depth of types.
-const nestingMax = 20
+// tags are the annotations that LuaLS defines. Any other is probably a typo.
+var tags = strings.Fields(`alias as async cast class deprecated diagnostic enum field generic meta module nodiscard
+	operator overload package param private protected public return see source type vararg version`)
 
-// An annotation is a comment line that starts with @, or with | to continue a union.
+// An annotation starts on a --- line with @, and may continue on the following ones.
 type annotation struct {
-	tag     string  // without the @; "|" for a continuation; empty if not an annotation
-	fields  []Field // one for @param, @vararg and @field; one or more for @return
-	at      int     // offset of a param's name
-	name    string  // name declared by @class, @alias or @enum
-	typ     Type    // type of an alias, enum or continuation; for a class or field, a Map for entries without a name
-	parents []string
-	generic []string // type parameters that @generic and @class declare for later lines
-	used    []use    // type names that the annotation refers to
-	fault   *Fault   // the first error; anything parsed before it is kept
+	tag string // without the @
+	position
+	nameAt, typeAt position // of a parameter's name and type
+	// text is the annotation without its remarks. Equal texts declare equal types, provided
+	// that the names in them mean the same.
+	text string
+
+	fields   []Field // one for @param, @vararg and a named @field; one or more for @return
+	others   []Type  // the key and value types of a @field that describes all other entries
+	name     string  // the name that @class, @alias or @enum declares
+	typ      Type    // the type of an alias or enum
+	parents  []Type
+	generics []Field // type parameters, each with its constraint
+	used     []use   // type names that the annotation refers to
+
+	fault *Fault // the first error; anything parsed before it is kept
+	miss  bool   // only resembles an annotation; fault says why
 }
+
+// A position is a one-based line and column.
+type position struct{ line, col int }
 
 // A use is an occurrence of a type name in an annotation.
 type use struct {
 	name string
-	at   int
+	position
 }
 
+// A parser reads one annotation from comments on consecutive lines.
 type parser struct {
-	text    string
-	at      int
-	nesting int
-	used    []use
-	fault   *Fault
+	annotation
+	lines []comment
+	read  []bool // for each of lines, whether it belongs to an annotation
+	row   int    // index of the current line
+	from  int    // offset in the current line from which text has not been recorded
+	at    int    // offset in the current line
+
+	recorded strings.Builder // becomes annotation.text
+	nesting  int
 }
 
-// comment reports whether line is a --- comment, and returns the offset of its text.
-func comment(line string) (at int, ok bool) {
-	at = len(line) - len(strings.TrimLeft(line, " \t"))
-	return at + 3, strings.HasPrefix(line[at:], "---")
-}
-
-// parse parses the annotation, if any, at the given offset in line.
-func parse(line string, at int) annotation {
-	p := &parser{text: strings.TrimRight(line, " \t\r"), at: at}
-	var a annotation
-	switch {
-	case p.take("|"):
-		a.tag = "|"
-		p.take("+") // LuaLS's marker for the default
-		p.take(">")
-		a.typ = p.union()
-	case p.take("@"):
-		a.tag = p.word()
-		p.annotation(&a)
+// parseRun parses the annotations in comments on consecutive lines. For each line, read
+// reports whether it belongs to one.
+func parseRun(lines []comment) (annotations []annotation, read []bool) {
+	read = make([]bool, len(lines))
+	for row, c := range lines {
+		if !read[row] && isAnnotation(c) {
+			p := &parser{lines: lines, read: read}
+			p.moveTo(row)
+			p.parse()
+			annotations = append(annotations, p.annotation)
+		}
 	}
-	a.used, a.fault = p.used, p.fault
-	return a
+	return annotations, read
 }
 
-func (p *parser) annotation(a *annotation) {
-	switch a.tag {
+func isAnnotation(c comment) bool {
+	text, ok := strings.CutPrefix(trimSpace(c.text), "@")
+	return ok && c.form == docForm && (text != "" && isLetter(text[0]) || slices.Contains(tags, firstWord(trimSpace(text))))
+}
+
+// isChoice reports whether c adds an alternative to the type above it. A line that also
+// ends with a bar is a row of a Markdown table.
+func isChoice(c comment) bool {
+	text := trimSpace(c.text)
+	return c.form == docForm && strings.HasPrefix(text, "|") && !(strings.HasSuffix(text, "|") && !strings.Contains(text, "#"))
+}
+
+func (p *parser) parse() {
+	p.position = p.here()
+	p.take("@")
+	switch p.tag = p.word(); p.tag {
 	case "param":
-		p.rest()
-		a.at = p.at
+		p.nameAt = p.here()
 		name := "..."
 		if !p.take("...") {
-			name = p.name("the name of a parameter")
+			name = p.wantName("the name of a parameter")
 		}
-		a.fields = []Field{p.field(name)}
+		p.fields = []Field{p.field(Field{Name: name, Optional: name == "..."})}
 	case "vararg":
-		a.fields = []Field{p.field("...")}
+		p.nameAt = p.here()
+		p.fields = []Field{p.field(Field{Name: "...", Optional: true})}
 	case "return":
-		a.fields = p.returns()
+		p.returns()
 	case "field":
-		for _, scope := range []string{"private", "protected", "public", "package"} {
-			if rest, ok := strings.CutPrefix(p.rest(), scope+" "); ok && !strings.HasPrefix(rest, ":") {
-				p.take(scope)
-			}
+		p.skipVisibility()
+		if f, key := p.key(); key == nil {
+			p.fields = []Field{p.field(f)}
+		} else {
+			p.others = []Type{*key, p.field(f).Type}
 		}
-		if p.take("[") { // for example, "[string] number" describes all other fields
-			key := p.union()
-			p.want("]")
-			a.typ = Type{Kind: Map, Of: []Type{key, p.union()}}
-			return
-		}
-		a.fields = []Field{p.field(p.name("the name of a field"))}
 	case "class":
-		p.take("(exact)")
-		a.name = p.name("the name of a class")
-		a.generic = p.generics()
-		for more := p.take(":"); more; more = p.take(",") {
-			if t := p.union(); t.Kind == Named {
-				a.parents = append(a.parents, t.Text)
-			} else if t.Kind == Map {
-				a.typ = t
-			}
+		p.declares("the name of a class")
+		for more := p.take(":"); more && p.fault == nil; more = p.take(",") {
+			p.parents = append(p.parents, p.union())
 		}
 	case "alias":
-		a.name = p.name("the name of an alias")
-		a.generic = p.generics()
-		if p.rest() != "" {
-			a.typ = p.union()
-		}
+		p.declares("the name of an alias")
+		p.typ, _ = p.choices(p.firstLine())
 	case "enum":
-		p.take("(key)")
-		a.name, a.typ = p.name("the name of an enum"), Type{Enum: true}
+		p.declares("the name of an enum")
+		p.typ = cannotCheck(fmt.Sprintf(`an @enum; write ---@alias %s "a"|"b"`, p.name))
 	case "generic":
-		for more := true; more; more = p.take(",") {
-			a.generic = append(a.generic, p.name("a name"))
-			if p.take(":") {
-				p.union()
-			}
+		p.typeParameters()
+	}
+	p.record()
+	p.text = p.recorded.String()
+}
+
+// declares parses the start of a declaration, such as "(exact) Page<T>".
+func (p *parser) declares(what string) {
+	if p.take("(") {
+		for p.word() != "" && p.take(",") {
 		}
+		p.want(")")
+	}
+	p.name = p.wantName(what)
+	if p.take("<") {
+		p.typeParameters()
+		p.want(">")
 	}
 }
 
-func (p *parser) generics() (names []string) {
-	if !p.take("<") {
+func (p *parser) typeParameters() {
+	for more := true; more && p.fault == nil; more = p.take(",") {
+		f := Field{Name: p.wantName("a name")}
+		if p.take(":") {
+			f.Type = p.union()
+		}
+		p.generics = append(p.generics, f)
+	}
+}
+
+// skipVisibility skips the "private" in "@field private owner string", but not in "@field
+// private boolean", where it is the name of the field.
+func (p *parser) skipVisibility() {
+	start := p.at
+	if !slices.Contains([]string{"private", "protected", "public", "package"}, p.word()) {
+		p.at = start
+		return
+	}
+	after := p.at
+	if p.take("[") {
+		if p.at = start; strings.Contains(p.line()[after:], "] ") || strings.Contains(p.line()[after:], "]?") {
+			p.at = after
+		}
+		return
+	}
+	name := p.word()
+	p.take("?")
+	typed := p.rest() != "" && (isNamePart(p.rest()[0]) || strings.IndexByte(`"'({[`, p.rest()[0]) >= 0) && !p.take("[]")
+	if _, isType := builtin[name]; isType && p.isWord() { // "@field public boolean whether it is listed"
+		typed = looksLikeType(p.word())
+	}
+	if p.at = start; name != "" && typed {
+		p.at = after
+	}
+}
+
+// looksLikeType distinguishes the name of a type from a word of prose.
+func looksLikeType(word string) bool {
+	_, ok := builtin[word]
+	last := word[strings.LastIndexByte(word, '.')+1:] // of a name such as shop.Item
+	return ok || last != "" && 'A' <= last[0] && last[0] <= 'Z'
+}
+
+// key parses the key of a table's field: name, ["any text"] or [1]. For a key such as
+// [string], which stands for many entries, it returns that type instead.
+func (p *parser) key() (f Field, many *Type) {
+	if !p.take("[") {
+		return Field{Name: p.wantName("the name of a field")}, nil
+	}
+	key := p.union()
+	p.want("]")
+	if name, ok := key.Value.(string); ok {
+		return Field{Name: name}, nil
+	}
+	if key.Kind == Literal {
+		return Field{Name: "[" + key.Text + "]", Key: key.Value}, nil
+	}
+	return f, &key
+}
+
+// field parses what follows the name of a parameter or a class's field.
+func (p *parser) field(f Field) Field {
+	f.Optional = p.take("?") || f.Optional
+	p.typeAt = p.here()
+	return p.finish(f, p.firstLine())
+}
+
+// finish gives f its remark, and a type that consists of first and any choices.
+func (p *parser) finish(f Field, first []Type) Field {
+	var t Type
+	t, f.Doc = p.choices(first)
+	t, orNil := t.orNil()
+	f.Type, f.Optional = t, f.Optional || orNil
+	return f
+}
+
+// firstLine parses the type on an annotation's own line, which choices make optional.
+func (p *parser) firstLine() []Type {
+	if p.atEnd() && p.nextChoice() >= 0 {
 		return nil
 	}
-	for more := true; more; more = p.take(",") {
-		names = append(names, p.name("a name"))
-	}
-	p.want(">")
-	return names
+	return []Type{p.union()}
 }
 
-func (p *parser) field(name string) Field {
-	f := Field{Name: name}
-	optional := p.take("?") || name == "..."
-	f.Type, f.Optional = p.union().orNil()
-	f.Optional = f.Optional || optional
+// choices reads the remark that ends the line, then the alternatives on the following lines:
+//
+//	---| "left" # a remark
+//	---| "right"
+func (p *parser) choices(of []Type) (t Type, remark string) {
 	if p.fault == nil {
-		f.Doc = p.remark()
+		p.record()
+		remark = trimSpace(strings.TrimLeft(p.rest(), "#@ "))
 	}
-	return f
+	for row := p.nextChoice(); row >= 0; row = p.nextChoice() {
+		p.moveTo(row)
+		p.take("|")
+		for p.take(">") || p.take("+") { // LuaLS's markers for the default and for additions
+		}
+		of = append(of, p.union())
+		p.record()
+	}
+	if p.fault != nil {
+		return Type{}, ""
+	}
+	return union(of), remark
+}
+
+// nextChoice returns the row of the next choice, or -1. Text may stand between choices.
+func (p *parser) nextChoice() int {
+	for row := p.row + 1; row < len(p.lines) && !isAnnotation(p.lines[row]); row++ {
+		if isChoice(p.lines[row]) {
+			return row
+		}
+	}
+	return -1
 }
 
 // returns parses the results of a @return annotation, such as "number value, string? why #
 // remark".
-func (p *parser) returns() []Field {
-	var list []Field
+func (p *parser) returns() {
 	for {
 		var f Field
-		f.Type, f.Optional = p.union().orNil()
+		var first []Type
+		if strings.HasPrefix(p.rest(), "...") { // any number of results of any type
+			first = []Type{{}}
+		} else {
+			first = p.firstLine()
+		}
 		switch {
 		case p.take("..."):
 			f.Name, f.Optional = "...", true
 		case p.isWord():
 			f.Name = p.word()
 		}
-		if p.fault != nil {
-			return append(list, f)
+		if p.fault != nil || !p.take(",") {
+			p.fields = append(p.fields, p.finish(f, first))
+			return
 		}
-		if !p.take(",") {
-			f.Doc = p.remark()
-			return append(list, f)
-		}
-		list = append(list, f)
+		t, orNil := union(first).orNil()
+		f.Type, f.Optional = t, f.Optional || orNil
+		p.fields = append(p.fields, f)
 	}
 }
 
-func (p *parser) remark() string {
-	return strings.TrimSpace(strings.TrimLeft(p.rest(), "#@ "))
+func (p *parser) line() string { return p.lines[p.row].text }
+
+func (p *parser) moveTo(row int) {
+	p.row, p.from, p.at, p.read[row] = row, 0, 0, true
 }
 
-func (p *parser) union() Type {
-	p.nesting++
-	defer func() { p.nesting-- }()
-	if p.nesting > nestingMax {
-		p.fail("types nested deeper than %d", nestingMax)
+// record adds what has been consumed of the current line to the annotation's text.
+func (p *parser) record() {
+	for word := range strings.FieldsFuncSeq(p.line()[p.from:p.at], func(r rune) bool { return r == ' ' || r == '\t' }) {
+		p.recorded.WriteString(word)
+		p.recorded.WriteByte(' ')
 	}
-	var of []Type
-	for more := true; more && p.fault == nil; more = p.take("|") {
-		of = append(of, alternativesOf(p.suffixed())...)
-	}
-	if p.fault != nil {
-		return Type{}
-	}
-	for _, t := range of {
-		if t.Kind == Any {
-			return Type{}
+	p.from = p.at
+}
+
+// slide moves past line ends and remarks, where a type may continue on the next line.
+func (p *parser) slide() {
+	for p.atEnd() && p.row+1 < len(p.lines) && !isAnnotation(p.lines[p.row+1]) {
+		p.record()
+		if p.moveTo(p.row + 1); p.lines[p.row].form != docForm {
+			p.from, p.at = len(p.line()), len(p.line())
 		}
 	}
-	return union(of)
 }
 
-// alternativesOf returns a union's members, or t itself, to flatten nested unions.
-func alternativesOf(t Type) []Type {
-	if t.Kind == Union {
-		return t.Of
-	}
-	return []Type{t}
-}
-
-// suffixed parses a type with its [] and ? suffixes.
-func (p *parser) suffixed() Type {
-	t := p.single()
-	for n := 0; p.fault == nil; n++ {
-		if n > nestingMax {
-			p.fail("types nested deeper than %d", nestingMax)
-		}
-		switch rest := p.text[p.at:]; {
-		case strings.HasPrefix(rest, "[]"):
-			p.at += 2
-			t = Type{Kind: List, Of: []Type{t}}
-		case strings.HasPrefix(rest, "?"):
-			p.at++
-			if t.Kind != Any {
-				t = Type{Kind: Union, Of: append(alternativesOf(t), Type{Kind: Nil})}
-			}
-		default:
-			return t
-		}
-	}
-	return t
-}
-
-func (p *parser) single() Type {
+// atEnd reports whether nothing but a remark is left of the line.
+func (p *parser) atEnd() bool {
 	rest := p.rest()
-	switch {
-	case p.take("("):
-		t := p.union()
-		p.want(")")
-		return t
-	case p.take("{"):
-		return p.table()
-	case p.take("["): // a tuple
-		var each, of []Type
-		for more := true; more; more = p.take(",") {
-			each = append(each, p.union())
-			of = append(of, alternativesOf(each[len(each)-1])...)
-		}
-		p.want("]")
-		return Type{Kind: List, Of: []Type{union(of)}, Exact: &Type{Kind: Tuple, Of: each}}
-	case strings.HasPrefix(rest, "fun("):
-		p.take("fun(")
-		return p.function()
-	case rest != "" && strings.IndexByte("\"'`", rest[0]) >= 0:
-		return p.quoted(rest)
-	case rest != "" && (rest[0] == '-' || isDigit(rest[0])):
-		return p.number(rest)
-	case !p.isWord():
-		p.fail("a type is missing")
-		return Type{}
-	}
-	return p.named()
+	return rest == "" || rest[0] == '#' || strings.HasPrefix(rest, "--")
 }
 
-func (p *parser) named() Type {
-	at := p.at
-	name := p.word()
-	var of []Type
-	if strings.HasPrefix(p.text[p.at:], "<") {
-		p.take("<")
-		for more := true; more && p.fault == nil; more = p.take(",") {
-			of = append(of, p.union())
-		}
-		p.want(">")
-	}
-	switch t, ok := builtin[name]; {
-	case name == "table" && len(of) == 2:
-		return Type{Kind: Map, Of: of}
-	case ok:
-		return t
-	}
-	p.used = append(p.used, use{name, at})
-	return Type{Kind: Named, Text: name}
-}
-
-// table parses {x: number, y?: number} or {[string]: number}, after the opening brace.
-func (p *parser) table() Type {
-	t := Type{Kind: Record}
-	var other *Type // type of the entries that are not named fields
-	for !p.take("}") && p.fault == nil {
-		if p.take("[") {
-			key := p.union()
-			p.want("]")
-			p.want(":")
-			other = &Type{Kind: Map, Of: []Type{key, p.union()}}
-		} else {
-			f := Field{Name: p.name("the name of a field")}
-			optional := p.take("?")
-			p.want(":")
-			f.Type, f.Optional = p.union().orNil()
-			f.Optional = f.Optional || optional
-			t.add(f)
-		}
-		if !p.take(",") && !p.take(";") {
-			p.want("}")
-			break
-		}
-	}
-	switch {
-	case other != nil && len(t.Fields) == 0:
-		return *other
-	case other != nil:
-		t.Of = other.Of
-		return Type{Kind: Map, Of: []Type{{}, {}}, Exact: &t}
-	}
-	return t
-}
-
-// function parses a function type such as fun(a: number): boolean, starting after the
-// opening parenthesis. Functions exist only on clients, so the details are discarded.
-func (p *parser) function() Type {
-	for !p.take(")") && p.fault == nil {
-		if !p.take("...") {
-			p.name("the name of a parameter")
-			p.take("?")
-		}
-		if p.take(":") {
-			p.union()
-		}
-		if !p.take(",") {
-			p.want(")")
-			break
-		}
-	}
-	if p.take(":") {
-		for more := true; more && p.fault == nil; more = p.take(",") {
-			p.union()
-		}
-	}
-	return Type{Kind: Function}
-}
-
-func (p *parser) quoted(rest string) Type {
-	end := strings.IndexByte(rest[1:], rest[0])
-	if end < 0 {
-		p.fail("the text has no end")
-		return Type{}
-	}
-	p.at += end + 2
-	value := rest[1 : end+1]
-	if n := len(value); rest[0] == '\'' && n >= 2 && value[0] == '"' && value[n-1] == '"' { // LuaLS reads '"red"' as "red"
-		value = value[1 : n-1]
-	}
-	b, err := json.Marshal(value)
-	if err != nil { // marshalling a string cannot fail
-		panic(err)
-	}
-	return Type{Kind: Literal, Text: string(b), Value: value}
-}
-
-func (p *parser) number(rest string) Type {
-	n := 1
-	for n < len(rest) && (isDigit(rest[n]) || rest[n] == '.' && n+1 < len(rest) && isDigit(rest[n+1])) {
-		n++
-	}
-	var value float64
-	if json.Unmarshal([]byte(rest[:n]), &value) != nil {
-		p.fail("'%s' is no number", rest[:n])
-		return Type{}
-	}
-	p.at += n
-	return Type{Kind: Literal, Text: rest[:n], Value: value}
-}
-
+// rest skips spaces, and returns what is left of the line.
 func (p *parser) rest() string {
-	for p.at < len(p.text) && (p.text[p.at] == ' ' || p.text[p.at] == '\t') {
+	line := p.line()
+	for p.at < len(line) && strings.IndexByte(spaces, line[p.at]) >= 0 {
 		p.at++
 	}
-	return p.text[min(p.at, len(p.text)):]
+	return line[p.at:]
+}
+
+func (p *parser) here() position {
+	p.rest()
+	return position{p.lines[p.row].line, p.lines[p.row].col + p.at + 1}
 }
 
 // take consumes the given text if it comes next, and reports whether it did.
@@ -384,34 +341,46 @@ func (p *parser) want(what string) {
 
 func (p *parser) fail(format string, args ...any) {
 	if p.fault == nil {
-		p.fault = &Fault{Col: p.at + 1, Text: fmt.Sprintf(format, args...)}
+		at := p.here()
+		p.fault = &Fault{Line: at.line, Col: at.col, Text: fmt.Sprintf(format, args...)}
 	}
 }
 
 func (p *parser) isWord() bool {
 	rest := p.rest()
-	return rest != "" && isLetter(rest[0])
+	return rest != "" && isNamePart(rest[0]) && !isDigit(rest[0])
 }
 
-// name parses a required word. The argument describes that word in the error message.
-func (p *parser) name(what string) string {
+// wantName parses a required word. The argument describes that word in the error message.
+func (p *parser) wantName(what string) string {
 	if !p.isWord() {
 		p.fail("%s is missing", what)
 	}
 	return p.word()
 }
 
-// word parses letters, digits and underscores, with interior dots and hyphens.
 func (p *parser) word() string {
-	rest := p.rest()
+	word := firstWord(p.rest())
+	p.at += len(word)
+	return word
+}
+
+// firstWord returns the name that text starts with. It may have interior dots and hyphens.
+func firstWord(text string) string {
 	n := 0
-	for n < len(rest) && (isLetter(rest[n]) || isDigit(rest[n]) ||
-		(rest[n] == '.' || rest[n] == '-') && n > 0 && n+1 < len(rest) && isLetter(rest[n+1])) {
+	for n < len(text) && (isNamePart(text[n]) || (text[n] == '.' || text[n] == '-') && n > 0 && n+1 < len(text) && isNamePart(text[n+1])) {
 		n++
 	}
-	p.at += n
-	return rest[:n]
+	return text[:n]
 }
+
+const spaces = " \t\r"
+
+func trimSpace(text string) string { return strings.Trim(text, spaces) }
 
 func isLetter(c byte) bool { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
+
+// isNamePart reports whether a name may contain c. As in LuaLS, it may contain anything
+// outside ASCII.
+func isNamePart(c byte) bool { return isLetter(c) || isDigit(c) || c >= 0x80 }

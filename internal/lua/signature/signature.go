@@ -5,19 +5,21 @@
 //	---@param by? number
 //	---@return number value
 //
-// Of returns a method's signature. Types.Resolve looks up the named types that scripts
-// declare with @class and @alias. Signatures caches the signatures of a description.
+// Of returns a method's signature as it is written. Read also resolves the names that scripts
+// declare with @class and @alias: in the method's script and its modules first.
 //
 // A missing, malformed or unknown type is treated as any, and only Check reports it. Strict
 // objects are the exception: the state machine enforces their annotations (see Strict), so
-// a change to what the parser accepts, or to its errors, needs a new machine version.
+// a change to what it accepts, or to its errors or its work, needs a new machine version.
+// Package machine3 keeps the rules of the previous one.
+//
+// A script passes through comments.go, parse.go and script.go; link.go resolves names.
 package signature
 
 import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -36,28 +38,47 @@ type Field struct {
 	Type     Type
 	Optional bool // may be nil; Type describes the non-nil values
 	Doc      string
+	Key      any // a float64 or bool if that, and not Name, is the field's key; only in Type.Exact
 }
 
-// Of parses a method's signature, which takes a few microseconds.
+// Of parses a method's signature, which takes a few microseconds. It does not resolve the
+// names of types; see Signatures.Of.
 func Of(m command.Method) Signature {
-	s := Signature{Doc: Text(m.Doc), Params: make([]Field, len(m.Params))}
+	annotations, text := parseDoc(m.Doc)
+	return signatureOf(m, text, typedBy(annotations))
+}
+
+// typed holds the types that the annotations above a function declare.
+type typed struct {
+	params, returns []Field
+	first           string // the text of the first @param or @return
+}
+
+func typedBy(annotations []annotation) (t typed) {
+	for _, a := range annotations {
+		switch a.tag {
+		case "param", "vararg":
+			t.params = append(t.params, a.fields...)
+		case "return":
+			t.returns = append(t.returns, a.fields...)
+		default:
+			continue
+		}
+		if t.first == "" {
+			t.first = a.text
+		}
+	}
+	return t
+}
+
+func signatureOf(m command.Method, text string, t typed) Signature {
+	s := Signature{Doc: text, Params: make([]Field, len(m.Params)), Returns: t.returns}
 	for i, name := range m.Params {
 		s.Params[i] = Field{Name: name, Optional: name == "..."}
 	}
-	if len(s.Doc) == len(m.Doc) {
-		return s // no annotations
-	}
-	for line := range strings.SplitSeq(m.Doc, "\n") {
-		a := parse(line, 0)
-		switch a.tag {
-		case "param", "vararg":
-			for _, f := range a.fields {
-				if i := slices.Index(m.Params, f.Name); i >= 0 {
-					s.Params[i] = f
-				}
-			}
-		case "return":
-			s.Returns = append(s.Returns, a.fields...)
+	for _, f := range t.params {
+		if i := slices.Index(m.Params, f.Name); i >= 0 {
+			s.Params[i] = f
 		}
 	}
 	return s
@@ -65,17 +86,33 @@ func Of(m command.Method) Signature {
 
 // Text returns a doc comment without its annotations.
 func Text(doc string) string {
+	_, text := parseDoc(doc)
+	return text
+}
+
+// IsPrivate reports whether a doc comment has a @private annotation.
+func IsPrivate(doc string) bool {
+	annotations, _ := parseDoc(doc)
+	return slices.ContainsFunc(annotations, func(a annotation) bool { return a.tag == "private" })
+}
+
+// parseDoc separates a doc comment, without its dashes, into annotations and text.
+func parseDoc(doc string) (annotations []annotation, text string) {
 	if !strings.Contains(doc, "@") {
-		return doc
+		return nil, doc
 	}
-	annotated := false
-	lines := slices.DeleteFunc(strings.Split(doc, "\n"), func(line string) bool {
-		line = strings.TrimSpace(line)
-		// A line starting with | either continues an annotation or is a Markdown table row.
-		annotated = len(line) > 1 && line[0] == '@' && isLetter(line[1]) || annotated && strings.HasPrefix(line, "|")
-		return annotated
-	})
-	return strings.Trim(strings.Join(lines, "\n"), "\n")
+	var lines []comment
+	for i, line := range strings.Split(doc, "\n") {
+		lines = append(lines, comment{line: i + 1, text: line})
+	}
+	annotations, read := parseRun(lines)
+	var prose []string
+	for i, c := range lines {
+		if !read[i] {
+			prose = append(prose, c.text)
+		}
+	}
+	return annotations, strings.Trim(strings.Join(prose, "\n"), "\n")
 }
 
 // String formats the parameters and results, for example "(name: string, ttl?: number) ->
@@ -101,7 +138,7 @@ func (s Signature) Short() string {
 	return "(" + joined(s.Params, Field.name) + ")"
 }
 
-func joined(list []Field, text func(Field) string) string {
+func joined[T any](list []T, text func(T) string) string {
 	out := make([]string, len(list))
 	for i, f := range list {
 		out[i] = text(f)
@@ -134,27 +171,4 @@ func (f Field) value() string {
 	default:
 		return text + "?"
 	}
-}
-
-// Signatures lazily parses and caches the signatures of a description's methods. It is safe
-// for concurrent use.
-type Signatures struct {
-	Types   Types
-	methods sync.Map // [2]string{object, method} -> Signature
-}
-
-// Read returns the Signatures for a description.
-func Read(d *command.Description) *Signatures {
-	return &Signatures{Types: ReadTypes(d.Scripts)}
-}
-
-// Of returns the signature of one of the description's methods.
-func (s *Signatures) Of(object string, m command.Method) Signature {
-	key := [2]string{object, m.Name}
-	if known, ok := s.methods.Load(key); ok {
-		return known.(Signature)
-	}
-	made := Of(m)
-	s.methods.Store(key, made)
-	return made
 }

@@ -30,6 +30,9 @@ func TestOf(t *testing.T) {
 		{"x", "@param x -1|2.5|true", "(x: -1|2.5|true)"},
 		{"x", "@param x string | number", "(x: string|number)"},
 		{"x", "@param x string|any", "(x)"},
+		{"x", "@param x Page<integer []>", "(x: Page<integer[]>)"},
+		{"x", "@param x {\n  a: fun(): string,\n  ['b c']: integer # remark\n}", "(x: {a: function, b c: integer})"},
+		{"x", "@param x\n| 'a'\n| nil\n@return string side\n| 1", `(x?: "a") -> string|1`},
 		// Malformed: any.
 		{"x", "@param x table<string", "(x)"},
 		{"x", "@param x", "(x)"},
@@ -58,6 +61,7 @@ func TestText(t *testing.T) {
 	for doc, want := range map[string]string{
 		"Adds.\n@param by number\n@return number": "Adds.",
 		"@param by 'a'\n| 'b'\nAdds.":             "Adds.",
+		"@param by {\na: string\n}\nAdds.":        "Adds.",
 		"A table:\n| a | b |\n@async":             "A table:\n| a | b |",
 		"Mail me@example.com\n@ 5 a day":          "Mail me@example.com\n@ 5 a day",
 	} {
@@ -68,7 +72,7 @@ func TestText(t *testing.T) {
 }
 
 func TestTypes(t *testing.T) {
-	types := ReadTypes([]command.Script{{Source: `
+	types := ReadTypes([]command.Script{{Source: `require "more"
 ---@class Job: Thing, Missing
 ---@field id integer its number
 ---@field private owner? string
@@ -85,7 +89,7 @@ local Job = {}
 ---| "blue"
 ---@alias Colours Colour[]
 ---@alias Loop Loop
-`}, {Source: "---@class Job\r\n---@field more boolean\r\n"}})
+`}, {Name: "more.lua", Source: "---@class Job\r\n---@field more boolean\r\n"}})
 	for name, want := range map[string]string{
 		"Job":     "{id: integer, owner?: string, more: boolean, name: string}",
 		"Thing":   "{name: string, id: string, owner?: string, more: boolean}",
@@ -114,9 +118,8 @@ function Counter.replicated:inc(by, key) end
 local function helper() end
 ---@alias Colour "red
 ---@see anything at all`
-	types := ReadTypes([]command.Script{{Source: source}})
 	var got []string
-	for _, f := range Check(source, types, map[int][]string{7: {"by", "key"}}) {
+	for _, f := range Check([]command.Script{{Source: source}}, []Method{{Name: "inc", Line: 7, Params: []string{"by", "key"}}}) {
 		got = append(got, fmt.Sprintf("%d:%d: %s", f.Line, f.Col, f.Text))
 	}
 	want := `4:15: unknown type 'numbr'
@@ -133,6 +136,8 @@ func FuzzParse(f *testing.F) {
 	f.Add("@param x? table<string, {a: number}[]>|nil # text")
 	f.Add("@return fun(a, b?: string): 'x', -1.5 y, [1] ...")
 	f.Add("@class A<T>: B, C")
+	f.Add("@class A<T>: {[1]: T}\n-@field private ['a'] A<T[]>\n-@param x A<1>")
+	f.Add("@param x {\n- a: fun(): b, -- c\n d,\n-}\n-| 'e'\n[[@private]]")
 	f.Fuzz(func(t *testing.T, line string) {
 		s := Of(command.Method{Params: []string{"x"}, Doc: line})
 		// What is shown can be read again.
@@ -140,8 +145,14 @@ func FuzzParse(f *testing.F) {
 		if a, b := s.Params[0].Type.String(), again.Params[0].Type.String(); a != b {
 			t.Errorf("%q: %s, read again %s", line, a, b)
 		}
-		ReadTypes([]command.Script{{Source: "---" + line}})
-		Check("---"+line, nil, nil)
+		scripts := []command.Script{{Source: "---" + strings.ReplaceAll(line, "\n", "\n--") + "\nf()"}}
+		method := Method{Line: strings.Count(line, "\n") + 2, Params: []string{"x"}, Kind: command.Replicated, Strict: true}
+		ReadTypes(scripts)
+		Check(scripts, []Method{method})
+		if strict, err := ReadStrict(scripts); err == nil {
+			strict.Contract(method)
+			strict.Strays("", nil, nil)
+		}
 	})
 }
 
@@ -174,5 +185,49 @@ func TestCyclicClassesAreDeterministic(t *testing.T) {
 		if types := ReadTypes(scripts); !reflect.DeepEqual(types, first) {
 			t.Fatalf("read as %v, then as %v", first, types)
 		}
+	}
+}
+
+// A name means what the method's script and its modules say. Other scripts count only if
+// those are silent and the others agree.
+func TestScopes(t *testing.T) {
+	const entry = "---@class Entry\n---@field zip Zip\n\n"
+	d := &command.Description{Scripts: []command.Script{
+		{Name: "lib.zip.lua", Source: "---@alias Zip boolean\n---@alias Shared Zip[]"},
+		{Name: "inner.lua", Source: "return require 'lib.zip'"},
+	}}
+	method := command.Method{Name: "add", Params: []string{"row"}}
+	cases := []struct{ name, head, typ, want string }{
+		{"areas", entry + "---@alias Zip integer", "Entry", "Entry {zip: integer}"},
+		{"towns", entry + "---@alias Zip string", "Entry", "towns.Entry {zip: string}"},
+		{"twins", entry + "---@alias Zip  string # the same\n-- require 'inner'", "Entry", "towns.Entry {zip: string}"},
+		{"deep", entry + `local z = require("inner")`, "Entry", "deep.Entry {zip: boolean}"},
+		{"unsure", "", "Entry", "any any"},
+		{"borrows", "---@alias Zip string", "Shared", "Shared boolean[]"},
+		{"pages", "---@class Page<T>\n---@field first T", "Page<integer>", "Page {first: integer}"},
+	}
+	for _, c := range cases {
+		source := fmt.Sprintf("%s\n\n---@param row %s\nfunction O.replicated:add(row) end\nobject %q", c.head, c.typ, c.name)
+		d.Scripts = append(d.Scripts, command.Script{Name: c.name + ".lua", Source: source})
+		d.Objects = append(d.Objects, command.Object{Name: c.name + "2", Prototype: c.name, Script: "instances.lua"})
+	}
+	s := Read(d)
+	for _, c := range cases {
+		method.Doc, method.Line = "@param row "+c.typ, strings.Count(c.head, "\n")+4
+		row := s.Of(c.name+"2", method).Params[0].Type
+		resolved := s.Types.Resolve(row)
+		for i, f := range resolved.Fields {
+			resolved.Fields[i].Type = s.Types.Resolve(f.Type)
+		}
+		for i, element := range resolved.Of {
+			resolved.Of[i] = s.Types.Resolve(element)
+		}
+		if got := row.String() + " " + resolved.String(); got != c.want {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+	}
+	want := "[{unsure.lua 3 15 type 'Entry' has different meanings in areas.lua, towns.lua, twins.lua, deep.lua; declare it in this script or in a module that it requires}]"
+	if got := fmt.Sprint(Check(d.Scripts, nil)); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

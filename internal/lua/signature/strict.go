@@ -1,164 +1,93 @@
 package signature
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Strict reads the annotations of a strict object. It rejects any mistake that would
-// silently leave an argument unchecked or a private method public. Its errors begin with
-// script:line:column.
+// Strict reads the annotations of the strict objects in one script. It rejects any mistake
+// that would silently leave an argument unchecked or a private method public. Its errors are
+// of type *Fault.
 type Strict struct {
+	// Types holds the types that the contracts returned so far refer to.
 	Types Types
-	lines map[string][]string // by script
+
+	checker checker
+	linker  *linker
 }
 
 // A Contract is what a strict object's method requires of its callers.
 type Contract struct {
 	Params  []Field // in order, annotated or not
 	Private bool
-	Bytes   int // size of the comment that was read
 }
 
-// tags are the annotations that LuaLS defines. Any other is probably a typo.
-var tags = strings.Fields(`alias as async cast class deprecated diagnostic enum field generic meta module nodiscard
-	operator overload package param private protected public return see source type vararg version`)
-
-// lineBreaks normalises line endings, so that line numbers match the Lua lexer's.
-var lineBreaks = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n", "\ufeff", "")
-
-// ReadStrict reads the types that a script and its modules declare.
+// ReadStrict reads the annotations of a script and its modules, and checks their
+// declarations.
 func ReadStrict(scripts []command.Script) (*Strict, error) {
-	s := &Strict{lines: map[string][]string{}}
-	scripts = slices.Clone(scripts)
-	for i := range scripts {
-		scripts[i].Source = lineBreaks.Replace(scripts[i].Source)
-		s.lines[scripts[i].Name] = strings.Split(scripts[i].Source, "\n")
-	}
-	s.Types = ReadTypes(scripts)
-	for _, script := range scripts {
-		err := s.each(script.Name, 0, len(s.lines[script.Name]), func(tag string) bool {
-			return tag == "class" || tag == "alias" || tag == "field"
-		}, nil)
-		if err != nil {
-			return nil, err
+	r := newClosedResolver(readProject(scripts))
+	s := &Strict{checker: checker{resolver: r, strict: true}, linker: newLinker(r)}
+	s.Types = s.linker.types
+	for _, script := range r.scripts {
+		for _, run := range script.runs {
+			s.checker.run(script, run, declares)
 		}
 	}
-	return s, nil
+	return s, s.err()
 }
 
-// Contract parses the comment above the method defined on the given line. The params slice
-// lists the method's parameters, excluding self.
-func (s *Strict) Contract(script string, line int, params []string) (c Contract, err error) {
-	lines := s.lines[script]
-	end := min(line-1, len(lines))
-	first := end
-	for ; first > 0; first-- {
-		if _, ok := comment(lines[first-1]); !ok {
-			break
-		}
-		c.Bytes += len(lines[first-1])
+func (s *Strict) err() error {
+	if len(s.checker.faults) == 0 {
+		return nil
 	}
-	for _, name := range params {
-		c.Params = append(c.Params, Field{Name: name, Optional: true})
-	}
-	var annotated []int // indexes of params
-	err = s.each(script, first, end, func(string) bool { return true }, func(tag string, a annotation) string {
-		switch {
-		case !slices.Contains(tags, tag):
-			return "unknown annotation"
-		case tag == "private":
-			c.Private = true
-		case tag != "param" && tag != "vararg":
-		case a.tag == "|":
-			if len(annotated) > 0 {
-				t := &c.Params[annotated[len(annotated)-1]].Type
-				*t = union(append(alternativesOf(*t), a.typ))
-			}
-		default:
-			name := a.fields[0].Name
-			i := slices.Index(params, name)
-			if i < 0 && name != "self" {
-				return fmt.Sprintf("the method has no parameter '%s'", name)
-			} else if slices.Contains(annotated, i) {
-				return fmt.Sprintf("parameter '%s' is annotated twice", name)
-			} else if i >= 0 {
-				c.Params[i], annotated = a.fields[0], append(annotated, i)
-			}
-		}
-		return ""
-	})
-	return c, err
+	return &s.checker.faults[0]
 }
 
-// each validates the annotations in a range of lines and passes them to visit, which may
-// return an error message. It skips the tags for which wanted returns false. A continuation
-// line (|) has the previous line's tag.
-func (s *Strict) each(script string, from, to int, wanted func(tag string) bool, visit func(tag string, a annotation) string) error {
-	tag, generic := "", map[string]bool{}
-	for i := from; i < to; i++ {
-		line := s.lines[script][i]
-		at, ok := comment(line)
-		if !ok {
-			if tag = ""; len(generic) > 0 {
-				generic = map[string]bool{}
-			}
+// Steps returns a measure of the work done since ReadStrict, in instructions.
+func (s *Strict) Steps() int { return s.linker.work + (s.checker.read+s.linker.lookups)/8 }
+
+// Contract reads the comments above a method of a strict object.
+func (s *Strict) Contract(method Method) (Contract, error) {
+	claims := s.checker.function(method)
+	c := Contract{Private: claims.private, Params: make([]Field, len(method.Params))}
+	script := s.checker.byName[method.Script]
+	var bound bindings
+	for i, a := range claims.params {
+		if c.Params[i] = (Field{Name: method.Params[i], Optional: true}); a == nil || s.err() != nil {
 			continue
 		}
-		a := parse(line, at)
-		for _, name := range a.generic {
-			generic[name] = true
+		in := s.linker.scopeOf(script)
+		if bound == nil {
+			bound = s.linker.constraints(in, claims.run)
 		}
-		if a.tag != "|" {
-			tag = a.tag
-		}
-		if tag == "" || !wanted(tag) {
-			continue
-		}
-		fail := func(col int, text string) error {
-			return fmt.Errorf("%s:%d:%d: @%.64s: %.300s", script, i+1, col, tag, text)
-		}
-		if a.fault != nil {
-			return fail(a.fault.Col, a.fault.Text)
-		}
-		for _, u := range a.used {
-			if t, known := s.Types[u.name]; !known && !generic[u.name] {
-				return fail(u.at+1, fmt.Sprintf("unknown type '%s'; declare it in this script or in a module that it requires", u.name))
-			} else if t.Enum && tag != "return" {
-				return fail(u.at+1, fmt.Sprintf(`a strict object can't check an @enum; write ---@alias %s "a"|"b"`, u.name))
-			}
-		}
-		if visit != nil {
-			if complaint := visit(tag, a); complaint != "" {
-				return fail(max(a.at, at)+1, complaint)
-			}
+		c.Params[i] = a.fields[0]
+		if c.Params[i].Type = s.linker.resolve(in, a.fields[0].Type, bound); s.linker.flaw != "" {
+			s.checker.report(script, a.typeAt, "@%s: %s", a.tag, s.linker.flaw)
 		}
 	}
-	return nil
+	return c, s.err()
 }
 
-// Detached returns an error if a @param or @private annotation is not attached to a method.
-// That happens if another line separates the two, or if the function is defined elsewhere.
-// The methods argument is the set of lines on which methods are defined.
-func (s *Strict) Detached(script string, methods map[int]bool) error {
-	tag, tagLine := "", 0
-	for i, line := range s.lines[script] {
-		if at, ok := comment(line); ok {
-			if a := parse(line, at); a.tag == "param" || a.tag == "private" {
-				tag, tagLine = a.tag, i+1
-			}
-			continue
-		}
-		code := strings.TrimSpace(line)
-		target, _, _ := strings.Cut(code, "=")
-		defines := strings.Contains(target, ".replicated") || strings.Contains(target, ".query")
-		if tag != "" && !methods[i+1] && (code == "" || strings.HasPrefix(code, "--") || defines) {
-			return fmt.Errorf("%s:%d:1: @%s applies to nothing: it must be directly above the line with the method's 'function'", script, tagLine, tag)
-		}
-		tag = ""
+// Names reports whether the code on a line gives a function a name. A function that is known
+// by another name was passed around as a value.
+func (s *Strict) Names(script string, line int, name string) bool {
+	return s.checker.names(script, line, name)
+}
+
+// Strays returns an error if a @param or @private annotation seems to be meant for a method
+// of the script, but applies to none. The methods of all objects must be given. The wrapped
+// functions are those that methods received as values, and presumably call.
+func (s *Strict) Strays(script string, methods, wrapped []Method) error {
+	c := &s.checker
+	c.strays(c.byName[script], methods)
+	claimed := map[place]bool{}
+	for _, m := range methods {
+		claimed[place{m.Script, m.Line}] = true
 	}
-	return nil
+	for _, f := range wrapped {
+		if in := c.byName[f.Script]; in != nil && !claimed[place{f.Script, f.Line}] {
+			claimed[place{f.Script, f.Line}] = true
+			c.reportStrays(in, f.Line, func(string, bool) bool { return true })
+		}
+	}
+	return s.err()
 }

@@ -1,11 +1,8 @@
 package signature
 
 import (
-	"maps"
 	"slices"
 	"strings"
-
-	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A Kind is the category of a Type.
@@ -30,25 +27,35 @@ const (
 
 // A Type is the annotated type of a value. The zero Type is the type "any".
 type Type struct {
-	Kind   Kind
-	Text   string  // for Literal and Named
-	Of     []Type  // for List, Map, Union and Tuple; for a Record, the key and value types of undeclared fields
+	Kind Kind
+	// Text is a Literal's value, or a Named type's key in Types. For the Record of a class,
+	// it is the declared name, which differs from the key if scripts disagree about the name.
+	Text string
+	// Of holds the parts of a List, Map, Union or Tuple. For a Record, it holds pairs of
+	// key and value types for the entries that are not Fields. For a Named type as written,
+	// it holds the type arguments.
+	Of     []Type
 	Fields []Field // for Record
 
 	// For strict objects:
-	Value any   // a Literal's string, float64 or bool
-	Exact *Type // if not nil, a narrower type that generated clients can't express
-	Enum  bool  // declared by @enum, whose values are defined in Lua code; Kind is Any
+	Value any // a Literal's string, float64 or bool
+	// Exact, if not nil, is a narrower type that generated clients can't express: a Tuple, a
+	// Record with keys other than strings, or the Named instance of a generic type.
+	Exact     *Type
+	Unchecked string // the reason why no value can be checked against this type, if any
 }
 
 // builtin holds the types that Lua and LuaLS predefine.
 var builtin = map[string]Type{
-	"any": {}, "unknown": {}, "self": {}, "userdata": {}, "lightuserdata": {}, "thread": {},
+	"any": {}, "unknown": {}, "self": cannotCheck("self"),
+	"userdata": cannotCheck("userdata"), "lightuserdata": cannotCheck("lightuserdata"), "thread": cannotCheck("thread"),
 	"nil": {Kind: Nil}, "void": {Kind: Nil},
 	"boolean": {Kind: Boolean}, "number": {Kind: Number}, "integer": {Kind: Integer}, "string": {Kind: String},
 	"true": {Kind: Literal, Text: "true", Value: true}, "false": {Kind: Literal, Text: "false", Value: false},
 	"table": {Kind: Map, Of: []Type{{}, {}}}, "function": {Kind: Function}, "fun": {Kind: Function},
 }
+
+func cannotCheck(what string) Type { return Type{Unchecked: "a strict object can't check " + what} }
 
 // String formats the type in annotation syntax.
 func (t Type) String() string {
@@ -63,7 +70,12 @@ func (t Type) String() string {
 		return "integer"
 	case String:
 		return "string"
-	case Literal, Named:
+	case Literal:
+		return t.Text
+	case Named:
+		if len(t.Of) > 0 {
+			return t.Text + "<" + joined(t.Of, Type.String) + ">"
+		}
 		return t.Text
 	case List:
 		if k := t.Of[0].Kind; k == Union || k == Function {
@@ -103,7 +115,19 @@ func (t Type) orNil() (Type, bool) {
 	return union(rest), len(rest) < len(t.Of)
 }
 
-func union(of []Type) Type {
+// union returns the type that allows the values of all the given types.
+func union(types []Type) Type {
+	var of []Type
+	for _, t := range types {
+		switch t.Kind {
+		case Any:
+			return t
+		case Union:
+			of = append(of, t.Of...)
+		default:
+			of = append(of, t)
+		}
+	}
 	switch len(of) {
 	case 0:
 		return Type{Kind: Nil}
@@ -113,120 +137,38 @@ func union(of []Type) Type {
 	return Type{Kind: Union, Of: of}
 }
 
-// Types maps names to the scripts' aliases and classes (as Records). As in LuaLS, all
-// scripts share one namespace, and a class that is declared twice has the fields of both.
+// tuple returns the type of a list whose elements have the given types.
+func tuple(each []Type) Type {
+	return Type{Kind: List, Of: []Type{union(each)}, Exact: &Type{Kind: Tuple, Of: each}}
+}
+
+// anyTable returns a type that is exact for strict objects, and any table for clients.
+func anyTable(exact Type) Type { return Type{Kind: Map, Of: []Type{{}, {}}, Exact: &exact} }
+
+// narrowed returns a record as it is if all its fields have names. If they have the keys 1
+// to n instead, it returns a tuple.
+func narrowed(record Type) Type {
+	if !slices.ContainsFunc(record.Fields, func(f Field) bool { return f.Key != nil }) {
+		return record
+	}
+	each := make([]Type, len(record.Fields))
+	for i, f := range record.Fields {
+		if f.Key != any(float64(i+1)) || len(record.Of) > 0 {
+			return anyTable(record)
+		}
+		if each[i] = f.Type; f.Optional {
+			each[i] = union([]Type{f.Type, {Kind: Nil}})
+		}
+	}
+	return tuple(each)
+}
+
+// Types maps keys to aliases and classes (as Records). A type's key is its name, unless
+// another type of that name came first.
 type Types map[string]Type
 
-// ReadTypes reads the types that the scripts declare, in one pass over their lines.
-func ReadTypes(scripts []command.Script) Types {
-	types, parents := Types{}, map[string][]string{}
-	for _, s := range scripts {
-		if strings.Contains(s.Source, "@class") || strings.Contains(s.Source, "@alias") || strings.Contains(s.Source, "@enum") {
-			types.read(s.Source, parents)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(parents)) { // sorted, because the result for cyclic classes depends on the order
-		types.inherit(name, parents)
-	}
-	return types
-}
-
-func (types Types) read(source string, parents map[string][]string) {
-	var open string // the class or alias that the following lines extend
-	for line := range strings.SplitSeq(source, "\n") {
-		at, ok := comment(line)
-		if !ok {
-			open = ""
-			continue
-		}
-		a := parse(line, at)
-		if _, known := types[a.name]; a.name != "" && !known && len(types) >= typesMax {
-			open = ""
-			continue
-		}
-		switch a.tag {
-		case "class":
-			t := types[a.name]
-			if t.Kind != Record {
-				t = Type{Kind: Record}
-			}
-			t.allow(a.typ.Of)
-			open, types[a.name] = a.name, t
-			parents[a.name] = append(parents[a.name], a.parents...)
-		case "alias", "enum":
-			open, types[a.name] = a.name, a.typ
-		case "field":
-			if t := types[open]; t.Kind == Record {
-				for _, f := range a.fields {
-					t.add(f)
-				}
-				t.allow(a.typ.Of)
-				types[open] = t
-			}
-		case "|":
-			if t := types[open]; open != "" && t.Kind != Record {
-				of := append(alternatives(t), alternatives(a.typ)...)
-				types[open] = union(of)
-			}
-		}
-	}
-}
-
-// alternatives returns a union's members, or t itself. The zero Type has none.
-func alternatives(t Type) []Type {
-	switch t.Kind {
-	case Any:
-		return nil
-	case Union:
-		return t.Of
-	}
-	return []Type{t}
-}
-
-// add adds a field, unless one with that name exists.
-func (t *Type) add(f Field) {
-	for _, have := range t.Fields {
-		if have.Name == f.Name {
-			return
-		}
-	}
-	if len(t.Fields) < fieldsMax {
-		t.Fields = append(t.Fields, f)
-	}
-}
-
-// allow lets a record have undeclared fields, whose key and value types are given in
-// others. Only the first such declaration takes effect.
-func (t *Type) allow(others []Type) {
-	if t.Of == nil {
-		t.Of = others
-	}
-}
-
-// inherit adds the fields of a class's parents, once.
-func (types Types) inherit(name string, parents map[string][]string) {
-	of := parents[name][:min(len(parents[name]), parentsMax)]
-	delete(parents, name) // delete before recursing, in case the inheritance is cyclic
-	if len(of) == 0 {
-		return
-	}
-	t, has := types[name], map[string]bool{}
-	for _, f := range t.Fields {
-		has[f.Name] = true
-	}
-	for _, p := range of {
-		if types.inherit(p, parents); types[p].Kind == Record || types[p].Kind == Map {
-			t.allow(types[p].Of)
-		}
-		for _, f := range types[p].Fields {
-			if !has[f.Name] && len(t.Fields) < fieldsMax {
-				has[f.Name] = true
-				t.Fields = append(t.Fields, f)
-			}
-		}
-	}
-	types[name] = t
-}
+// aliasesMax limits the length of an alias chain.
+const aliasesMax = 10
 
 // Resolve follows type names to their declaration. An undeclared name resolves to "any".
 func (types Types) Resolve(t Type) Type {
@@ -234,15 +176,15 @@ func (types Types) Resolve(t Type) Type {
 		if t.Kind != Named {
 			return t
 		}
-		t = types[t.Text]
+		t = types.Declared(&t)
 	}
 	return Type{} // a cyclic alias
 }
 
-// Scripts are untrusted, so declarations beyond these limits are ignored.
-const (
-	typesMax   = 1000 // classes and aliases
-	aliasesMax = 10   // length of an alias chain
-	parentsMax = 10   // per class
-	fieldsMax  = 200  // per class
-)
+// Declared returns the type that a Named type stands for, which may be Named too.
+func (types Types) Declared(named *Type) Type {
+	if named.Exact != nil {
+		return types[named.Exact.Text]
+	}
+	return types[named.Text]
+}

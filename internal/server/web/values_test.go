@@ -122,3 +122,16 @@ func TestBodiesAsEditorsSaveThem(t *testing.T) {
 		s.expect(400, `/gzip`, what, "\x1f\x8b\x08\x00")
 	}
 }
+
+// A type's name has the meaning that the method's own script gives it.
+func TestPathArgumentsUseTheScriptsTypes(t *testing.T) {
+	s := newSite(t, node.Config{})
+	for name, typ := range map[string]string{"towns": "string", "areas": "integer"} {
+		s.expect(200, `/report`, "PUT /v1/scripts/"+name+".lua", "---@alias Zip "+typ+"\nlocal O = object '"+name+"'\n---@param zip Zip\nfunction O.query:echo(zip) return zip end")
+	}
+	for name, want := range map[string]string{"towns": `["1067"]`, "areas": `[1067]`} {
+		if _, got := s.ask("GET /v1/call/"+name+"/echo/1067", ""); !strings.HasPrefix(got, `{"values":`+want) {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package lint
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+func texts(findings []luafsm.Finding) string {
+	var lines []string
+	for _, f := range findings {
+		lines = append(lines, strings.TrimPrefix(f.String(), "s.lua:"))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// expectFindings checks scripts that follow the declaration of an object S. Each must have
+// one finding with the given start, or none.
+func expectFindings(t *testing.T, find func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
+	t.Helper()
+	for source, want := range cases {
+		got := texts(find([]command.Script{{Name: "s.lua", Source: "local S = object('s', {" + options + "})\n" + source}}))
+		if !strings.HasPrefix(got, want) || want == "" && got != "" || strings.Contains(got, "\n") {
+			t.Errorf("%s\n got %s\nwant %s", source, got, want)
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	const wipe = "\nfunction S.replicated:wipe(x) end"
+	expectFindings(t, Warnings, "version = 2", map[string]string{
+		"---@private" + wipe:                                              "2:4: @private has no effect: clients can call wipe unless its object has {strict = true}",
+		"--@private" + wipe:                                               "2:3: @private has no effect: clients can call wipe",
+		"---@private\nS.query.peek = function(self) end":                  "2:4: @private has no effect: clients can call peek",
+		"local function f(self) end\n---@private\nS.query.peek = wrap(f)": "3:1: @private applies to nothing",
+		"---@private\nlocal function helper() end" + wipe:                 "",
+		"--@param x string" + wipe:                                        "2:3: @param: has no effect in this form",
+		"---@return string\n" + wipe:                                      "2:1: @return applies to nothing",
+		"---@retrun string" + wipe:                                        "2:4: @retrun: unknown annotation; did you mean @return?",
+		"---@author me" + wipe:                                            "",
+
+		"function S:migarte(from) end":                          "2:12: s:migarte is a local method, which a deploy never runs; did you mean migrate?",
+		"function S.replicated:migration(from) end":             "2:23: s:migration is a replicated method",
+		"function S:__init() end":                               "2:12: s:__init is a local method, which a deploy never runs; did you mean init?",
+		"function S:init() end function S:initialize() end":     "",
+		"function S.query:migrated() end function S:unit() end": "",
+		"function S:migrate(from, cursor) end":                  "2:12: migrate has the parameter 'cursor', but runs only once",
+		"S.migrate = function(self, from) end":                  "",
+	})
+	expectFindings(t, Warnings, "strict = true, stepwise = true", map[string]string{
+		"---@private" + wipe:                   "",
+		"function S:migrate(from, cursor) end": "",
+	})
+	expectFindings(t, func(s []command.Script) []luafsm.Finding { return Check(s, nil) }, "version = 2", map[string]string{
+		"function S:migarte() self.n = 1 end": "2:27: local methods can't change state; did you mean function S:migrate(...)?",
+	})
+}
+
+func TestResults(t *testing.T) {
+	const m = "function S.query:m(...) "
+	expectFindings(t, Results, "strict = true", map[string]string{
+		m + "for i = 1, 2 do if i then return nil, 'banned' end end end":                      "2:18: s:m returns 2 results but declares 0",
+		"---@return any a, any b\n" + m + "return 1, 2, 3 end":                                "3:18: s:m returns 3 results but declares 2",
+		"---@return nil\n" + m + "return 1 end":                                               "3:18: s:m returns a result but declares ---@return nil",
+		"local function two() return 1, 2 end\n" + m + "return 0, two() end":                  "3:18: s:m returns 3 results",
+		"---@private\nfunction S.query:two() return 1, 2 end\n" + m + "return self:two() end": "4:18: s:m returns 2 results",
+		m + "return unpack(self.list) end":                                                    "2:18: s:m returns any number of results",
+		"---@return any ...\n" + m + "return ... end":                                         "",
+		"---@return any\n---@return any\n" + m + "return 1, 2 end":                            "",
+		m + "return 1, nil end":                                                               "",
+		m + "local function f() return 1, 2 end return (f()) end":                             "",
+		m + "return self:m() end":                                                             "",
+		"function S:m() return 1, 2 end":                                                      "",
+	})
+}
+
+func TestBundledScriptsHaveNoWarnings(t *testing.T) {
+	if got := texts(append(Warnings(scripts.All()), Results(scripts.All())...)); got != "" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,110 @@
+package signature
+
+import (
+	"slices"
+	"strings"
+)
+
+// meaningful lists the tags that syncsh acts on.
+var meaningful = strings.Fields("param vararg private protected package return class field alias")
+
+// meant returns the meaningful tag that word is or resembles, or "".
+func meant(word string) string {
+	if slices.Contains(tags, word) && !slices.Contains(meaningful, word) {
+		return ""
+	}
+	for _, tag := range meaningful {
+		if Resembles(word, tag) {
+			return tag
+		}
+	}
+	return ""
+}
+
+// hides reports whether a tag asks that a method not be public.
+func hides(tag string) bool { return tag == "private" || tag == "protected" || tag == "package" }
+
+// Resembles reports whether word equals name, which must be in lower case, except for case
+// and one typo: a letter that is missing, surplus, wrong, or swapped with its neighbour.
+func Resembles(word, name string) bool {
+	if len(word) > len(name)+1 {
+		return false
+	}
+	lower := []byte(word)
+	for i, c := range lower { // strings.ToLower depends on Go's version of Unicode
+		if 'A' <= c && c <= 'Z' {
+			lower[i] = c | 0x20
+		}
+	}
+	a, b := string(lower), name
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	switch {
+	case a == "" || b == "":
+		return len(a)+len(b) <= 1
+	case a[1:] == b, a == b[1:], a[1:] == b[1:]:
+		return true
+	}
+	return len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] && a[2:] == b[2:]
+}
+
+// nearMiss returns the annotation that a comment is meant to be, although it is written in
+// a way that declares nothing.
+func nearMiss(c comment) (a annotation, ok bool) {
+	tag := missedTag(c)
+	if tag == "" {
+		return a, false
+	}
+	text := "has no effect in this form; write ---@" + tag + " at the start of a line of its own"
+	return annotation{tag: tag, position: position{c.line, c.col + 1}, miss: true, fault: &Fault{Line: c.line, Col: c.col + 1, Text: text}}, true
+}
+
+func missedTag(c comment) string {
+	text := trimSpace(c.text)
+	if c.form == docForm && strings.HasPrefix(c.text, "--@") || c.form != docForm && strings.HasPrefix(text, "---") {
+		return "" // an annotation that was commented out
+	}
+	bare := strings.TrimLeft(text, "@-*!: \t")
+	word := firstWord(bare)
+	alone := len(word) == len(bare)
+	switch marked := strings.Contains(text[:len(text)-len(bare)], "@"); {
+	case isAnnotation(c):
+	case marked: // --@param, ----@param, --[[@param]], or an annotation after code
+		if tag := meant(word); alone || tag != "package" { // other tools have "@package NAME"
+			return tag
+		}
+	case c.form == docForm && len(bare) == len(text) && lacksAt(c, word, alone):
+		return word
+	}
+	switch { // an annotation at the end of another comment
+	case c.form != docForm:
+	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"):
+		return "private"
+	case strings.Contains(text, " ---@param "):
+		return "param"
+	}
+	return ""
+}
+
+// lacksAt reports whether a --- line that starts with word is an annotation without its @,
+// rather than prose.
+func lacksAt(c comment, word string, alone bool) bool {
+	switch word {
+	case "private":
+		return alone
+	case "param", "field":
+	case "return", "class", "alias":
+		if !strings.HasPrefix(c.text, word) { // after a space, these often begin a sentence
+			return false
+		}
+	default:
+		return false
+	}
+	parsed, _ := parseRun([]comment{{text: "@" + trimSpace(c.text)}})
+	a := parsed[0]
+	if word == "class" || word == "alias" {
+		return looksLikeType(a.name)
+	}
+	return a.fault == nil && (len(a.used) == 0 || looksLikeType(a.used[0].name))
+}

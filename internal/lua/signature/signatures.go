@@ -1,0 +1,96 @@
+package signature
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// Signatures holds the signatures of a description's methods, and the types that they name.
+// It is safe for concurrent use.
+type Signatures struct {
+	Types Types
+
+	scripts map[string]string // by object: the script that defines its methods
+	linked  map[place]typed
+	methods sync.Map // [2]string{object, method} -> Signature
+}
+
+// A place is a line in a script.
+type place struct {
+	script string
+	line   int
+}
+
+// Read returns the Signatures for a description.
+func Read(d *command.Description) *Signatures {
+	l := newLinker(newResolver(readProject(d.Scripts)))
+	s := &Signatures{Types: l.types, scripts: map[string]string{}, linked: map[place]typed{}}
+	for _, script := range l.scripts {
+		s.link(l, script)
+		for _, object := range script.arguments("object") { // a user may see an instance, but not its prototype
+			s.scripts[object] = script.name
+		}
+	}
+	for _, o := range d.Objects {
+		if o.Prototype == "" {
+			s.scripts[o.Name] = o.Script
+		}
+	}
+	for _, o := range d.Objects {
+		if o.Prototype != "" {
+			s.scripts[o.Name] = cmp.Or(s.scripts[o.Prototype], o.Script)
+		}
+	}
+	return s
+}
+
+// ReadTypes returns the types that the scripts declare. A name that they disagree about has
+// its first meaning, so use Read to find the types of a method.
+func ReadTypes(scripts []command.Script) Types {
+	return Read(&command.Description{Scripts: scripts}).Types
+}
+
+// link resolves the declarations of a script and the annotations of its functions.
+func (s *Signatures) link(l *linker, script *script) {
+	if len(script.runs) == 0 {
+		return
+	}
+	in := l.scopeOf(script)
+	for _, name := range l.names[script.index] {
+		l.resolve(in, Type{Kind: Named, Text: name}, nil)
+	}
+	for _, r := range script.runs {
+		t := typedBy(slices.DeleteFunc(slices.Clone(r.annotations), func(a annotation) bool { return !r.attached(&a) }))
+		if t.first == "" || !l.spend(0) {
+			continue
+		}
+		bound := l.constraints(in, r)
+		for _, fields := range [][]Field{t.params, t.returns} {
+			for i := range fields {
+				fields[i].Type = l.resolve(in, fields[i].Type, bound)
+			}
+		}
+		s.linked[place{script.name, r.target}] = t
+	}
+}
+
+// Of returns the signature of one of the description's methods. The names in it are keys of
+// s.Types.
+func (s *Signatures) Of(object string, m command.Method) Signature {
+	key := [2]string{object, m.Name}
+	if known, ok := s.methods.Load(key); ok {
+		return known.(Signature)
+	}
+	annotations, text := parseDoc(m.Doc)
+	t := typedBy(annotations)
+	// The texts differ if the line is a module's, and not the script's.
+	if linked, ok := s.linked[place{s.scripts[object], m.Line}]; ok && linked.first == t.first {
+		t = linked
+	}
+	made := signatureOf(m, text, t)
+	s.methods.Store(key, made)
+	return made
+}
