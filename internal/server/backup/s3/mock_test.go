@@ -135,7 +135,7 @@ SERVICE
 func TestBucketRegion(t *testing.T) {
 	configure(t, "", "")
 	for region, want := range map[string]string{"eu-west-1": "", "cn-north-1": "cn-north-1", "us-gov-west-1": "us-gov-west-1"} {
-		if got := (profile{"region": region}).bucketRegion(); got != want {
+		if got := (settings{"region": region}).bucketRegion(); got != want {
 			t.Errorf("%s: %q", region, got)
 		}
 	}
