@@ -27,7 +27,8 @@ func newBench() *cobra.Command {
 		Short: "Measure throughput and latency",
 		Long: `Calls one method as fast as the cluster responds, and reports calls per second
 and latencies. Then verifies that the object's value increased by exactly the
-amount that the acknowledged calls added.`,
+amount that the acknowledged calls added. Fails if it did not, or if the cluster
+no longer responds at the end.`,
 		Example: `  syncsh bench --object counter --method inc --clients 64 --pipeline 16 --duration 10s
   syncsh bench -c 127.0.0.1:7400,127.0.0.1:7401 --json`,
 		Args:    cobra.NoArgs,

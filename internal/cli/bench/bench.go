@@ -47,6 +47,10 @@ var ErrCheck = errors.New("bench: acknowledged calls and the object's value do n
 // ErrNothing is returned when no call succeeded. Run wraps it with a failed call's error.
 var ErrNothing = errors.New("bench: no call succeeded")
 
+// ErrIncomplete is returned, wrapped with the cause, when the cluster does not serve a read
+// after the run.
+var ErrIncomplete = errors.New("bench: the final check could not be made")
+
 // ErrOptions is returned, wrapped, for invalid Options.
 var ErrOptions = errors.New("bench: invalid options")
 
@@ -95,7 +99,7 @@ func (o *Options) check() error {
 }
 
 // Run generates load until o.Duration has elapsed or ctx is done. It returns a report if
-// the error is nil, ErrCheck or ErrNothing.
+// the error is nil, ErrCheck, ErrNothing or ErrIncomplete.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -108,26 +112,46 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	before, skip := r.value(ctx)
+	before, skip, err := r.value(ctx)
+	if code := client.CodeOf(err); code.Retry() != command.Never {
+		return nil, err
+	} else if err != nil { // the object has no such query, or the user may not use it
+		skip = fmt.Sprintf("%s.get: %v", o.Object, err)
+	}
 	report := r.load(ctx)
 	report.Check, report.CheckDetail = CheckSkipped, skip
 	if last := r.lastError(); report.Acknowledged == 0 && last != nil {
+		report.CheckDetail = "no call succeeded"
 		return report, fmt.Errorf("%w: %w", ErrNothing, last)
 	}
-	if skip != "" {
-		return report, nil
-	}
 	// Check the acknowledged calls even after an interrupt.
-	after, skip := r.value(context.WithoutCancel(ctx))
-	if skip != "" {
-		report.CheckDetail = "value after the run: " + skip
-		return report, nil
+	if err := r.finalCheck(context.WithoutCancel(ctx), report, before, skip != ""); err != nil {
+		report.Check, report.CheckDetail = CheckIncomplete, err.Error()
+		return report, fmt.Errorf("%w: %w", ErrIncomplete, err)
 	}
-	report.compare(before, after, r.step)
 	if report.Check == CheckFailed {
 		return report, fmt.Errorf("%w: %s", ErrCheck, report.CheckDetail)
 	}
 	return report, nil
+}
+
+// finalCheck compares the counter with the acknowledged calls. If that is skipped, it still
+// makes a read, because figures from a cluster that has died are no measurement.
+func (r *run) finalCheck(ctx context.Context, report *Report, before float64, skipped bool) error {
+	if skipped {
+		_, err := r.workers[0].c.Describe(ctx)
+		return err
+	}
+	after, skip, err := r.value(ctx)
+	switch {
+	case err != nil:
+		return err
+	case skip != "":
+		report.CheckDetail = "value after the run: " + skip
+	default:
+		report.compare(before, after, r.step)
+	}
+	return nil
 }
 
 type run struct {
@@ -247,24 +271,24 @@ func number(v any) (float64, bool) {
 }
 
 // value reads the counter. If the final check must be skipped, skip gives the reason.
-func (r *run) value(ctx context.Context) (v float64, skip string) {
+func (r *run) value(ctx context.Context) (v float64, skip string, err error) {
 	if r.step == 0 {
-		return 0, fmt.Sprintf("%s.%s is not an 'inc' call with a positive integer step", r.o.Object, r.o.Method)
+		return 0, fmt.Sprintf("%s.%s is not an 'inc' call with a positive integer step", r.o.Object, r.o.Method), nil
 	}
 	values, err := r.workers[0].c.Query(ctx, r.o.Object, "get")
 	if err != nil {
-		return 0, fmt.Sprintf("%s.get: %v", r.o.Object, err)
+		return 0, "", err
 	}
 	if len(values) == 1 {
 		n, ok := number(values[0])
 		if ok && exact(n) {
-			return n, ""
+			return n, "", nil
 		}
 		if ok {
-			return 0, fmt.Sprintf("%s.get returns %v, which can't be incremented exactly", r.o.Object, n)
+			return 0, fmt.Sprintf("%s.get returns %v, which can't be incremented exactly", r.o.Object, n), nil
 		}
 	}
-	return 0, fmt.Sprintf("%s.get does not return a single number", r.o.Object)
+	return 0, fmt.Sprintf("%s.get does not return a single number", r.o.Object), nil
 }
 
 func (r *run) load(ctx context.Context) *Report {

@@ -27,7 +27,7 @@ func (w *worker) post(ctx context.Context, addr string, transport *http.Transpor
 	h := http.Client{Transport: transport, Timeout: w.r.o.Timeout}
 	for !w.r.stopped.Load() {
 		began := time.Now()
-		acked, refused, err := postBatch(ctx, &h, addr, body)
+		acked, err := postBatch(ctx, &h, addr, body)
 		took := time.Since(began)
 		w.mu.Lock()
 		w.acked += uint64(acked)
@@ -37,7 +37,7 @@ func (w *worker) post(ctx context.Context, addr string, transport *http.Transpor
 		_ = w.latency.RecordValues(min(int64(took/time.Microsecond), latencyMax), int64(acked)) // min keeps the value in range
 		w.mu.Unlock()
 		w.failed(w.r.o.Pipeline-acked, err)
-		if err != nil && refused {
+		if err != nil && acked == 0 {
 			time.Sleep(pauseRefused)
 		}
 	}
@@ -57,16 +57,15 @@ func (w *worker) failed(n int, err error) {
 	}
 }
 
-// postBatch sends a batch and returns the error of the last call that failed. refused
-// reports whether the whole batch was rejected.
-func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (acked int, refused bool, err error) {
+// postBatch sends a batch and returns the error of the last call that failed.
+func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (acked int, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/v1/calls", bytes.NewReader(body))
 	if err != nil {
-		return 0, true, err
+		return 0, err
 	}
 	answer, err := h.Do(r)
 	if err != nil {
-		return 0, false, &client.Error{Code: client.CodeTimeout, Message: err.Error()}
+		return 0, &client.Error{Code: client.CodeTimeout, Message: err.Error()}
 	}
 	defer answer.Body.Close()
 	lines := bufio.NewScanner(answer.Body)
@@ -86,8 +85,8 @@ func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (a
 		err = &client.Error{Code: code, Message: p.Detail}
 	}
 	if lines.Err() != nil {
-		return acked, false, &client.Error{Code: client.CodeTimeout, Message: lines.Err().Error()}
+		return acked, &client.Error{Code: client.CodeTimeout, Message: lines.Err().Error()}
 	}
 	io.Copy(io.Discard, answer.Body)
-	return acked, acked == 0, err
+	return acked, err
 }

@@ -16,7 +16,9 @@ import (
 const (
 	CheckOK      = "ok"
 	CheckFailed  = "failed"
-	CheckSkipped = "skipped"
+	CheckSkipped = "skipped" // the method's effect can't be checked
+	// CheckIncomplete means that the cluster did not serve a read after the run.
+	CheckIncomplete = "incomplete"
 )
 
 // Report is the result of a run, as printed by `syncsh bench --json`.
@@ -29,7 +31,7 @@ type Report struct {
 	CallsPerSecond float64           `json:"calls_per_second"` // counts only calls acknowledged within Seconds
 	Latency        Latency           `json:"latency_us"`
 	Errors         map[string]uint64 `json:"errors"` // by code
-	Check          string            `json:"check"`  // ok, failed, skipped
+	Check          string            `json:"check"`  // ok, failed, skipped, incomplete
 	CheckDetail    string            `json:"check_detail,omitempty"`
 	Acknowledged   uint64            `json:"acknowledged"` // includes calls that finished after Seconds
 	Grew           float64           `json:"grew"`         // the counter's growth, in calls
@@ -104,8 +106,8 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	line("errors", "%s", r.errorsText())
 	switch r.Check {
-	case CheckSkipped:
-		line("check", "skipped: %s", r.CheckDetail)
+	case CheckSkipped, CheckIncomplete:
+		line("check", "%s: %s", r.Check, r.CheckDetail)
 	default:
 		line("check", "%s: %d acknowledged, grew by %s, %d unknown", r.Check, r.Acknowledged, r.grewText(), r.Unknown)
 	}
