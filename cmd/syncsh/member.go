@@ -26,7 +26,8 @@ The autopilot promotes a learner automatically in three cases:
   - a voter has been down for longer than the 'dead_after' setting
   - the cluster has fewer voters than the 'voters' setting
 
-Repeating a change that has already completed is not an error.`,
+Repeating a change that has already completed is not an error. Specify a removed
+member by its id, though: the cluster does not remember its name.`,
 		Example: "  syncsh member promote n4\n  syncsh member remove n2\n  syncsh member replace n2 n5",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] == "add" {
@@ -86,7 +87,10 @@ the same name, for example after a host returns with an empty disk.`,
 			return err
 		}
 		if voter, done := replaced(ctx, c, members, args); done {
-			return f.print(map[string]string{"removed": args[0], "removed_id": "", "promoted": voter.Name, "promoted_id": voter.ID},
+			if args[0] != voter.Name && args[0] != voter.ID && !wasRemoved(ctx, c, args[0]) {
+				return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q, and %s is already a voter; nothing was changed; see 'syncsh members'", args[0], voter.Name)}
+			}
+			return f.print(map[string]string{"removed": "", "removed_id": "", "promoted": voter.Name, "promoted_id": voter.ID},
 				"%s (%s) is already a voter; nothing to replace", voter.Name, voter.ID)
 		}
 		old, learner, err := pickPair(members, args)
@@ -103,8 +107,14 @@ the same name, for example after a host returns with an empty disk.`,
 	return cmd
 }
 
-// replaced reports whether a replacement is already done: the new member votes and
-// responds, and the old one is gone.
+// wasRemoved reports whether the leader confirms that id, which is not a current member, was
+// removed earlier. A name can't be confirmed, so it may just be misspelt.
+func wasRemoved(ctx context.Context, c *client.Client, id string) bool {
+	return len(id) == idDigits && c.RemoveMember(ctx, id) == nil
+}
+
+// replaced reports whether there is nothing to replace: the new member votes and responds,
+// and the old one is not a member.
 func replaced(ctx context.Context, c *client.Client, members []client.Member, names []string) (voter client.Member, done bool) {
 	voter, err := pickMember(members, names[len(names)-1])
 	remains := func(m client.Member) bool { return m.ID != voter.ID && (m.Name == names[0] || m.ID == names[0]) }
