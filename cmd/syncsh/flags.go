@@ -208,7 +208,7 @@ func hostName() string {
 func fromEnv(fs *pflag.FlagSet, names ...string) error {
 	var err error
 	set := func(f *pflag.Flag) {
-		env := "SYNCSH_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		env := variableOf(f.Name)
 		value := os.Getenv(env)
 		if value == "" || f.Changed || f.Name == "help" || err != nil {
 			return

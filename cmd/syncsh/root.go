@@ -91,6 +91,7 @@ Exit codes:
 		return usage("%s; see '%s --help'", text, cmd.CommandPath())
 	})
 	usageArgs(root)
+	warnOfIgnoredInput(root)
 	root.SetHelpCommand(newHelp(root))
 	return root
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/syncsh/syncsh/internal/cli/tty"
+)
+
+// warnOfIgnoredInput makes cmd and its subcommands warn about flags and environment variables
+// that will have no effect. These aren't errors, because working scripts may contain them.
+func warnOfIgnoredInput(cmd *cobra.Command) {
+	if run := cmd.RunE; run != nil {
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			for _, text := range append(misspeltVariables(cmd.Root(), os.Environ()), ignoredFlags(cmd, args)...) {
+				warn(cmd, text)
+			}
+			return run(cmd, args)
+		}
+	}
+	for _, c := range cmd.Commands() {
+		warnOfIgnoredInput(c)
+	}
+}
+
+// warn prints a warning, as a log record if the command writes a log.
+func warn(cmd *cobra.Command, text string) {
+	switch flagValue(cmd, "log-format") {
+	case "json":
+		slog.New(slog.NewJSONHandler(os.Stderr, nil)).Warn(text)
+	case "text":
+		slog.New(slog.NewTextHandler(os.Stderr, nil)).Warn(text)
+	default:
+		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
+	}
+}
+
+// flagValue returns the value of a flag, or "" if the command has no such flag.
+func flagValue(cmd *cobra.Command, name string) string {
+	if f := cmd.Flags().Lookup(name); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
+// withoutReads lists the commands that have the client flags, but make no read that --read
+// would apply to.
+var withoutReads = []string{
+	"drop", "member promote", "member remove", "member replace", "members", "snapshot", "status",
+	"timers discard", "timers retry", "top", "transfer", "user add", "user remove",
+}
+
+// ignoredFlags returns a warning for each flag that is set but has no effect.
+func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
+	ignored := func(why string, flags ...string) {
+		for _, name := range flags {
+			if cmd.Flags().Changed(name) {
+				warnings = append(warnings, fmt.Sprintf("--%s has no effect %s", name, why))
+			}
+		}
+	}
+	clusterFlags := []string{"connect", "key-file", "read", "stale"} // not --timeout, which SYNCSH_TIMEOUT sets too
+	name := strings.TrimPrefix(cmd.CommandPath(), "syncsh ")
+	switch {
+	case slices.Contains(withoutReads, name):
+		ignored("on 'syncsh "+name+"'", "read", "stale")
+	case name == "scripts" && flagValue(cmd, "library") == "true":
+		ignored("with --library, which uses no cluster", clusterFlags...)
+	case name == "watch" && len(args) > 0 && !cmd.Flags().Changed("topic"):
+		ignored("without --topic: a watch on a path starts with its current value", "from")
+	case name == "run":
+		if flag := connectFlagIn(args[1:]); flag != "" {
+			warnings = append(warnings, fmt.Sprintf("%s is passed to the script; to select the cluster, put it before %s", flag, args[0]))
+		}
+	case name == "node":
+		if flagValue(cmd, "durability") != "async" {
+			ignored("without --durability async", "flush-interval")
+		}
+		if flagValue(cmd, "observer") == "true" {
+			ignored("with --observer, because an observer never leads", "priority")
+		}
+	case strings.HasPrefix(name, "generate "):
+		if name != "generate openapi" {
+			ignored("on 'syncsh "+name+"'", "json")
+		}
+		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".lua") }) {
+			ignored("with files, which are read without a cluster", clusterFlags...)
+		}
+	}
+	return warnings
+}
+
+// connectFlagIn returns the flag among a script's arguments that looks meant to select a
+// cluster, or "".
+func connectFlagIn(args []string) string {
+	for i, arg := range args {
+		flag, value, joined := strings.Cut(arg, "=")
+		if !joined && i+1 < len(args) {
+			value = args[i+1]
+		}
+		first, _, _ := strings.Cut(value, ",")
+		if (flag == "-c" || flag == "--connect") && (checkHostPort(first) == nil || strings.HasPrefix(first, "syncsh://")) {
+			return flag
+		}
+	}
+	return ""
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/syncsh/syncsh/internal/api"
+)
+
+const variablePrefix = "SYNCSH_"
+
+// variableOf returns the environment variable that can set a flag.
+func variableOf(flag string) string {
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// knownVariables lists the variables that any command reads, without their prefix.
+func knownVariables(root *cobra.Command) []string {
+	known := []string{"CONNECT", "TIMEOUT"}
+	if node, _, err := root.Find([]string{"node"}); err == nil {
+		node.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Name != "help" {
+				known = append(known, strings.TrimPrefix(variableOf(f.Name), variablePrefix))
+			}
+		})
+	}
+	return known
+}
+
+// injectedVariable matches what Kubernetes defines for a service named syncsh or syncsh-*.
+var injectedVariable = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_|$)|_PORT$|_PORT_\d+_`)
+
+// misspeltVariables returns a warning for each unknown SYNCSH_* variable that resembles a
+// known one. Other variables may belong to the platform or to the user's own programs.
+func misspeltVariables(root *cobra.Command, environment []string) (warnings []string) {
+	for _, entry := range environment {
+		name, value, _ := strings.Cut(entry, "=")
+		upper := strings.ToUpper(name)
+		rest, ours := strings.CutPrefix(upper, variablePrefix)
+		if !ours || value == "" || injectedVariable.MatchString(upper) {
+			continue
+		}
+		known := knownVariables(root)
+		if slices.Contains(known, rest) && (name == upper || os.Getenv(upper) == value) { // Windows ignores case
+			continue
+		}
+		if meant := resembled(rest, known); len(meant) > 0 {
+			warnings = append(warnings, fmt.Sprintf("the environment variable %s is unknown and ignored; did you mean %s%s?",
+				name, variablePrefix, strings.Join(meant, " or "+variablePrefix)))
+		}
+	}
+	return warnings
+}
+
+// resembled returns the known names that name may have been meant as. That is one with
+// nearly the same spelling, or else all that start with the same word, as BACKUP_TO does for
+// BACKUP_DIR, or that name ends with, as NODE_NAME does with NAME.
+func resembled(name string, known []string) (meant []string) {
+	if closest, edits := api.Closest(name, known); closest != "" && edits <= max(len(closest)/4, 1) {
+		return []string{closest}
+	}
+	word, _, _ := strings.Cut(name, "_")
+	for _, k := range known {
+		first, _, _ := strings.Cut(k, "_")
+		if strings.HasPrefix(word, first) || strings.HasSuffix(name, "_"+k) {
+			meant = append(meant, k)
+		}
+	}
+	return meant
+}

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMisspeltVariables(t *testing.T) {
+	root := newRoot()
+	for name, meant := range map[string]string{
+		"SYNCSH_CONECT":     "SYNCSH_CONNECT",
+		"syncsh_connect":    "SYNCSH_CONNECT",
+		"SYNCSH_KEYFILE":    "SYNCSH_KEY_FILE",
+		"SYNCSH_BACKUP_DIR": "SYNCSH_BACKUP_TO",
+		"SYNCSH_DATA_DIR":   "SYNCSH_DATA",
+		"SYNCSH_ADDRESS":    "SYNCSH_ADDR",
+		"SYNCSH_NODE_NAME":  "SYNCSH_NAME",
+
+		"SYNCSH_CONNECT": "", "SYNCSH_LOG_LEVEL": "", "SYNCSH_BACKUP_TO": "", "SYNCSH_CHAOS": "", "SYNCSH_BIN": "", "SYNCSH_VERSION": "", "CONECT": "",
+		// Kubernetes defines these for the services syncsh, syncsh-data and syncsh-backup.
+		"SYNCSH_PORT": "", "SYNCSH_SERVICE_HOST": "", "SYNCSH_PORT_7400_TCP_ADDR": "", "SYNCSH_DATA_PORT": "", "SYNCSH_BACKUP_SERVICE_PORT_HTTP": "",
+	} {
+		got := strings.Join(misspeltVariables(root, []string{name + "=secret"}), "\n")
+		_, advice, _ := strings.Cut(got, "did you mean")
+		if (got == "") != (meant == "") || !strings.Contains(advice, meant) || strings.Contains(got, "secret") {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+// Dropping any one letter of a real variable must be noticed.
+func TestEveryVariableTypoIsReported(t *testing.T) {
+	root := newRoot()
+	for _, name := range knownVariables(root) {
+		for i := range name {
+			typo := variablePrefix + name[:i] + name[i+1:]
+			if len(misspeltVariables(root, []string{typo + "=1"})) != 1 {
+				t.Errorf("no warning for %s", typo)
+			}
+		}
+	}
+}
