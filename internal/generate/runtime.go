@@ -16,7 +16,7 @@ var sources embed.FS
 
 // The runtimes' modules, in dependency order.
 const (
-	pythonModules     = "values threads link lane dispatcher watch tree mirror cluster localnode"
+	pythonModules     = "values process threads link call lane order dispatcher backlog watch tree listener copy stream mirror sender cluster localnode"
 	typescriptModules = "values time nodes lane dispatcher watch tree mirror cluster localnode"
 )
 
