@@ -70,8 +70,12 @@ func TestNodeStarts(t *testing.T) {
 }
 
 // A call within the release's limits still succeeds on a small node, which warns about them.
+// From machine version 3 on, the limits already follow the node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
+		if continueFrom(t, fixtures).m.Version() >= 3 {
+			return
+		}
 		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
 		log := must(os.Create(filepath.Join(t.TempDir(), "log")))
 		defer log.Close()
