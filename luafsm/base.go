@@ -149,7 +149,7 @@ func baseGetMetatable(L *lua.LState) int {
 	x := execOf(L)
 	if t, ok := state.TableOf(checkAny(L, 1)); ok {
 		if m := x.metatable(t); m != nil {
-			if p := m.GetString(nil, "__metatable"); p != lua.LNil {
+			if p := m.GetString(x.view, "__metatable"); p != lua.LNil {
 				return luastd.Push(L, p)
 			}
 			return luastd.Push(L, m.UserData())
@@ -166,7 +166,7 @@ func baseSetMetatable(L *lua.LState) int {
 		m = checkTable(L, 2)
 	}
 	x.writable(t)
-	if old := x.metatable(t); old != nil && old.GetString(nil, "__metatable") != lua.LNil {
+	if old := x.metatable(t); old != nil && old.GetString(x.view, "__metatable") != lua.LNil {
 		throwf(L, "cannot change a protected metatable")
 	}
 	x.must(t.SetMetatable(m))

@@ -77,7 +77,7 @@ func objectFunction(L *lua.LState) int {
 }
 
 func (x *exec) objectOptions(d *definition, t *state.Table) {
-	t.Each(nil, func(k, v lua.LValue) bool {
+	t.Each(x.view, func(k, v lua.LValue) bool {
 		if k == lua.LString("stepwise") && !x.limits.has(quirkNoSteps) {
 			d.stepwise = lua.LVAsBool(v)
 			return true

@@ -73,7 +73,7 @@ func (m *Machine) keepEvents(x *exec) {
 		return
 	}
 	machine, events := m.store.Section(sectionMachine), m.store.Section(sectionEvents)
-	r, scaled := readRing(machine, nil), !m.limits.has(quirkFixedBounds)
+	r, scaled := readRing(machine, x.view), !m.limits.has(quirkFixedBounds)
 	var err error
 	for _, e := range x.events {
 		r.last++
@@ -90,7 +90,7 @@ func (m *Machine) keepEvents(x *exec) {
 			if int(r.last-r.first) < m.limits.events && r.bytes <= eventsBytesMax && (!scaled || r.size() <= m.limits.eventsBytes()) {
 				break
 			}
-			text, _ := events.Get(nil, lua.LNumber(r.first)).(lua.LString)
+			text, _ := events.Get(x.view, lua.LNumber(r.first)).(lua.LString)
 			old, _ := decodeEvent(string(text))
 			err = cmp.Or(err, events.Set(lua.LNumber(r.first), lua.LNil))
 			r.lost = old.Index

@@ -57,7 +57,7 @@ func operators() *lua.LTable {
 func (x *exec) metamethod(v lua.LValue, event string) lua.LValue {
 	if t, ok := state.TableOf(v); ok {
 		if m := x.metatable(t); m != nil {
-			return m.GetString(nil, event)
+			return m.GetString(x.view, event)
 		}
 	}
 	return lua.LNil
@@ -126,7 +126,7 @@ func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 			}
 			return lua.LNil
 		}
-		h := m.GetString(nil, "__index")
+		h := m.GetString(x.view, "__index")
 		if h == lua.LNil {
 			return lua.LNil
 		}
@@ -179,11 +179,11 @@ func (x *exec) setIndex(t *state.Table, k, v lua.LValue) {
 	for level := range metaDepthMax {
 		x.level(level, k)
 		m := x.metatable(t)
-		if m == nil || t.Get(nil, k) != lua.LNil {
+		if m == nil || t.Get(x.view, k) != lua.LNil {
 			x.rawSet(t, k, v)
 			return
 		}
-		h := m.GetString(nil, "__newindex")
+		h := m.GetString(x.view, "__newindex")
 		if h == lua.LNil {
 			x.rawSet(t, k, v)
 			return

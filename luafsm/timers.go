@@ -126,12 +126,12 @@ func after(L *lua.LState) int {
 		throwf(L, "after: %s has no replicated method '%s'", o.name, shown(string(name)))
 	}
 	timers, machine := x.store.Section(sectionTimers), x.store.Section(sectionMachine)
-	if timers.Count(nil)/2+x.store.Section(sectionParked).Count(nil) >= timersMax {
+	if timers.Count(x.view)/2+x.store.Section(sectionParked).Count(x.view) >= timersMax {
 		x.raise(errTimers)
 	}
 	x.must(x.Steps(timerSteps))
 	args := x.arguments("after", 3, timerBytesMax, "arguments")
-	last, _ := machine.GetString(nil, "timer").(lua.LNumber)
+	last, _ := machine.GetString(x.view, "timer").(lua.LNumber)
 	id := int64(last) + 1
 	due := x.clock + int64(math.Ceil(seconds*1000))
 	if float64(due)/1000 < float64(x.clock)/1000+seconds { // round up, so that now() shows that the full delay has passed when the timer fires

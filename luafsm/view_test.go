@@ -1,0 +1,141 @@
+package luafsm
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// A query that uses a table of the state as a metatable finds the metamethods of its own
+// version, not those that later calls have written.
+func TestQueryReadsMetatableFromItsVersion(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("t.lua", `local T = object "t"
+function T:init() self.meta = {__index = {size = 1}, __metatable = "old"} end
+function T.replicated:change() self.meta.__index, self.meta.__metatable, self.meta.__newindex, self.meta.__call = {size = 2}, nil, {}, 1 end
+function T.query:look()
+  local t = setmetatable({}, self.meta)
+  t.own = 1
+  local _, called = pcall(t)
+  return t.size, getmetatable(t), t.own, (pcall(setmetatable, t, nil)), called:match("call a %a+")
+end`)
+	v := r.m.Publish()
+	defer v.Release()
+	if res := r.call("t", "change"); res.Code != command.CodeOK {
+		t.Fatal(show(res))
+	}
+	got := show(decodeResult(t, NewQuerier().Query(v, command.AppendQuery(nil, "t", "look", nil), nil)))
+	if want := "1 old 1 false call a table"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// A nil version means the writer's current data, which a query must never read. So code that
+// can run in a query passes its own version, even for tables that it expects to be private.
+func TestReadersNeverPassTheWritersView(t *testing.T) {
+	// takesView maps each function's name to the positions of its version parameters.
+	takesView := map[string][]int{}
+	sources := parseSources(t, ".")
+	for _, file := range slices.Concat(sources, parseSources(t, "state")) {
+		for _, fn := range functionsOf(file) {
+			for i, kind := range parameterTypes(fn.Type.Params) {
+				if kind == "*state.Version" || kind == "*Version" && file.Name.Name == "state" {
+					takesView[fn.Name.Name] = append(takesView[fn.Name.Name], i)
+				}
+			}
+		}
+	}
+	if len(takesView["GetString"]) == 0 || len(takesView["textOf"]) == 0 {
+		t.Fatalf("found only %v", takesView)
+	}
+	readers := []string{"*exec", "*vm", "*gopherVM", "host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
+	for _, file := range sources {
+		for _, decl := range file.Decls {
+			ast.Inspect(decl, func(n ast.Node) bool {
+				var given []string
+				switch fn := n.(type) {
+				case *ast.FuncDecl:
+					given = slices.Concat(parameterTypes(fn.Recv), parameterTypes(fn.Type.Params))
+				case *ast.FuncLit:
+					given = parameterTypes(fn.Type.Params)
+				}
+				if !slices.ContainsFunc(given, func(kind string) bool { return slices.Contains(readers, kind) }) {
+					return true
+				}
+				for _, call := range callsWithNilView(n, takesView) {
+					t.Errorf("%s reads the writer's data from code that a query can run; pass its version, such as x.view", call)
+				}
+				return false
+			})
+		}
+	}
+}
+
+func functionsOf(file *ast.File) (functions []*ast.FuncDecl) {
+	for _, decl := range file.Decls {
+		if fn, ok := decl.(*ast.FuncDecl); ok {
+			functions = append(functions, fn)
+		}
+	}
+	return functions
+}
+
+// parameterTypes returns the type of each parameter as it is written.
+func parameterTypes(list *ast.FieldList) (kinds []string) {
+	if list == nil {
+		return nil
+	}
+	for _, field := range list.List {
+		for range max(len(field.Names), 1) {
+			kinds = append(kinds, types.ExprString(field.Type))
+		}
+	}
+	return kinds
+}
+
+func callsWithNilView(function ast.Node, takesView map[string][]int) (calls []string) {
+	ast.Inspect(function, func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		if !ok {
+			return true
+		}
+		name := types.ExprString(call.Fun)
+		if method, ok := call.Fun.(*ast.SelectorExpr); ok {
+			name = method.Sel.Name
+		}
+		for _, i := range takesView[name] {
+			if i < len(call.Args) && types.ExprString(call.Args[i]) == "nil" {
+				calls = append(calls, types.ExprString(call))
+			}
+		}
+		return true
+	})
+	return calls
+}
+
+// parseSources parses the Go files of a directory, except for tests.
+func parseSources(t *testing.T, dir string) (files []*ast.File) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no sources in %s: %v", dir, err)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	return files
+}
