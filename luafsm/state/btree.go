@@ -22,6 +22,10 @@ const (
 	headlessMax = 24
 )
 
+// skipMax limits the common prefix that a node skips. A write of any key may compare the
+// prefix again, and is charged only for the length of its own key.
+const skipMax = 128
+
 // A node is part of the B-tree that holds a large table's keys, except for positive
 // integers. Inner nodes hold items too. A node records the epoch that created it, and is
 // copied on write unless that epoch is newer than every held version.
@@ -165,7 +169,7 @@ func (n *node) index() {
 	first, last := n.items[0].key, n.items[len(n.items)-1].key
 	if first.isString() && last.isString() { // the keys are sorted, so all of them are strings
 		n.skip = 0
-		for n.skip < min(len(first.s), len(last.s)) && first.s[n.skip] == last.s[n.skip] {
+		for n.skip < min(len(first.s), len(last.s), skipMax) && first.s[n.skip] == last.s[n.skip] {
 			n.skip++
 		}
 		copy(n.prefix[:], first.s)
@@ -227,6 +231,19 @@ func (n *node) get(k key) lua.LValue {
 		n = n.kids[i]
 	}
 	return nil
+}
+
+// walk visits the items of the subtree n in order. It stops and returns false if visit does.
+func (n *node) walk(visit func(*item) bool) bool {
+	if n == nil {
+		return true
+	}
+	for i := range n.items {
+		if n.kids != nil && !n.kids[i].walk(visit) || !visit(&n.items[i]) {
+			return false
+		}
+	}
+	return n.kids == nil || n.kids[len(n.items)].walk(visit)
 }
 
 // neighbor finds the first item with a key greater than k or, if reverse is set, the last

@@ -145,7 +145,19 @@ func (c *content) mapEach(yield func(key, lua.LValue) bool) {
 		}
 		return
 	}
-	u := cursor{skip: c.length}
-	for it := u.next(c); it.val != nil && yield(it.key, it.val); it = u.next(c) {
+	// A cursor would search the tree of other keys again and again, comparing keys that may
+	// be very long. So it iterates only over the indexes, which are merged into a plain walk.
+	indexes := cursor{skip: c.length, of: c.layout, edits: c.edits, ended: true}
+	index := indexes.next(c)
+	indexesBefore := func(n uint64) bool {
+		for ; index.val != nil && index.key.n < n; index = indexes.next(c) {
+			if !yield(index.key, index.val) {
+				return false
+			}
+		}
+		return true
+	}
+	if c.tree.walk(func(it *item) bool { return indexesBefore(it.key.n) && yield(it.key, it.val) }) {
+		indexesBefore(math.MaxUint64)
 	}
 }
