@@ -230,17 +230,8 @@ func (u *upgrade) run(next *code) error {
 	names := u.affected()
 	u.closeStepwise(names)
 	u.p.x.roots = u.roots
-	for _, o := range created {
-		d := u.p.class(o)
-		u.line("%s: new, version %d (%s)", o.name, o.version, u.p.defs[o.name].script)
-		if err := u.p.x.portion(u.m.limits.instructions, remedyCall, func() error { return u.p.method(o, d.init) }); err != nil {
-			return err
-		}
-	}
-	for _, name := range names {
-		if err := u.migrate(u.roots.named(name)); err != nil {
-			return err
-		}
+	if err := u.prepareAll(created, names); err != nil {
+		return err
 	}
 	for _, begin := range u.later {
 		if err := begin(); err != nil {
@@ -278,6 +269,12 @@ func (p *program) hidden(o *object) error {
 
 func (u *upgrade) line(format string, args ...any) {
 	u.lines = append(u.lines, fmt.Sprintf(format, args...))
+}
+
+// initialise runs a new object's init, with the budget of a call.
+func (u *upgrade) initialise(o *object) error {
+	u.line("%s: new, version %d (%s)", o.name, o.version, u.p.defs[o.name].script)
+	return u.p.x.portion(u.m.limits.instructions, remedyCall, func() error { return u.p.method(o, u.p.class(o).init) })
 }
 
 // migrate brings an existing object up to its definition's version.

@@ -39,8 +39,9 @@
 //     callcontext.go implement the functions that need the state or the call, and host.go
 //     connects the pure ones in internal/lua.
 //   - Deploys: deploy.go deploys, creates and drops. instances.go selects the instances
-//     that a deploy affects, startup.go handles startup files, history.go keeps what a
-//     deploy replaced, and stepwise.go runs migrations in steps.
+//     that a deploy affects, initorder.go orders their init and migrate methods,
+//     startup.go handles startup files, history.go keeps what a deploy replaced, and
+//     stepwise.go runs migrations in steps.
 //   - Sessions: sessions.go makes a retried command take effect once, sessionids.go handles
 //     ids that clients choose, and streak.go batches the writes of consecutive calls.
 //   - Timers: timers.go sets and fires them, and failedtimers.go keeps those that failed.

@@ -41,6 +41,9 @@ type exec struct {
 	remedy   string            // advice to add to an "instruction limit reached" error
 	stepping string            // the object whose migration step is running; see stepwise.go
 	blocker  string            // what blocked the failed call; see waits.go
+	withheld int               // steps of the budget that lie outside the current portion
+	// preparation is not nil while a deploy runs init and migrate.
+	preparation *preparation
 
 	steps       int                        // steps remaining; negative once the call is aborted
 	bytes       int                        // bytes remaining
@@ -95,21 +98,41 @@ func (x *exec) portion(most int, remedy string, body func() error) error {
 		defer func(outer string) { x.remedy = outer }(x.remedy)
 		x.remedy = remedy
 	}
-	x.steps -= spare
-	x.given.steps -= spare
+	x.withhold(spare)
 	err := body()
 	if x.steps >= 0 {
-		x.steps += spare
-		x.given.steps += spare
+		x.withhold(-x.withheld)
 	}
 	return err
+}
+
+// outsidePortion suspends the current portion, if any, while body runs. The steps that body
+// uses count against the whole budget, but not against that portion.
+func (x *exec) outsidePortion(remedy string, body func() error) error {
+	left, outer := x.steps, x.remedy
+	x.withhold(-x.withheld)
+	x.remedy = remedy
+	if err := body(); err != nil {
+		return err
+	}
+	if x.withhold(max(x.steps-left, 0)); x.withheld > 0 {
+		x.remedy = outer
+	}
+	return nil
+}
+
+// withhold sets n steps aside without charging them, or returns them if n is negative.
+func (x *exec) withhold(n int) {
+	x.steps -= n
+	x.given.steps -= n
+	x.withheld += n
 }
 
 func (x *exec) start(m mode, steps int) {
 	x.fold()
 	x.mode, x.steps, x.bytes = m, steps, x.limits.callBytes
 	x.given.steps, x.given.bytes = x.steps, x.bytes
-	x.fatal, x.depth, x.seeded, x.trace = nil, 0, false, ""
+	x.fatal, x.depth, x.seeded, x.trace, x.withheld = nil, 0, false, "", 0
 	x.events, x.reserve, x.credit, x.remedy, x.blocker = x.events[:0], 0, 0, remedyCall, ""
 	if x.lend != nil && x.bytes > sliceBytes {
 		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes

@@ -97,6 +97,22 @@ const (
 	quirkOffersOutliveRollback quirk = 4
 	// Deploys don't record that they restore the source that the last deploy replaced.
 	quirkNoRollbackRecord quirk = 4
+	// A deploy runs every init and then every migrate in name order, so they can use an
+	// object that is not yet initialised or migrated.
+	quirkInitByName quirk = 4
+	// A built-in function that is called at the limit of the stack overflows it, unless the
+	// interpreter has a fast path for that call.
+	quirkNoHeadroom quirk = 4
+	// The level argument of error() also counts the frames of operators and of protected
+	// calls, which Lua does not have.
+	quirkInternalLevels quirk = 4
+	// A tail call of a table with a __call metamethod takes a new frame.
+	quirkCallableNotTail quirk = 4
+	// An __index or __newindex metamethod that is neither a table nor a function is called
+	// instead of indexed.
+	quirkHandlerAlwaysCalled quirk = 4
+	// A traceback names a method only if Lua code called it by name.
+	quirkUnnamedMethods quirk = 4
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -144,6 +144,9 @@ var globalMeta = func() *lua.LTable {
 			if o.migrating {
 				x.useMigrating(o)
 			}
+			if x.preparation != nil {
+				x.preparation.beforeUse(o)
+			}
 			return luastd.Push(L, o.table.UserData())
 		}
 		if l := x.prog.libraries[name]; l != nil {

@@ -1,0 +1,104 @@
+package luafsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// A preparation orders the init and migrate methods of one deploy. They run in name order,
+// except that an object is prepared as soon as another's init or migrate uses it. No code
+// therefore sees an object whose state does not match its methods yet.
+//
+// Lua code can reach another object only through its global name, so the lookup of globals
+// is the only caller of beforeUse.
+type preparation struct {
+	u       *upgrade
+	pending map[string]func(*object) error // objects that have yet to be prepared, and how
+	running []string                       // objects being prepared; each was used by the one before it
+	err     error                          // the first failure of a nested init or migrate
+}
+
+// errNestedFailure aborts an init or migrate after that of an object it uses has failed. It
+// is fatal, so that pcall cannot continue with a half-prepared object. The deploy reports
+// preparation.err instead.
+var errNestedFailure = &failure{command.CodeScript, "init or migrate of another object failed"}
+
+// prepareAll runs init for the created objects, and migrates the other affected objects.
+func (u *upgrade) prepareAll(created []*object, affected []string) error {
+	if u.m.limits.has(quirkInitByName) {
+		return u.prepareByName(created, affected)
+	}
+	p := &preparation{u: u, pending: map[string]func(*object) error{}}
+	u.p.x.preparation = p
+	defer func() { u.p.x.preparation = nil }()
+	migrate := u.migrate
+	for _, name := range affected {
+		p.pending[name] = migrate
+	}
+	var order []string
+	for _, o := range created {
+		p.pending[o.name] = u.initialise
+		order = append(order, o.name)
+	}
+	for _, name := range append(order, affected...) {
+		if err := p.prepare(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareByName replaces prepareAll under quirkInitByName.
+func (u *upgrade) prepareByName(created []*object, affected []string) error {
+	for _, o := range created {
+		if err := u.initialise(o); err != nil {
+			return err
+		}
+	}
+	for _, name := range affected {
+		if err := u.migrate(u.roots.named(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare runs an object's init or migrate, unless it has already started.
+func (p *preparation) prepare(name string) error {
+	run := p.pending[name]
+	if run == nil {
+		return nil
+	}
+	delete(p.pending, name)
+	p.running = append(p.running, name)
+	err := run(p.u.roots.named(name))
+	p.running = p.running[:len(p.running)-1]
+	if p.err != nil {
+		return p.err
+	}
+	return err
+}
+
+// beforeUse prepares o for the running code, which is about to use it. If that fails, it
+// aborts the running code.
+func (p *preparation) beforeUse(o *object) {
+	x, user := p.u.p.x, p.running[len(p.running)-1]
+	if o.name == user {
+		return
+	}
+	if p.pending[o.name] != nil {
+		p.err = x.outsidePortion(remedyDeploy, func() error { return p.prepare(o.name) })
+		if p.err == nil {
+			x.object = user
+		}
+	} else if i := slices.Index(p.running, o.name); i >= 0 {
+		p.err = &failure{command.CodeBadArgument, fmt.Sprintf("%sinit or migrate methods form a cycle: %s uses %s; let one of them finish without the others",
+			x.where(), strings.Join(p.running[i:], " uses "), o.name)}
+	}
+	if p.err != nil {
+		x.raise(errNestedFailure)
+	}
+}

@@ -1,0 +1,103 @@
+package luafsm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+const usesLaterObject = `local Early, Late = object "early", object "late"
+function Early:init()
+  self.seen = late.value
+  late:set(1000)
+  after(1, "ring")
+end
+function Early.replicated:ring() end
+function Late:init() self.value, self.timer = 0, after(2, "set", 5) end
+function Late.replicated:set(value) self.value = value end`
+
+// An object's init runs before another init uses the object, and only once. Under machine
+// version 3 it runs afterwards, and overwrites what the other wrote.
+func TestInitRunsBeforeFirstUse(t *testing.T) {
+	for version, want := range map[int]string{3: "nil 0", MachineVersion: "0 1000"} {
+		r := rigAt(t, version)
+		r.mustDeploy("s.lua", usesLaterObject)
+		if got := r.field("early", "seen") + " " + r.field("late", "value"); got != want {
+			t.Errorf("version %d: got %s, want %s", version, got, want)
+		}
+		if timers := r.m.store.Section(sectionTimers).Count(nil) / 2; timers != 2 {
+			t.Errorf("version %d: %d timers", version, timers)
+		}
+	}
+}
+
+// A migrate, or the init of a new object, sees other objects only after their migration.
+func TestMigrateRunsBeforeFirstUse(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("s.lua", `object "bonus"
+local Wallet = object "wallet"
+object("wallet2", "wallet")
+function Wallet:init() self.money = 3 end`)
+	r.mustDeploy("s.lua", `local Bonus, New = object("bonus", {version = 2}), object "added"
+local Wallet = object("wallet", {version = 2})
+object("wallet2", "wallet")
+function Bonus:migrate() wallet:pay(50) end
+function New:init() wallet2:pay(7) end
+function Wallet:migrate() self.money = self.money * 100 end
+function Wallet.replicated:pay(cents) self.money = self.money + cents end`)
+	if got := r.field("wallet", "money") + " " + r.field("wallet2", "money"); got != "350 307" {
+		t.Errorf("the wallets hold %s", got)
+	}
+}
+
+func TestNestedInitFailures(t *testing.T) {
+	const objects = `local A, B, C = object "a", object "b", object "c"` + "\n"
+	for _, c := range []struct{ name, source, want string }{
+		{"an object may use its own name", `function A:init() a.n = b.n end function B:init() b.n = 1 end`, "a: new"},
+		{"a method of a prepared object may use the caller",
+			`function A:init() self.n = 1 b:read() end function B.replicated:read() self.n = a.n end`, "a: new"},
+		{"a cycle is named",
+			`function A:init() b.n = 1 end function B:init() c.n = 1 end function C:init() b.n = 1 end`,
+			"bad_argument: s.lua:2: init or migrate methods form a cycle: b uses c uses b;"},
+		{"pcall does not hide a cycle",
+			`function A:init() b.n = 1 end function B:init() pcall(function() return a end) end`, "bad_argument: s.lua:2: init or migrate methods form a cycle: a uses b uses a;"},
+		{"pcall does not hide another object's error",
+			`function A:init() pcall(function() return b end) end function B:init() self.n = 1 error("broken") end`, "script: s.lua:2: broken"},
+		{"each init has the budget of a call",
+			`function A:init() for _ = 1, 400000 do end b.n = 1 for _ = 1, 400000 do end end function B:init() for _ = 1, 900000 do end end`, "a: new"},
+		{"a nested init does not extend the outer budget",
+			`function A:init() for _ = 1, 600000 do end b.n = 1 for _ = 1, 600000 do end end function B:init() end`,
+			"budget: s.lua:2: instruction limit reached; " + remedyCall},
+		{"a nested init has no more than a call's budget",
+			`function A:init() b.n = 1 end function B:init() for _ = 1, 1100000 do end end`, "budget: s.lua:2: instruction limit reached; " + remedyCall},
+	} {
+		r := newRig(t)
+		res := r.deploy("s.lua", objects+c.source)
+		got := show(res)
+		if res.Code != command.CodeOK {
+			got = res.Code.String() + ": " + res.Message
+		}
+		if !strings.HasPrefix(got, c.want) || r.m.Has("a") != (res.Code == command.CodeOK) {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+// Nested init methods together stay within the budget of the deploy, and are charged in full.
+func TestNestedInitSharesTheDeployBudget(t *testing.T) {
+	const source = `local A, B = object "a", object "b"
+function A:init() b.n = 1 for _ = 1, 600000 do end end
+function B:init() for _ = 1, 600000 do end end`
+	r := newRig(t)
+	r.set("deploy_instructions", 1_100_000)
+	if res := r.deploy("s.lua", source); !strings.HasSuffix(res.Message, remedyDeploy) {
+		t.Errorf("got %s: %s", res.Code, res.Message)
+	}
+	r.set("deploy_instructions", 1_300_000)
+	before := r.m.Charged().Steps
+	r.mustDeploy("s.lua", source)
+	if steps := r.m.Charged().Steps - before; steps < 1_200_000 || steps > 1_300_000 {
+		t.Errorf("%d steps were charged", steps)
+	}
+}
