@@ -150,6 +150,15 @@ var spenders = []struct {
 	{"concat of numbers", `local n = 5e-324 while true do local x = n .. n .. n .. n .. n .. n .. n .. n end`, false},
 	{"equal function", `local m = setmetatable({}, {__eq = rawequal}) local n = setmetatable({}, getmetatable(m)) while true do local x = m == n end`, false},
 	{"length of a number", `local n = 5e-324 local f = string.len while true do f(n) end`, false},
+	{"comparison error", `local function below(limit) return limit < 1 end while true do pcall(below) end`, false},
+	{"comparison error with <=", `local function below(limit) return limit <= 1 end while true do pcall(below) end`, false},
+	{"comparison error in sort", `local t = {1, "x"} while true do pcall(table.sort, t) end`, false},
+	{"error at a high level", `while true do pcall(error, "x", 1000) end`, false},
+	{"short keys set and removed", `local t = {} for i = 10, 24 do t["a" .. i], t["z" .. i] = 1, 1 end
+		while true do t.a10, t.z10, t.a11 = nil t.a10, t.a11, t.z10 = 1, 1, 1 end`, false},
+	{"maxn of a small table", `local t = {} for i = 1, 40 do t["k" .. i] = i end while true do table.maxn(t) end`, false},
+	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
+	{"range of nothing", `local t = {} while true do table.range(t, {from = "n"})() end`, false},
 	{"stack overflow", `local function f() return 1 + f() end return f()`, false},
 }
 
@@ -164,23 +173,6 @@ func manyShared(n int, body string) string {
 	}
 	all := strings.Join(names, ", ")
 	return "local last " + fmt.Sprintf(body, "local "+all, all)
-}
-
-// BenchmarkSpendBudget prints what each of them takes. docs/BENCHMARKS.md
-// has the worst.
-func BenchmarkSpendBudget(b *testing.B) {
-	for _, s := range spenders {
-		b.Run(s.name, func(b *testing.B) {
-			r := newRig(b)
-			r.mustDeploy("t.lua", wrap(s.body))
-			cmd := command.AppendCall(nil, 0, 0, "t", "run", nil)
-			r.apply(cmd)
-			for b.Loop() {
-				r.apply(cmd)
-			}
-			b.ReportMetric(float64(b.Elapsed().Milliseconds())/float64(b.N), "ms/call")
-		})
-	}
 }
 
 // What a step may stand for, in memory. Time is not held by a test, as it is not

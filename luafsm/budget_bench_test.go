@@ -1,0 +1,98 @@
+package luafsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// spendScript runs a loop in the surroundings that could make its instructions slower. Each
+// way of nesting takes a number of frames per level.
+const spendScript = `local T = object "t"
+local LONG, nest = {}, {}
+for i = 1, 3 do LONG[i] = ("m"):rep(1e6) .. i end
+local function beside(t)
+  for _, key in ipairs(LONG) do t[key] = 1 end
+  return t
+end
+function nest.calls(frames, f)
+  if frames < 1 then return f() end
+  return (nest.calls(frames - 1, f))
+end
+function nest.pcalls(frames, f)
+  if frames < 3 then return f() end
+  return (select(2, pcall(nest.pcalls, frames - 3, f)))
+end
+function nest.metamethods(frames, f)
+  local meta = {__lt = function(a, b)
+    frames = frames - 2
+    if frames < 2 then return f() end
+    return a < b
+  end}
+  return setmetatable({}, meta) < setmetatable({}, meta)
+end
+function T:init() self.n = 0 end
+function T.replicated:add_long_keys() beside(self) end
+function T.replicated:nested(how, frames) return nest[how](frames, function() return self:run() end) end
+function T.replicated:run()
+%s
+end`
+
+// spendSlowdownMax is how much longer than the slowest plain loop a loop may take elsewhere.
+const spendSlowdownMax = 2
+
+// BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget:
+// by itself, at the maximum depth of three kinds of call, and beside keys of 1 MB. It fails if
+// depth or long keys let a loop take more than twice as long as the slowest plain one.
+func BenchmarkSpendBudget(b *testing.B) {
+	var slowestPlain time.Duration
+	for _, where := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
+		for _, s := range spenders {
+			b.Run(where+"/"+s.name, func(b *testing.B) {
+				r, cmd := spenderIn(b, where, s.body)
+				start := cpu()
+				for b.Loop() {
+					r.apply(cmd)
+				}
+				took := (cpu() - start) / time.Duration(b.N)
+				b.ReportMetric(took.Seconds()*1000, "cpu-ms/call")
+				switch {
+				case where == "plain":
+					slowestPlain = max(slowestPlain, took)
+				case slowestPlain == 0: // -bench has excluded the plain loops
+				case took > spendSlowdownMax*slowestPlain:
+					b.Errorf("%v, while the slowest plain loop takes %v", took, slowestPlain)
+				default:
+					b.ReportMetric(float64(took)/float64(slowestPlain), "of-slowest-plain")
+				}
+			})
+		}
+	}
+}
+
+// spenderIn returns a machine and a command that runs a loop in the given surroundings. It
+// has already run the command once.
+func spenderIn(b *testing.B, where, body string) (*rig, []byte) {
+	r := newRig(b)
+	if where == "long keys" {
+		body = strings.NewReplacer("local t = {", "local t = beside{", "local t, i = {", "local t, i = beside{").Replace(body)
+	}
+	r.mustDeploy("t.lua", fmt.Sprintf(spendScript, body))
+	if where == "long keys" {
+		r.call("t", "add_long_keys")
+	}
+	if where == "plain" || where == "long keys" {
+		cmd := command.AppendCall(nil, 0, 0, "t", "run", nil)
+		r.apply(cmd)
+		return r, cmd
+	}
+	for frames := callDepthMax - 10; ; frames -= 10 { // the loop needs some frames itself
+		cmd := command.AppendCall(nil, 0, 0, "t", "nested", args(where, frames))
+		if res := r.apply(cmd)[0]; !strings.Contains(res.Message, errStack.text) || frames == 0 {
+			return r, cmd
+		}
+	}
+}
