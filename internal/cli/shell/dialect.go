@@ -21,8 +21,8 @@ import (
 // with a confusing error about a nil value.
 var dialect = luacode.Dialect{
 	Table: goFunction(makeTable), More: goFunction(growTable),
-	Concat: goFunction(basics[".."]), Bound: goFunction(basics["for"]),
-	Operators: map[string]lua.LValue{"%": goFunction(basics["%"]), "^": goFunction(basics["^"]), "#": goFunction(length)},
+	Concat: operator(".."), Bound: goFunction(basics["for"]),
+	Operators: map[string]lua.LValue{"%": operator("%"), "^": operator("^"), "#": goFunction(length)},
 	Receiver:  goFunction(checkMethod), Target: goFunction(checkAssign),
 	Arg: true, Uses: true,
 }
@@ -59,10 +59,25 @@ func (h host) Must(err error) {
 	}
 }
 
+// operatorEnv marks the functions that implement operators.
+var operatorEnv = &lua.LTable{Metatable: lua.LNil}
+
+func operator(symbol string) *lua.LFunction {
+	return &lua.LFunction{IsG: true, Env: operatorEnv, GFunction: basics[symbol]}
+}
+
+// Place implements luastd.Host. An operator does not count as a level, since it has no frame
+// in Lua.
 func (h host) Place(level int) string {
-	dbg, ok := h.GetStack(level)
-	if !ok {
-		return ""
+	var dbg *lua.Debug
+	for i := 0; i <= level; i++ {
+		var ok bool
+		if dbg, ok = h.GetStack(i); !ok {
+			return ""
+		}
+		if f, err := h.GetInfo("f", dbg, lua.LNil); err == nil && f.(*lua.LFunction).Env == operatorEnv {
+			level++
+		}
 	}
 	if _, err := h.GetInfo("Sl", dbg, lua.LNil); err != nil || dbg.CurrentLine <= 0 {
 		return ""
