@@ -18,7 +18,7 @@ func init() {
 	sharedFunctions["object"] = goFunction(objectFunction)
 	dialect = luacode.Dialect{
 		Table: goFunction(makeTable), More: goFunction(growTable),
-		Concat: goFunction(basics[".."]), Bound: goFunction(basics["for"]),
+		Concat: internalFunction(basics[".."]), Bound: goFunction(basics["for"]),
 		Rest: goFunction(rest),
 	}
 	setIntrinsics()

@@ -71,7 +71,7 @@ func notMore(L *lua.LState, a, b lua.LValue) bool {
 			return a <= b
 		}
 	}
-	checkComparable(L, a, b)
+	execOf(L).checkComparable(a, b)
 	call(L, lessEqualMeta, 1, a, b)
 	return lua.LVAsBool(luastd.Pop(L))
 }
@@ -112,6 +112,8 @@ func (g *gopherVM) comparator(f lua.LValue) func(a, b lua.LValue) bool {
 		return lua.LVAsBool(luastd.Pop(g.L))
 	}
 }
+
+func (g *gopherVM) runtimeError(text string) { g.L.RaiseError("%s", text) }
 
 func (g *gopherVM) guard() checkpoint { return checkpoint{} }
 

@@ -17,6 +17,8 @@ type interpreter interface {
 	call(nargs, nresults int)
 	// comparator returns a function that calls f for table.sort. It may empty exec.L's stack.
 	comparator(f lua.LValue) func(a, b lua.LValue) bool
+	// runtimeError raises an error as gopher-lua's own operators do; see exec.own.
+	runtimeError(text string)
 	// guard starts a protected call. The release method ends it, even after a failure.
 	guard() checkpoint
 	release(checkpoint)

@@ -130,15 +130,25 @@ func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 		if h == lua.LNil {
 			return lua.LNil
 		}
-		next, ok := state.TableOf(h)
-		if !ok {
+		if x.callsHandler(h) {
 			call(x.L, h, 1, t.UserData(), k)
 			return luastd.Pop(x.L)
+		}
+		next, ok := state.TableOf(h)
+		if !ok {
+			return x.L.GetTable(h, k)
 		}
 		t = next
 	}
 	throwf(x.L, "'__index' chain too long; possibly a loop")
 	return lua.LNil
+}
+
+// callsHandler reports whether the __index or __newindex metamethod h is called. Otherwise
+// it is indexed in turn.
+func (x *exec) callsHandler(h lua.LValue) bool {
+	_, isTable := state.TableOf(h)
+	return h.Type() == lua.LTFunction || !isTable && x.limits.has(quirkHandlerAlwaysCalled)
 }
 
 func (x *exec) methodOf(t *state.Table, name string) lua.LValue {
@@ -188,9 +198,13 @@ func (x *exec) setIndex(t *state.Table, k, v lua.LValue) {
 			x.rawSet(t, k, v)
 			return
 		}
+		if x.callsHandler(h) {
+			call(x.L, h, 0, t.UserData(), k, v)
+			return
+		}
 		next, ok := state.TableOf(h)
 		if !ok {
-			call(x.L, h, 0, t.UserData(), k, v)
+			x.L.SetTable(h, k, v)
 			return
 		}
 		t = next
@@ -348,11 +362,18 @@ func (x *exec) comparing(a, b lua.LValue) {
 	}
 }
 
-func checkComparable(L *lua.LState, a, b lua.LValue) {
+// checkComparable raises an error unless a and b have the same type.
+func (x *exec) checkComparable(a, b lua.LValue) {
 	if typeName(a) != typeName(b) {
-		L.RaiseError("attempt to compare %s with %s", typeName(a), typeName(b))
+		x.runtimeError("attempt to compare " + typeName(a) + " with " + typeName(b))
 	}
 }
 
+// lessThan implements a < b.
+func (x *exec) lessThan(a, b lua.LValue) bool {
+	x.checkComparable(a, b)
+	return x.L.LessThan(a, b)
+}
+
 // lessEqualMeta implements <= for values that are neither numbers nor strings.
-var lessEqualMeta = goFunction(func(L *lua.LState) int { return compare(L, "__le") })
+var lessEqualMeta = internalFunction(func(L *lua.LState) int { return compare(L, "__le") })

@@ -54,12 +54,13 @@ type definition struct {
 
 // A program is a set of scripts loaded into its own Lua state.
 type program struct {
-	x         *exec
-	defs      map[string]*definition
-	names     map[string]bool // all method names, to rule out ordinary fields quickly
-	libraries map[string]*state.Table
-	modules   modules
-	broken    bool // the Lua state may differ from other replicas' and must be renewed
+	x           *exec
+	defs        map[string]*definition
+	names       map[string]bool           // all method names, to rule out ordinary fields quickly
+	methodNames map[*lua.LFunction]string // for tracebacks; a function with several names has the last
+	libraries   map[string]*state.Table
+	modules     modules
+	broken      bool // the Lua state may differ from other replicas' and must be renewed
 
 	loading *Source // the script whose chunk is running
 }
@@ -96,14 +97,15 @@ func (p *program) newState() {
 	if err := luacode.Incompatible(); err != nil {
 		panic(err)
 	}
-	L := lua.NewState(lua.Options{CallStackSize: callDepthMax, RegistrySize: registersMax, SkipOpenLibs: true})
+	calls, values := p.x.limits.goStack()
+	L := lua.NewState(lua.Options{CallStackSize: calls, RegistrySize: values, SkipOpenLibs: true})
 	L.G.MainThread, L.G.CurrentThread = L, L
 	L.Panic = onPanic
 	L.SetContext(p.x)
 	if p.x.L = L; p.x.limits.has(quirkGopherVM) {
 		p.x.interpreter = &gopherVM{exec: p.x}
 	} else {
-		p.x.interpreter = &vm{exec: p.x, routines: map[*lua.FunctionProto]*routine{}}
+		p.x.interpreter = &vm{exec: p.x, goCallsMax: calls, routines: map[*lua.FunctionProto]*routine{}}
 	}
 }
 
@@ -180,12 +182,13 @@ func (p *program) finish() error {
 		slices.SortFunc(d.order, func(a, b *method) int { return strings.Compare(a.name, b.name) })
 	}
 	fz := freezer{seen: map[*lua.LFunction]bool{}, done: map[*state.Table]bool{}, sets: map[*lua.FunctionProto]map[int]bool{}, L: p.x.L}
+	p.methodNames = map[*lua.LFunction]string{}
 	for _, n := range names {
 		d := p.defs[n]
 		d.functions = map[*lua.LFunction]bool{}
 		for _, m := range append(slices.Clone(d.order), d.init, d.migrate) {
 			if m != nil && m.fn != nil {
-				d.functions[m.fn] = true
+				d.functions[m.fn], p.methodNames[m.fn] = true, m.name
 				fz.function(m.fn)
 			}
 		}
@@ -202,14 +205,7 @@ func (p *program) definesObjects(script string) bool {
 	return false
 }
 
-func (p *program) isMethod(f *lua.LFunction) bool {
-	for _, d := range p.defs {
-		if d.functions[f] {
-			return true
-		}
-	}
-	return false
-}
+func (p *program) isMethod(f *lua.LFunction) bool { return p.methodNames[f] != "" }
 
 // class returns the definition that supplies o's methods, or nil if it is no longer
 // deployed.

@@ -107,7 +107,7 @@ func (x *exec) pcall(nargs int) *raised {
 }
 
 func (x *exec) failed(err error) *raised {
-	if luacode.Registers(x.L) != registersMax { // the stack has grown, so this Lua state now differs from other replicas'
+	if _, values := x.limits.goStack(); luacode.Registers(x.L) != values { // the stack has grown, so this Lua state now differs from other replicas'
 		x.prog.broken = true
 	}
 	var a *lua.ApiError
@@ -176,6 +176,15 @@ var noEnv = &lua.LTable{Metatable: lua.LNil}
 // keep. For stateful functions, use iterator.
 func goFunction(f lua.LGFunction) *lua.LFunction {
 	return &lua.LFunction{IsG: true, Env: noEnv, GFunction: f}
+}
+
+// internalEnv marks functions that implement a part of the language, such as an operator.
+// Lua has no call frames for them.
+var internalEnv = &lua.LTable{Metatable: lua.LNil}
+
+// internalFunction is like goFunction, for a function that scripts never call by name.
+func internalFunction(f lua.LGFunction) *lua.LFunction {
+	return &lua.LFunction{IsG: true, Env: internalEnv, GFunction: f}
 }
 
 // iteratorEnv marks functions that keep state between calls.

@@ -360,7 +360,7 @@ func (m *Machine) remember(result []byte) {
 	switch {
 	case !in.keep || postponed(result):
 		m.endStreak()
-	case small && m.rehearsal == nil:
+	case small && m.rehearsal == nil && !m.store.NoFastPaths:
 		m.scratch = m.appendKept(m.scratch[:0], in, result)
 		s.kept = append(s.kept, lua.LString(m.scratch))
 	default: // write now, because a rehearsal reports the digest after each command

@@ -151,7 +151,7 @@ func tableSort(L *lua.LState) int {
 			return false, err
 		}
 		x.comparing(a, b)
-		return L.LessThan(a, b), nil
+		return x.lessThan(a, b), nil
 	}
 	if before != lua.LNil {
 		if before.Type() != lua.LTFunction {

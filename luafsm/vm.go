@@ -15,7 +15,10 @@ import (
 // them, vmops.go has the instructions' slow paths, and vmframes.go inspects the call stack.
 //
 // Only one goroutine may use a vm. No result or charge may depend on its caches: each fast
-// path charges the same as the slow path, and falls back to it to raise errors.
+// path charges the same as the slow path, and falls back to it to raise errors. A fast path
+// takes no frame where the slow path calls a Go function, so the limits of the stack are
+// checked when Lua code is entered, and leave headroom for such a function.
+// TestWarmAgainstCold checks all this at the edge of every limit.
 type vm struct {
 	*exec
 	routines map[*lua.FunctionProto]*routine
@@ -25,9 +28,10 @@ type vm struct {
 	used  int     // high-water mark: only stack[:used] may have been written
 	top   int     // first stack position that is free for a call from Go
 
-	frames   [callDepthMax]frame
-	calls    int          // frames in use
-	replaced []activation // calls replaced by tail calls, outermost first
+	frames     [callDepthMax + headroomCalls]frame
+	calls      int          // frames in use
+	goCallsMax int          // limit of calls for pushGo
+	replaced   []activation // calls replaced by tail calls, outermost first
 
 	open      []*openVariable // open upvalues, sorted by register
 	openFloor int             // length of open when the innermost protected call began
@@ -94,10 +98,14 @@ type frame struct {
 
 // goFrame is a placeholder for the function in a frame. It stands for Go code, such as an
 // operator, that calls Lua but was not itself called as a Lua function.
-var goFrame = &lua.LFunction{IsG: true}
+var goFrame = internalFunction(nil)
 
-func (m *vm) push(fn *lua.LFunction) *frame {
-	if m.calls == len(m.frames) {
+// pushGo adds a frame for a Go function, which may use the headroom beyond callDepthMax.
+func (m *vm) pushGo(fn *lua.LFunction) { m.push(fn, m.goCallsMax) }
+
+// push adds a frame, unless the stack has reached the given number of frames.
+func (m *vm) push(fn *lua.LFunction, limit int) *frame {
+	if m.calls >= limit {
 		m.raise(errStack)
 	}
 	f := &m.frames[m.calls]
@@ -122,12 +130,16 @@ func (m *vm) grow(end int) {
 	}
 }
 
+// runtimeError implements interpreter. It passes level 0 because gopher-lua would otherwise
+// search its stack for a Lua function, which takes quadratic time and finds none.
+func (m *vm) runtimeError(text string) { m.L.Error(lua.LString(text), 0) }
+
 // A checkpoint is the state that a vm restores when a protected call ends.
 type checkpoint struct{ calls, top, replaced, openFloor int }
 
 func (m *vm) guard() checkpoint {
 	c := checkpoint{m.calls, m.top, len(m.replaced), m.openFloor}
-	m.push(goFrame)
+	m.pushGo(goFrame)
 	m.openFloor = len(m.open)
 	return c
 }
@@ -161,10 +173,11 @@ func (m *vm) call(nargs, nresults int) {
 	}
 	at, calls := m.top, m.calls
 	if !m.frames[calls-1].fn.IsG {
-		m.push(goFrame)
+		m.pushGo(goFrame)
 	}
 	m.reserve(at + 1 + nargs)
 	m.takeValues(at, nargs+1)
+	m.keepHeadroom()
 	n := m.invoke(at, nargs)
 	for i := range n {
 		L.Push(m.box(&m.stack[at+i]))
@@ -173,6 +186,14 @@ func (m *vm) call(nargs, nresults int) {
 		L.SetTop(nresults)
 	}
 	m.top, m.calls = at, calls
+}
+
+// keepHeadroom raises an error if the values that callers have left on L's stack reach into
+// its headroom. Go code calls it before it calls back.
+func (m *vm) keepHeadroom() {
+	if luacode.Height(m.L) > registersMax {
+		m.raise(errStack)
+	}
 }
 
 var inNewFrame = goFunction(func(L *lua.LState) int {
@@ -223,11 +244,26 @@ func (m *vm) invoke(at, nargs int) int {
 	return m.execute(fn, m.routine(fn.Proto), at, nargs)
 }
 
-var callNonFunction = goFunction(callValue)
+var callNonFunction = internalFunction(callValue)
+
+// callHandler replaces the value at m.stack[at] with its __call metamethod, if that is a Lua
+// function, and inserts the value as the first argument. A tail call can then reuse its
+// frame. callHandler returns the function, or nil, and the new number of arguments.
+func (m *vm) callHandler(at, nargs int) (*lua.LFunction, int) {
+	h, ok := m.metamethod(m.stack[at].ref, "__call").(*lua.LFunction)
+	if !ok || h.IsG || m.limits.has(quirkCallableNotTail) {
+		return nil, nargs
+	}
+	m.must(m.Steps(nargs + 1))
+	m.reserve(at + nargs + 2)
+	copy(m.stack[at+1:], m.stack[at:at+1+nargs])
+	m.stack[at].ref = h
+	return h, nargs + 1
+}
 
 // callGo is like invoke, for a Go function.
 func (m *vm) callGo(fn *lua.LFunction, at, nargs int) int {
-	m.push(fn)
+	m.pushGo(fn)
 	for i := range nargs {
 		m.L.Push(m.box(&m.stack[at+1+i]))
 	}

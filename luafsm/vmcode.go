@@ -51,7 +51,7 @@ type site struct {
 	tried  bool            // the site has already tried to build the record template
 }
 
-// The opcodes are those of gopher-lua that luacode emits, plus two specialised ones.
+// The opcodes are those of gopher-lua that luacode emits, plus specialised ones.
 const (
 	opMove, opMoveN, opLoadK      = uint8(lua.OP_MOVE), uint8(lua.OP_MOVEN), uint8(lua.OP_LOADK)
 	opLoadBool, opLoadNil         = uint8(lua.OP_LOADBOOL), uint8(lua.OP_LOADNIL)
@@ -70,6 +70,8 @@ const (
 
 	// These replace opGetTable and opSetTable when the key is a short constant string.
 	opGetField, opSetField = opNop + 1, opNop + 2
+	// These replace them if fast paths are disabled. Only vm.general implements them.
+	opGetGeneral, opSetGeneral = opNop + 3, opNop + 4
 )
 
 func (m *vm) routine(p *lua.FunctionProto) *routine {
@@ -126,8 +128,28 @@ func (m *vm) decode(p *lua.FunctionProto) *routine {
 				in.op, in.site = opSetField, &site{field: state.NewField(name)}
 			}
 		}
+		if m.noFastPaths() {
+			in.disableFastPath()
+		}
 	}
 	return &routine{p, code, int(p.NumParameters), int(p.NumUsedRegisters), p.IsVarArg != 0}
+}
+
+// noFastPaths reports whether a test has disabled the fast paths. Under quirkNoHeadroom they
+// stay, since they then determine where the stack overflows.
+func (m *vm) noFastPaths() bool { return m.store.NoFastPaths && !m.limits.has(quirkNoHeadroom) }
+
+func (in *instruction) disableFastPath() {
+	switch in.op {
+	case opGetTable, opGetField:
+		in.op = opGetGeneral
+	case opSetTable, opSetField:
+		in.op = opSetGeneral
+	case opCall, opTailCall:
+		if in.site.fn != dialect.Rest {
+			in.site = &site{}
+		}
+	}
 }
 
 // fieldName returns the constant k if it is a string that is short enough to be looked up

@@ -37,16 +37,19 @@ func (m *vm) innermost() *frame {
 }
 
 // position implements interpreter. A function that a tail call has replaced still counts as
-// a level, but has no position.
+// a level, but has no position. An internal function does not count.
 func (m *vm) position(level int) (script string, line int) {
-	i := m.calls - 1
-	for ; level > 0 && i >= 0; i-- {
-		level -= 1 + m.frames[i].tails
+	countInternal := m.limits.has(quirkInternalLevels)
+	for i := m.calls - 1; i >= 0 && level >= 0; i-- {
+		switch f := &m.frames[i]; {
+		case f.fn.Env == internalEnv && !countInternal:
+		case level == 0:
+			return f.position()
+		default:
+			level -= 1 + f.tails
+		}
 	}
-	if level != 0 || i < 0 {
-		return "", -1
-	}
-	return m.frames[i].position()
+	return "", -1
 }
 
 func (m *vm) where() string {
@@ -77,6 +80,9 @@ func (m *vm) traceback() string {
 		f, name := &m.frames[i], ""
 		if f.tails == 0 {
 			name = m.frames[i-1].callName()
+		}
+		if name == "" && !m.limits.has(quirkUnnamedMethods) {
+			name = m.prog.methodNames[f.fn]
 		}
 		if script, line := f.position(); line > 0 {
 			lines = append(lines, tracebackLine(script, line, f.fn.Proto.LineDefined, name))

@@ -36,13 +36,15 @@ func (m *vm) bound(s *site, at, nargs int) int {
 	return 1
 }
 
+// rest is the interpreter's only implementation of Dialect.Rest, since any number of values
+// could overflow gopher-lua's stack.
 func (m *vm) rest(_ *site, at, nargs int) int {
 	m.must(m.Steps(nargs))
 	return copy(m.stack[at:], m.stack[at+1:at+1+nargs])
 }
 
 func (m *vm) typeOf(s *site, at, nargs int) int {
-	if nargs == 0 {
+	if nargs == 0 || nargs > window && !m.limits.has(quirkNoHeadroom) { // so many might not fit in the headroom
 		return m.callGo(s.fn, at, nargs)
 	}
 	kind := lua.LTNumber
@@ -90,16 +92,7 @@ func (m *vm) concat(s *site, at, nargs int) int {
 func (m *vm) construct(s *site, at, nargs int) int {
 	fields := m.stack[at+2 : at+1+nargs]
 	if !fitsTemplate(s.record, fields) {
-		var keys []lua.LValue
-		if !s.tried {
-			keys = recordKeys(m.stack[at+1].ref.(lua.LString), fields)
-		}
-		m.callGo(s.fn, at, nargs)
-		if t, _ := state.TableOf(m.stack[at].ref); keys != nil {
-			s.record = t.Template(keys)
-		}
-		s.tried = true
-		return 1
+		return m.constructUncached(s, at, nargs)
 	}
 	m.chargeTable()
 	values := make([]lua.LValue, len(s.record.Keys))
@@ -125,14 +118,48 @@ func fitsTemplate(t *state.Template, fields []value) bool {
 	return true
 }
 
-// recordKeys returns the keys of a constructor, or nil if it has items without a key.
-func recordKeys(layout lua.LString, fields []value) []lua.LValue {
-	keys := make([]lua.LValue, len(layout))
-	for i := range keys {
-		if layout[i] != luacode.Pair {
-			return nil
-		}
-		keys[i] = fields[2*i].stored()
+// constructUncached builds a table whose shape the site has not cached.
+//
+// Any record that could have fitted a template is built without a frame, as it would have
+// been from the template. Under quirkNoHeadroom, the call could otherwise overflow the stack
+// on this node after it had succeeded on another.
+func (m *vm) constructUncached(s *site, at, nargs int) int {
+	fields := m.stack[at+2 : at+1+nargs]
+	if !isRecord(m.stack[at+1].ref.(lua.LString), fields) {
+		return m.callGo(s.fn, at, nargs)
 	}
-	return keys
+	t := m.newTable(0, len(fields)/2)
+	for i := 0; i < len(fields); i += 2 {
+		m.must(t.Set(fields[i].ref, fields[i+1].stored()))
+	}
+	if !s.tried {
+		keys := make([]lua.LValue, len(fields)/2)
+		for i := range keys {
+			keys[i] = fields[2*i].ref
+		}
+		s.record, s.tried = t.Template(keys), true
+	}
+	m.stack[at].ref = t.UserData()
+	m.chargeFields(nargs + 1)
+	return 1
+}
+
+// isRecord reports whether a constructor has only distinct, short string keys, and no nil
+// value. The slice holds alternating keys and values if the layout has only pairs.
+func isRecord(layout lua.LString, fields []value) bool {
+	for i := range len(layout) {
+		if layout[i] != luacode.Pair {
+			return false
+		}
+		key, ok := fields[2*i].ref.(lua.LString)
+		if !ok || len(key) > state.TemplateKeyBytesMax || fields[2*i+1].isNil() {
+			return false
+		}
+		for j := range i {
+			if fields[2*j].ref.(lua.LString) == key {
+				return false
+			}
+		}
+	}
+	return true
 }

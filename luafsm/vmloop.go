@@ -11,7 +11,7 @@ import (
 // common operands. Other operands take the slow path after the switch, vm.general.
 func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 	x, base := m.exec, m.enter(rt, at, nargs)
-	f := m.push(fn)
+	f := m.push(fn, callDepthMax)
 	f.base = base
 	r, code := (*[window]value)(m.stack[base:]), rt.code
 	end := 0 // end of a variable-length list of values
@@ -206,7 +206,11 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 			if n < 0 {
 				n = end - from - 1
 			}
-			switch callee, _ := r[in.a].ref.(*lua.LFunction); {
+			callee, _ := r[in.a].ref.(*lua.LFunction)
+			if callee == nil && in.op == opTailCall {
+				callee, n = m.callHandler(from, n)
+			}
+			switch {
 			case callee == nil:
 				n = m.invoke(from, n)
 			case callee == s.fn:

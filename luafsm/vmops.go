@@ -17,13 +17,13 @@ func (m *vm) general(f *frame, in *instruction) (jump int) {
 		result = m.L.GetTable(f.fn.Env, b.ref)
 	case opSetGlobal:
 		m.L.SetTable(f.fn.Env, b.ref, m.box(&m.stack[a]))
-	case opGetTable, opGetField:
+	case opGetTable, opGetField, opGetGeneral:
 		if t, ok := state.TableOf(b.ref); ok {
 			result = m.index1(t, m.box(c))
 		} else {
 			result = m.L.GetTable(m.box(b), m.box(c))
 		}
-	case opSetTable, opSetField:
+	case opSetTable, opSetField, opSetGeneral:
 		if t, ok := state.TableOf(m.stack[a].ref); ok {
 			m.setIndex(t, m.box(b), m.box(c))
 		} else {
@@ -60,9 +60,9 @@ var operatorFunctions [opNop]*lua.LFunction
 
 func init() {
 	for op, name := range map[uint8]string{opAdd: "add", opSub: "sub", opMul: "mul", opDiv: "div", opMod: "%", opPow: "^", opNegate: "unm"} {
-		operatorFunctions[op] = goFunction(basics[name])
+		operatorFunctions[op] = internalFunction(basics[name])
 	}
-	operatorFunctions[opLen] = goFunction(badLen)
+	operatorFunctions[opLen] = internalFunction(badLen)
 }
 
 func (m *vm) operator(fn *lua.LFunction, a, b lua.LValue) lua.LValue {
@@ -92,11 +92,11 @@ func (m *vm) compare(op uint8, a, b lua.LValue) bool {
 	case op == opLess && bothStrings:
 		return s < t
 	case op == opLess:
-		return m.L.LessThan(a, b)
+		return m.lessThan(a, b)
 	case bothStrings:
 		return s <= t
 	}
-	checkComparable(m.L, a, b)
+	m.checkComparable(a, b)
 	return lua.LVAsBool(m.operator(lessEqualMeta, a, b))
 }
 
@@ -130,7 +130,7 @@ func (m *vm) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
 func (m *vm) iterate(at, n int) bool {
 	s := m.stack[at : at+6]
 	generator, _ := s[0].ref.(*lua.LFunction)
-	if t, ok := state.TableOf(s[1].ref); ok && generator != nil && n <= 2 && m.steps >= iterSteps {
+	if t, ok := state.TableOf(s[1].ref); ok && generator != nil && n <= 2 && m.steps >= iterSteps && !m.noFastPaths() {
 		if generator == ipairsNext && s[2].ref == nil {
 			if v := t.Item(m.view, s[2].n+1); v != nil {
 				m.steps -= lookupSteps

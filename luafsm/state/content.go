@@ -166,6 +166,9 @@ func (c *content) floor(i int) int {
 // set sets k, or removes it if v is nil, and returns the old value. i is as for get.
 func (t *Table) set(k key, i int, v lua.LValue) lua.LValue {
 	s, c := t.store, t.mut()
+	if s.NoFastPaths && !c.wide {
+		s.widen(c)
+	}
 	if !c.wide {
 		var old lua.LValue
 		var ok bool

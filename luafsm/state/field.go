@@ -67,6 +67,10 @@ func present(v lua.LValue) lua.LValue {
 	return v
 }
 
+// TemplateKeyBytesMax is the length of the longest key in a Template. Longer keys are
+// counted in Store.Bytes.
+const TemplateKeyBytesMax = longMin - 1
+
 // A Template is the shape shared by records with a given set of keys.
 type Template struct {
 	Keys   []string
@@ -84,7 +88,7 @@ func (t *Table) Template(keys []lua.LValue) *Template {
 	p := &Template{layout: c.layout}
 	for _, k := range keys {
 		s, ok := k.(lua.LString)
-		if !ok || len(s) >= longMin {
+		if !ok || len(s) > TemplateKeyBytesMax {
 			return nil
 		}
 		p.Keys, p.Slots = append(p.Keys, string(s)), append(p.Slots, c.find(stringKey(string(s))))

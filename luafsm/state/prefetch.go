@@ -19,7 +19,7 @@ const (
 // abbreviated keys, since loading a wrong entry is harmless.
 func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) {
 	root := s.uncached
-	if s.uncached = nil; root == nil || list == nil {
+	if s.uncached = nil; root == nil || list == nil || s.NoFastPaths {
 		return
 	}
 	var nodes [PrefetchMax]*node

@@ -44,6 +44,11 @@ type Store struct {
 	// functions that were once its keys, as machine versions 1 and 2 do.
 	KeepRemovedKeys bool
 
+	// NoFastPaths makes every write convert its table to trees, which have no shapes or
+	// caches. It is for tests that compare a store, and its users, with and without their
+	// optimisations.
+	NoFastPaths bool
+
 	sections []root // sorted by name; never modified in place
 	sum      total
 

@@ -23,7 +23,7 @@ var (
 	dictAt    = fieldOffset[lua.LTable, map[lua.LValue]lua.LValue]("dict")
 	strdictAt = fieldOffset[lua.LTable, map[string]lua.LValue]("strdict")
 
-	stackAt, registersAt = stackOffsets()
+	stackAt, registersAt, heightAt = stackOffsets()
 )
 
 // lacking lists the missing fields. It is written only during package initialisation.
@@ -62,14 +62,22 @@ func frameOffset(name string) uintptr {
 	return lacks("frame with " + name)
 }
 
-// stackOffsets returns the offsets of a Lua state's registry and of the slice within it.
-func stackOffsets() (stack, registers uintptr) {
+// stackOffsets returns the offset of a Lua state's registry, and those of the slice and the
+// height within it.
+func stackOffsets() (stack, registers, height uintptr) {
 	if reg, ok := reflect.TypeFor[lua.LState]().FieldByName("reg"); ok && reg.Type.Kind() == reflect.Pointer {
-		if f, ok := reg.Type.Elem().FieldByName("array"); ok && f.Type == reflect.TypeFor[[]lua.LValue]() {
-			return reg.Offset, f.Offset
+		array, hasArray := reg.Type.Elem().FieldByName("array")
+		top, hasTop := reg.Type.Elem().FieldByName("top")
+		if hasArray && hasTop && array.Type == reflect.TypeFor[[]lua.LValue]() && top.Type.Kind() == reflect.Int {
+			return reg.Offset, array.Offset, top.Offset
 		}
 	}
-	return lacks("registers"), 0
+	return lacks("registers"), 0, 0
+}
+
+// Height returns the number of values on a Lua state's stack, over all its frames.
+func Height(L *lua.LState) int {
+	return *(*int)(unsafe.Add(*field[unsafe.Pointer](L, stackAt), heightAt))
 }
 
 // Registers returns the capacity of a Lua state's value stack. Raising an error on a full

@@ -29,6 +29,42 @@ var cases = []struct {
 		local t = {10, 20}
 		return select("#", t[3] and 1), {t[1] == 10 and t[2]}, t[t[1] == 10 and 2 or 1]`, "1 {20} 20"},
 
+	// Metamethods.
+	{"a tail call through __call", `
+		local down = setmetatable({}, {__call = function(again, n, ...)
+			if n == 0 then return "bottom", ... end
+			return again(n - 1, ...)
+		end})
+		return down(5000, "a", "b")`, "bottom a b"},
+	{"a string as __index", `
+		local t = setmetatable({}, {__index = "text"})
+		return t.upper == string.upper, t.missing`, "true nil"},
+	{"a number as __index or __newindex", `
+		local t = setmetatable({}, {__index = 1, __newindex = 2})
+		local _, get = pcall(function() return t.x end)
+		local _, set = pcall(function() t.x = 1 end)
+		return get:find("attempt to index") ~= nil, set:find("attempt to index") ~= nil`, "true true"},
+	{"level 2 in a metamethod is the line that uses it", `
+		local function refuse() error("no", 2) end
+		local meta = {}
+		for _, event in ipairs({"index", "newindex", "add", "mod", "unm", "concat", "lt", "le", "eq", "call"}) do meta["__" .. event] = refuse end
+		local a, b = setmetatable({}, meta), setmetatable({}, meta)
+		local function line(f) return tonumber(select(2, pcall(f)):match(":(%d+):")) or 0 end
+		local first, lines = line(function() error("here") end), {
+			line(function() local _ = a.x end),
+			line(function() a.x = 1 end),
+			line(function() local _ = a + 1 end),
+			line(function() local _ = a % 2 end),
+			line(function() local _ = -a end),
+			line(function() local _ = a .. "x" end),
+			line(function() local _ = a < b end),
+			line(function() local _ = a <= b end),
+			line(function() local _ = a == b end),
+			line(function() a() end),
+		}
+		for i in ipairs(lines) do lines[i] = lines[i] - first end
+		return table.concat(lines, " ")`, "1 2 3 4 5 6 7 8 9 10"},
+
 	// Variables that closures share, and jumps.
 	{"a closure that changes a variable, in a loop with continue", `
 		local sum = 0

@@ -1,0 +1,278 @@
+package luafsm
+
+import (
+	"bytes"
+	"fmt"
+	"go/ast"
+	"go/printer"
+	"go/token"
+	"regexp"
+	"slices"
+	"sort"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// twins are two machines that get the same entries and must report the same.
+//
+// The warm one keeps its caches, and is disturbed by dry runs, queries and other scripts. The
+// cold one has its fast paths disabled, and is restored from a snapshot before every entry,
+// so it starts without any cache that a machine may hold, now or in future.
+type twins struct {
+	t          *testing.T
+	name       string
+	warm, cold *runner
+	clock      int64
+	edges      map[string]int // how often each limit was reached
+
+	// held is the warm machine's version before the last entry, with a query and its result.
+	held               *Version
+	heldQuery, heldWas []byte
+}
+
+func newTwins(t *testing.T, name string, memo *Memo, edges map[string]int) *twins {
+	w := &twins{t: t, name: name, warm: newRunner(), cold: newRunner(), clock: 1_000_000, edges: edges}
+	w.warm.m.opts.Memo = memo
+	return w
+}
+
+func (w *twins) applyEntry(e raft.Entry, query []byte) {
+	w.t.Helper()
+	if err := w.warm.tryOut(e, query); err != nil {
+		w.t.Fatalf("%s: %v", w.name, err)
+	}
+	w.chill()
+	warm, cold := w.warm.apply(e, query), w.cold.apply(e, nil)
+	cold.query = w.coldQuery(query)
+	if !warm.equal(cold) {
+		w.t.Fatalf("%s: the machines differ at index %d\nwarm %v\ncold %v", w.name, e.Index, warm, cold)
+	}
+	if w.held != nil {
+		if got := w.warm.q.Query(w.held, w.heldQuery, nil); !bytes.Equal(got, w.heldWas) {
+			w.t.Fatalf("%s: index %d changed the result of a query on the version before it\nwas %q\nnow %q", w.name, e.Index, w.heldWas, got)
+		}
+		w.held.Release()
+	}
+	w.held, w.heldQuery, w.heldWas = w.warm.m.Publish(), query, warm.query
+	w.clock = w.warm.m.Clock()
+}
+
+// chill replaces the cold machine with a restored one.
+func (w *twins) chill() {
+	if err := w.cold.restore(); err != nil {
+		w.t.Fatalf("%s: %v", w.name, err)
+	}
+	w.cold.m.store.NoFastPaths = true
+}
+
+func (w *twins) coldQuery(query []byte) []byte {
+	v, q := w.cold.m.Publish(), NewQuerier()
+	defer v.Release()
+	if f := q.ready(v); f != nil {
+		w.t.Fatalf("%s: %v", w.name, f)
+	}
+	q.prog.x.store.NoFastPaths = true
+	return q.Query(v, query, nil)
+}
+
+func (w *twins) apply(query []byte, cmds ...[]byte) {
+	w.t.Helper()
+	span := uint32(len(cmds))
+	w.applyEntry(raft.Entry{Index: w.warm.m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: batch(w.clock, 7, cmds...)}, query)
+}
+
+// edgeScript defines an object that uses up n units of a limit, and then calls the method or
+// query that is filled in.
+const edgeScript = `local Edge = object "edge"
+local NOTHING, pad = {}, {}
+function pad.instructions(n, f)
+  for _ = 1, n do end
+  return f()
+end
+function pad.bytes(n, f)
+  local _ = ("x"):rep(n)
+  return f()
+end
+function pad.depth(n, f)
+  if n == 0 then return f() end
+  return (pad.depth(n - 1, f))
+end
+function pad.stack(n, f, ...)
+  if n == 0 then return (f()) end
+  local part = math.min(n, 7000)
+  return (pad.stack(n - part, f, unpack(NOTHING, 1, part)))
+end
+function pad.library_stack(n, f)
+  if n == 0 then return f() end
+  local part, result = math.min(n, 7000), nil
+  string.gsub("x", ".", function() result = pad.library_stack(n - part, f) end, 1, unpack(NOTHING, 1, part))
+  return result
+end
+function pad.quota(n, f, self)
+  if self then self.pad = ("x"):rep(n) end
+  return f()
+end
+function Edge.replicated:call(limit, n) return pad[limit](n, function() return {%s} end, self) end
+function Edge.query:query(limit, n) return pad[limit](n, function() return {%s} end) end
+
+-- A window of changing keys makes the process-wide shape cache give up on later records.
+function Edge.query:disturb()
+  for _, key in ipairs({"a", "x", "v", "id"}) do
+    local window = {day0 = true}
+    for i = 1, 22 do window["day" .. i], window["day" .. i - 1] = true, nil end
+    window[key], window.day22 = true, nil
+  end
+end`
+
+// edgeLimits are the limits of a call, each with a padding that is sure to exceed it.
+var edgeLimits = []struct {
+	name         string
+	beyond       int
+	instructions float64
+}{
+	{"instructions", 20_000, 20_000},
+	{"bytes", 1 << 16, 20_000},
+	{"depth", callDepthMax, 30_000},
+	{"stack", registersMax, 150_000},
+	{"library_stack", registersMax + headroomValues, 150_000},
+	{"quota", 1 << 14, 20_000},
+}
+
+// driveToEdges makes a call with the largest padding that each limit allows, with one unit
+// more, and with a few that end the call midway. The query gets the same paddings.
+func (w *twins) driveToEdges(call, query string) {
+	w.t.Helper()
+	setting := func(name string, value float64) []byte { return command.AppendSetting(nil, 0, 0, name, value) }
+	script := command.Script{Name: "edge.lua", Source: fmt.Sprintf(edgeScript, call, query)}
+	w.apply(command.AppendQuery(nil, "edge", "disturb", nil),
+		command.AppendDeploy(nil, 0, 0, []command.Script{script}), setting("call_bytes", 1<<16), setting("message_bytes", 1<<20))
+	for _, limit := range edgeLimits {
+		quota := 0.0
+		if limit.name == "quota" {
+			quota = float64(w.warm.m.used()) + float64(limit.beyond)/2
+		}
+		settings := [][]byte{setting("instructions", limit.instructions), setting(settingQuota, quota)}
+		w.apply(nil, settings...)
+		padded := func(n int) []byte { return command.AppendCall(nil, 0, 0, "edge", "call", args(limit.name, max(n, 0))) }
+		exceeds := sort.Search(limit.beyond, func(n int) bool {
+			res := decodeResult(w.t, w.warm.m.DryRun(padded(n), w.clock, nil))
+			return res.Code == command.CodeBudget || strings.Contains(res.Message, "quota exceeded")
+		})
+		if 0 < exceeds && exceeds < limit.beyond {
+			w.edges[limit.name]++
+		}
+		// The call that fits comes last, because it may change the state and with it the edge.
+		w.apply(command.AppendQuery(nil, "edge", "query", args(limit.name, max(exceeds-1, 0))),
+			padded(exceeds+21), padded(exceeds+8), padded(exceeds+2), padded(exceeds+1), padded(exceeds), padded(exceeds-1))
+	}
+}
+
+// warmColdCases are method bodies whose deepest or last operation has a cache or fast path.
+var warmColdCases = []string{
+	`local t = {}`,
+	`local t = {a = 1, x = "x"}`,
+	`local t = {1, 2}`,
+	`local t = {a = 1, a = 2, b = nil}`,
+	`local k = "id" | local t = {[k] = 1, v = ("x"):rep(100)}`,
+	`local t = {` + strings.Repeat("1, ", 20) + `}`,
+	`local t = {a1 = 1, a2 = 2, a3 = 3, a4 = 4, a5 = 5, a6 = 6, a7 = 7, a8 = 8, a9 = 9, a10 = 10, a11 = 11, a12 = 12}`,
+	`local a, b = "a", 1 | local s = a .. b .. a .. b .. a .. b .. a`,
+	`local kind = type(self)`,
+	`local s = "x" | local f = s.upper`,
+	`for i = 1, 2 do end`,
+	`for _, v in ipairs(self.list) do end`,
+	`local f, t = pairs(self.list) | local function deeper() for _ in f, t do end end | deeper()`,
+	`local function pass(...) return ... end | local a = pass(pass(1, 2, 3))`,
+	`self.n = self.n + 1 | self.list[#self.list + 1] = self.list[1]`,
+	`self.rows = self.rows or {} | self.rows["r" .. self.n] = {id = self.n} | self.n = self.n + 1`,
+	`local t = setmetatable({}, {__call = function() return 1 end}) | return t()`,
+}
+
+const warmColdScript = `local T = object "t"
+function T:init() self.n, self.list, self.meta = 0, {1, 2}, {__index = {n = 0}} end
+function T.replicated:run()
+  self.meta.__index = {n = index()}
+  return self:body()
+end
+function T.replicated:body()
+%s
+end
+function T.query:look()
+  local row = {a = setmetatable({}, self.meta).n, x = #self.list}
+  return row
+end`
+
+// No cache or fast path changes a result, an error, a charge or a digest, even at the exact
+// edge of a limit. Machine version 3 is included, because its log is still replayed.
+func TestWarmAgainstCold(t *testing.T) {
+	memo, edges, runs := &Memo{}, map[string]int{}, 0
+	cases := warmColdCases
+	if testing.Short() {
+		cases = cases[:3]
+	}
+	for _, version := range []int{3, MachineVersion} {
+		for _, body := range cases {
+			w := newTwins(t, fmt.Sprintf("version %d, %s", version, body), memo, edges)
+			script := command.Script{Name: "t.lua", Source: fmt.Sprintf(warmColdScript, strings.ReplaceAll(body, " | ", "\n"))}
+			w.apply(nil, command.AppendUpgrade(nil, version), command.AppendDeploy(nil, 0, 0, []command.Script{script}))
+			w.driveToEdges("t:run()", "t:look()")
+			runs++
+		}
+	}
+	for _, limit := range edgeLimits {
+		if edges[limit.name] != runs {
+			t.Errorf("%d of %d cases reached the edge of %s", edges[limit.name], runs, limit.name)
+		}
+	}
+}
+
+// This is TestWarmAgainstCold for generated programs, which also have deploys, timers and
+// sessions.
+func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
+	first, n := programs(t)
+	memo, edges := &Memo{}, map[string]int{}
+	for seed := first; seed < first+(n+19)/20; seed++ {
+		w := newTwins(t, fmt.Sprintf("program %d; replay with %s=%[1]d %[3]s=1", seed, envSeed, envPrograms), memo, edges)
+		p := generateAt(uint64(seed), []int{MachineVersion, MachineVersion, 3}[seed%3])
+		for i, e := range p.entries {
+			w.applyEntry(e, p.queries[i])
+		}
+		w.driveToEdges([]string{`o1:m2(2, "a")`, `o2:m1(1, "k=v")`}[seed%2], "o1:q()")
+	}
+	for _, limit := range edgeLimits {
+		if edges[limit.name] == 0 && n >= 60 {
+			t.Errorf("no program reached the edge of %s", limit.name)
+		}
+	}
+}
+
+// A restored machine starts without caches of its own, but shares those of the process. Every
+// variable that goroutines can share must therefore be one that NoFastPaths bypasses.
+func TestProcessWideCachesAreKnown(t *testing.T) {
+	bypassed := []string{"shapes"}
+	shared := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)
+	var found []string
+	for _, dir := range []string{".", "state", "../internal/lua/luacode", "../internal/lua/lualib", "../internal/lua/luastd", "../internal/lua/signature"} {
+		for _, file := range parseSources(t, dir) {
+			for _, decl := range file.Decls {
+				vars, ok := decl.(*ast.GenDecl)
+				if !ok || vars.Tok != token.VAR {
+					continue
+				}
+				for _, spec := range vars.Specs {
+					var text strings.Builder
+					printer.Fprint(&text, token.NewFileSet(), spec)
+					if shared.MatchString(text.String()) {
+						found = append(found, spec.(*ast.ValueSpec).Names[0].Name)
+					}
+				}
+			}
+		}
+	}
+	if !slices.Equal(found, bypassed) {
+		t.Errorf("the process-wide variables are %v; make state.Store.NoFastPaths bypass any new one, and add it to %v", found, bypassed)
+	}
+}
