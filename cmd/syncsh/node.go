@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -33,6 +34,7 @@ type nodeFlags struct {
 	log       *logWriter
 
 	entriesGiven bool // --snapshot-entries was set
+	supervised   bool
 }
 
 func newNode() *cobra.Command {
@@ -108,6 +110,7 @@ Encrypts traffic and admits only members, administrators and users`)
 	fs.StringVar(&f.conf.Cert, "cert", "", "TLS certificate file for HTTPS clients and browsers; requires --cert-key")
 	fs.StringVar(&f.conf.CertKey, "cert-key", "", "private key file for --cert")
 	fs.BoolVar(&f.conf.Insecure, "insecure", false, "accept unauthenticated connections, even with a key; see docs/SECURITY.md")
+	addSupervised(fs, &f.supervised, "the members' addresses")
 	completeFlag(cmd, "durability", "fsync", "async", "memory")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
@@ -173,6 +176,11 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	if err := f.prepare(); err != nil {
 		return err
 	}
+	if f.supervised {
+		var cancel context.CancelFunc
+		ctx, cancel = untilParentEnds(ctx)
+		defer cancel()
+	}
 	given, err := deploy.ReadScripts(files)
 	if err != nil {
 		return err
@@ -213,7 +221,16 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 		case <-n.Done():
 		}
 	}()
+	rejected := make(chan error, 1)
+	if f.supervised { // the parent can't work without its scripts, so it gets an error instead of an alarm
+		go func() {
+			if err := reportMembers(ctx, n); err != nil {
+				rejected <- err
+			}
+		}()
+	}
 	select {
+	case err = <-rejected:
 	case <-n.Done():
 		if err := n.Err(); errors.Is(err, node.ErrRefused) {
 			return startError(err)
@@ -226,7 +243,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 	tell("STOPPING=1")
 	sctx, cancel := context.WithTimeout(context.Background(), nodeStopTimeout)
 	defer cancel()
-	return n.Shutdown(sctx)
+	return cmp.Or(err, n.Shutdown(sctx))
 }
 
 // advise logs settings that are valid but probably unintended.

@@ -18,6 +18,7 @@ import (
 
 func newWeb() *cobra.Command {
 	var addr string
+	var supervised bool
 	f := &clientFlags{timeout: client.DefaultTimeout}
 	cmd := &cobra.Command{
 		Use:   "web",
@@ -44,12 +45,19 @@ your permissions; all other requests are rejected.`,
 	}
 	f.targetFlags.add(cmd)
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7480", "local host:port to listen on; port 0 picks a free port")
+	addSupervised(cmd.Flags(), &supervised, "the API's URL")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !node.Loopback(addr) {
 			return usage("--addr %s: must be a loopback address, such as 127.0.0.1:7480, or other hosts could call the cluster as you; "+
 				"for remote access, serve HTTPS with 'syncsh node --cert'", addr)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
+			if supervised {
+				var cancel context.CancelFunc
+				ctx, cancel = untilParentEnds(ctx)
+				defer cancel()
+				go followMembers(ctx, c, func([]client.Member) {})
+			}
 			l, err := net.Listen("tcp", addr)
 			if err != nil {
 				return startError(err)
@@ -60,12 +68,16 @@ your permissions; all other requests are rejected.`,
 			defer console.Close()
 			s.Page, s.Secret = page.Handler(page.Running, console, secret), secret
 			defer context.AfterFunc(ctx, s.Close)()
-			who := "you"
+			who, api := "you", fmt.Sprintf("http://:%s@%s", secret, l.Addr())
 			if f.conf.KeyFile != "" {
 				who = "an administrator"
 			}
-			fmt.Fprintf(tty.Stdout, "page:     http://%s/#%s\nprograms: http://:%s@%s\n", l.Addr(), secret, secret, l.Addr())
-			fmt.Fprintf(tty.Stdout, "Requests to both URLs run as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
+			if supervised {
+				tellParent("target", api)
+			} else {
+				fmt.Fprintf(tty.Stdout, "page:     http://%s/#%s\nprograms: %s\n", l.Addr(), secret, api)
+				fmt.Fprintf(tty.Stdout, "Requests to both URLs run as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
+			}
 			if err := s.Serve(l); ctx.Err() == nil {
 				return err
 			}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/service"
+)
+
+// The generated clients' LocalNode runs `syncsh node` and `syncsh web` as its children, with
+// --supervised. Released clients rely on the lines that they print and on how they stop.
+
+const (
+	// parentPoll is how often a supervised command checks that its parent is alive.
+	parentPoll = 200 * time.Millisecond
+	// membersPoll is how often it looks for new members.
+	membersPoll = time.Second
+)
+
+func addSupervised(fs *pflag.FlagSet, on *bool, prints string) {
+	fs.BoolVar(on, "supervised", false, "run as a program's child: print "+prints+" as a line\n"+
+		"of JSON once ready, and stop at any input, at its end, or when the parent exits")
+}
+
+// untilParentEnds returns a context that is cancelled when the parent process exits, or writes
+// to or closes this process's input. The end of the input alone would not do, because the
+// parent's forked children keep it open.
+func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	parent := os.Getppid()
+	go func() {
+		defer cancel()
+		_, _ = os.Stdin.Read(make([]byte, 1)) // every outcome means stop
+	}()
+	go func() {
+		defer cancel()
+		for os.Getppid() == parent && pauseFor(ctx, parentPoll) {
+		}
+	}()
+	return ctx, cancel
+}
+
+// reportMembers waits until the node has deployed its startup scripts. It then prints the
+// members' addresses, its own first, and again whenever they change. It returns an error only
+// if the deploy has failed.
+func reportMembers(ctx context.Context, n *service.Service) error {
+	c, err := n.Client(ctx)
+	if ctx.Err() != nil || err == service.ErrStopped {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var reported []string
+	followMembers(ctx, c, func(members []client.Member) {
+		addrs := []string{n.Node().Addr()}
+		for _, m := range members {
+			if m.Addr != "" && !slices.Contains(addrs, m.Addr) {
+				addrs = append(addrs, m.Addr)
+			}
+		}
+		if !slices.Equal(addrs, reported) {
+			reported = addrs
+			tellParent("members", addrs)
+		}
+	})
+	return nil
+}
+
+// followMembers passes the members to each, at once and then periodically, until ctx is done.
+// Asking also teaches c the addresses to which it can fail over.
+func followMembers(ctx context.Context, c *client.Client, each func([]client.Member)) {
+	for again := true; again; again = pauseFor(ctx, membersPoll) {
+		if members, err := c.Members(ctx); err == nil {
+			each(members)
+		}
+	}
+}
+
+func tellParent(key string, value any) {
+	_ = json.NewEncoder(os.Stdout).Encode(map[string]any{key: value}) // if the parent has gone, untilParentEnds notices
+}
+
+// pauseFor waits for d and reports whether ctx is still active.
+func pauseFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
