@@ -81,6 +81,11 @@ func TestClients(t *testing.T) {
 	if !strings.Contains(string(clients["py"]), "class Any_:") {
 		t.Error("py: no class Any_")
 	}
+	for _, test := range []string{"const [token] = await x.try_acquire(...); if (token !== null)", "const [allowed] = await x.allow(...); if (allowed)"} {
+		if !strings.Contains(string(clients["ts"]), test) {
+			t.Errorf("ts: no doc comment with %s", test)
+		}
+	}
 	for _, command := range [][]string{
 		{"node", tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts")},
 		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh; syncsh.Map(syncsh.Cluster()).submit_.submit; syncsh.LocalNode_.close", dir},

@@ -68,13 +68,19 @@ func pyObject(c *client, class string, o command.Object, methods []method) {
 	for slices.ContainsFunc(methods, func(m method) bool { return m.called == submit }) {
 		submit += "_"
 	}
-	pyClass(c, class, o, methods, pyStyle{"def", "self.__cluster.call", "self.__cluster.query", "%s", fmt.Sprintf(pySubmit, submit, class)})
+	pyClass(c, class, o, methods, pyStyle{
+		def: "def", call: "self.__cluster.call", query: "self.__cluster.query", result: "%s", pages: "%s.all()",
+		members: fmt.Sprintf(pySubmit, submit, class), operators: pyOperators,
+	})
 	methods = slices.Clone(methods)
 	for i := range methods {
 		methods[i].doc = ""
 	}
-	futures := pyStyle{"def", "self.__cluster.submit", "self.__cluster._submit_query", "_Future[%s]", ""}
-	pyClass(c, "_Submit_"+class, command.Object{Name: o.Name}, methods, futures)
+	o.Doc = ""
+	pyClass(c, "_Submit_"+class, o, methods, pyStyle{
+		def: "def", call: "self.__cluster.submit", query: "self.__cluster._submit_query", result: "_Future[%s]", pages: "_in_thread(%s.all)",
+		futures: true,
+	})
 }
 
 const pySubmit = `
@@ -86,7 +92,10 @@ const pySubmit = `
 
 func pyAsyncObject(c *client, class string, o command.Object, methods []method) {
 	o.Doc = class + " for asyncio."
-	pyClass(c, c.class("Async "+class), o, methods, pyStyle{"async def", "await self.__cluster.acall", "await self.__cluster.aquery", "%s", ""})
+	pyClass(c, c.class("Async "+class), o, methods, pyStyle{
+		def: "async def", call: "await self.__cluster.acall", query: "await self.__cluster.aquery", result: "%s", pages: "[entry async for entry in %s]",
+		operators: pyAsyncOperators,
+	})
 }
 
 // pyStyle distinguishes the blocking, future and async classes of an object.
@@ -94,6 +103,9 @@ type pyStyle struct {
 	def, call, query string
 	result           string // format of a method's result type
 	members          string // written before the methods, whose names could shadow a decorator
+	pages            string // format of the expression that reads all of a _Pages
+	operators        map[container]string
+	futures          bool // the class has no recipes
 }
 
 func pyClass(c *client, class string, o command.Object, methods []method, style pyStyle) {
@@ -104,11 +116,9 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 	hidden := slices.DeleteFunc(strings.Fields("bool dict float int list str tuple"), func(builtin string) bool {
 		return !slices.ContainsFunc(methods, func(m method) bool { return m.called == builtin })
 	})
-	if len(hidden) > 0 {
-		c.WriteString("\n\nimport builtins\n")
-	}
 	fmt.Fprintf(c, "\n\nclass %s:\n%s    def __init__(self, cluster: Cluster, name: str = %s):\n", class, doc, quoted(o.Name))
 	c.WriteString("        self.__cluster, self.__name = cluster, name\n" + style.members)
+	kind := containerOf(o)
 	for _, m := range methods {
 		params := joined(append([]param{{name: "self"}}, m.params...), func(p param) string {
 			p.typ = pyQualified(p.typ, hidden)
@@ -130,13 +140,22 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 		if m.via == "query" {
 			via = style.query
 		}
-		fmt.Fprintf(c, "\n    %s %s(%s) -> %s:\n%s        return %s(self.__name, %s%s)\n", style.def, m.called, params,
-			fmt.Sprintf(style.result, pyQualified(c.pyResults(m), hidden)), pyDoc("        ", m.doc), via, quoted(m.name), args)
+		body := fmt.Sprintf("        return %s(self.__name, %s%s)\n", via, quoted(m.name), args)
+		if what := kind.pagesOf(m); what != "" {
+			pages := fmt.Sprintf("_Pages(self.__cluster, self.__name, %q, %s)", what, m.params[1].name)
+			body = fmt.Sprintf("        if %s is None:\n            return %s\n", m.params[0].name, fmt.Sprintf(style.pages, pages)) + body
+			if m.doc != "" {
+				m.doc += pagesDoc
+			}
+		}
+		fmt.Fprintf(c, "\n    %s %s(%s) -> %s:\n%s%s", style.def, m.called, params,
+			fmt.Sprintf(style.result, pyQualified(c.pyResults(m), hidden)), pyDoc("        ", m.doc), body)
 	}
-	if isLock(o) {
+	c.WriteString(pyQualified(style.operators[kind], hidden))
+	if isLock(o) && !style.futures {
 		c.WriteString(pyHold)
 	}
-	if isQueue(o) {
+	if isQueue(o) && !style.futures {
 		c.WriteString(pyConsume)
 	}
 }
@@ -171,6 +190,65 @@ const pyConsume = `
         A job is redelivered after "seconds" if its consumer dies, or after "delay" if it fails.
         """
         return _Consumer(self.__cluster, self.__name, seconds, delay, timeout)
+`
+
+// pyOperators are the special methods of the containers. Each is one request, or one per page.
+var pyOperators = map[container]string{
+	dictContainer: pySized + fmt.Sprintf(pyIter, "keys") + pyContains + `
+    def __getitem__(self, key: Any) -> Any:
+        return _dict_item(self.__cluster, self.__name, key)
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        self.__cluster.call(self.__name, "set", key, value)
+
+    def __delitem__(self, key: Any) -> None:
+        _delete_dict_item(self.__cluster, self.__name, key)
+
+    __reversed__ = None  # Python would otherwise look up the keys from len - 1 to 0
+`,
+	listContainer: pySized + fmt.Sprintf(pyIter, "positions") + `
+    def __contains__(self, value: object) -> bool:
+        return self.__cluster.query(self.__name, "index", value) is not None
+
+    def __getitem__(self, index: int | slice) -> Any:
+        """Counts from 0, like any Python list. The methods' positions count from 1."""
+        return _list_item(self.__cluster, self.__name, index)
+
+    def __setitem__(self, index: int, value: Any) -> None:
+        self.__cluster.call(self.__name, "set", _list_position(index), value)
+`,
+	setContainer: pySized + fmt.Sprintf(pyIter, "members") + pyContains,
+}
+
+// pyAsyncOperators have only iteration, because Python can't await the other operators.
+var pyAsyncOperators = map[container]string{
+	dictContainer: fmt.Sprintf(pyAsyncIter, "keys"),
+	listContainer: fmt.Sprintf(pyAsyncIter, "positions"),
+	setContainer:  fmt.Sprintf(pyAsyncIter, "members"),
+}
+
+const pySized = `
+    def __len__(self) -> int:
+        return self.__cluster.query(self.__name, "len")
+
+    def __bool__(self) -> bool:
+        """Always true, like any other object of a cluster, and without a request. Test len() instead."""
+        return True
+`
+
+const pyContains = `
+    def __contains__(self, key: object) -> bool:
+        return key is not None and self.__cluster.query(self.__name, "contains", key)
+`
+
+const pyIter = `
+    def __iter__(self) -> typing.Iterator[Any]:
+        return iter(_Pages(self.__cluster, self.__name, %q))
+`
+
+const pyAsyncIter = `
+    def __aiter__(self) -> typing.AsyncIterator[Any]:
+        return _Pages(self.__cluster, self.__name, %q).__aiter__()
 `
 
 func pyParam(p param) string {

@@ -23,6 +23,48 @@ func isQueue(o command.Object) bool {
 		has(o, command.Replicated, "extend", "receipt", "seconds")
 }
 
+// A container is the kind of a bundled collection. The clients read it in pages, and Python
+// gives it the operators of its own.
+type container int
+
+const (
+	noContainer container = iota
+	dictContainer
+	listContainer
+	setContainer
+)
+
+func containerOf(o command.Object) container {
+	query := func(name string, params ...string) bool { return has(o, command.QueryOnly, name, params...) }
+	switch {
+	case !query("len"):
+	case query("keys", "limit", "after_key") && query("items", "limit", "after_key") && query("get", "key") && query("contains", "key") &&
+		has(o, command.Replicated, "set", "key", "value") && has(o, command.Replicated, "pop", "key"):
+		return dictContainer
+	case query("values", "limit", "from") && query("get", "position") && query("index", "value") && has(o, command.Replicated, "set", "position", "value"):
+		return listContainer
+	case query("members", "limit", "after_member") && query("contains", "member"):
+		return setContainer
+	}
+	return noContainer
+}
+
+// pagesDoc is added to the documentation of a method that pagesOf recognises.
+const pagesDoc = "\n\nWithout a limit, this client reads page after page and returns them all."
+
+// pagesOf returns what the runtime's pager calls the entries that m returns a page of, or ""
+// if m is not such a method. The method's parameters are a limit and a cursor.
+func (kind container) pagesOf(m method) string {
+	switch {
+	case m.via != "query" || len(m.params) != 2:
+	case kind == dictContainer && (m.name == "keys" || m.name == "values" || m.name == "items"), kind == setContainer && m.name == "members":
+		return m.name
+	case kind == listContainer && m.name == "values":
+		return "positions"
+	}
+	return ""
+}
+
 // has reports whether an object has a method whose parameters start with params.
 func has(o command.Object, kind command.MethodKind, name string, params ...string) bool {
 	m, ok := o.Method(name)

@@ -51,6 +51,7 @@ func tsDoc(indent, text string) string {
 func tsObject(c *client, class string, o command.Object, methods []method) {
 	fmt.Fprintf(c, "\n%sexport class %s {\n  #cluster: Cluster;\n  #name: string;\n\n", tsDoc("", o.Doc), class)
 	fmt.Fprintf(c, "  constructor(cluster: Cluster, name = %s) {\n    this.#cluster = cluster;\n    this.#name = name;\n  }\n", quoted(o.Name))
+	kind := containerOf(o)
 	for _, m := range methods {
 		params := joined(m.params, func(p param) string {
 			switch {
@@ -75,8 +76,13 @@ func tsObject(c *client, class string, o command.Object, methods []method) {
 		if n := m.returns(); n != 1 {
 			returns = fmt.Sprintf(", %d", n)
 		}
-		fmt.Fprintf(c, "\n%s  %s(%s): Promise<%s> {\n    return this.#cluster.%s(this.#name, %s, [%s]%s);\n  }\n",
-			tsDoc("  ", m.doc), m.called, params, c.tsResults(m), m.via, quoted(m.name), args, returns)
+		body := fmt.Sprintf("    return this.#cluster.%s(this.#name, %s, [%s]%s);\n", m.via, quoted(m.name), args, returns)
+		if what := kind.pagesOf(m); what != "" {
+			body = fmt.Sprintf("    if ((%s ?? null) === null) return this.#cluster._pages(this.#name, %q, %s);\n", m.params[0].name, what, m.params[1].name) + body
+			m.doc += pagesDoc
+		}
+		doc := strings.TrimSpace(m.doc + c.tsTruthDoc(m))
+		fmt.Fprintf(c, "\n%s  %s(%s): Promise<%s> {\n%s  }\n", tsDoc("  ", doc), m.called, params, c.tsResults(m), body)
 	}
 	if isLock(o) {
 		c.WriteString(tsHold)
@@ -85,6 +91,33 @@ func tsObject(c *client, class string, o command.Object, methods []method) {
 		c.WriteString(tsConsume)
 	}
 	c.WriteString("}\n")
+}
+
+// tsTruthDoc shows how to test the outcome of a method that has several results, of which the
+// first may be nil or false. They arrive as an array, and every array is truthy.
+func (c *client) tsTruthDoc(m method) string {
+	if m.returns() == 1 || m.results[0].Name == "..." {
+		return ""
+	}
+	first, name := m.results[0], "first"
+	if identifier.MatchString(first.Name) {
+		name = c.language.named(first.Name)
+	}
+	var tests []string // 0 and "" are true in Lua, so the test is explicit
+	if mayBeNil(first, c.types) {
+		tests = append(tests, name+" !== null")
+	}
+	switch types := strings.Split(c.typeOf(first.Type), " | "); {
+	case slices.Equal(types, []string{"boolean"}):
+		tests = []string{name}
+	case slices.Contains(types, "boolean") || slices.Contains(types, "false"):
+		tests = append(tests, name+" !== false")
+	}
+	if tests == nil {
+		return ""
+	}
+	return fmt.Sprintf("\n\nThe result is an array, which is always truthy. Test its first item:\n`const [%s] = await x.%s(...); if (%s) ...`",
+		name, m.called, strings.Join(tests, " && "))
 }
 
 const tsHold = `

@@ -1,80 +1,125 @@
-"""A throwaway node for tests."""
+"""A node that belongs to this process: a member of a cluster, or a throwaway one for tests."""
 
 from __future__ import annotations
 
-import contextlib
+import functools
+import json
+import logging
 import os
 import re
-import subprocess
-import sys
-import threading
+import typing
 from typing import Any
 
+from .child import _Child
 from .cluster import Cluster
-from .threads import _join, _spawn
+
+_START = 60.0  # seconds for a child that waits for no other
 
 
 class _LocalNode(Cluster):
-    """A client of a new node that runs the given script files or bundled objects, for tests.
+    """A client of a node that runs as a child process. It returns once the given script files or bundled objects are deployed.
 
-    It starts `syncsh` from PATH on a free port. close(), or the end of a `with` block or of this
-    process, stops the node and deletes its data.
+    With options of a node, it runs a full member, and calls fail over to its peers. Without any,
+    it is a throwaway node on a free port, whose data is deleted when it ends. The node ends with
+    close(), a `with` block or this process; a forked child can use it, but never stops it.
+
+    name, addr, join, expect, data, key_file, **options: the flags of `syncsh node`; without join, expect is 1
+    timeout: the deadline of a call in seconds
+    program: the syncsh command
+    start_timeout: seconds to wait for a quorum and the deploy; by default there is no limit
+    on_exit: called on a thread, with a RuntimeError, if the node ends without close(); by default that is logged
     """
 
-    def __init__(self, *scripts: str | os.PathLike[str], timeout: float = 10.0, program: str = "syncsh"):
-        command = [program, "dev", "--nodes", "1", "--", *scripts]  # it exits when its input ends
-        env = {name: value for name, value in os.environ.items() if not name.startswith("SYNCSH_")}
-        try:
-            self._node: Any = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=env, encoding="utf-8", errors="replace"
-            )
-        except OSError as e:
-            raise RuntimeError(f"LocalNode requires the syncsh command on PATH: {e}") from None
-        self._owner = os.getpid()
-        self._output: threading.Thread | None = None
-        try:
-            super().__init__(self._address(max(timeout, 60)), timeout)
-        except BaseException:
-            self._stop()
-            raise
-        self._output = _spawn(_echo, self._node.stdout)
+    address: str
+    """The node's host:port, for other clients."""
+    pid: int
+    """The node's process id."""
 
-    def _address(self, seconds: float) -> str:
-        watchdog, output = threading.Timer(seconds, self._node.kill), ""
-        watchdog.start()
+    def __init__(
+        self,
+        *scripts: str | os.PathLike[str],
+        timeout: float = 10.0,
+        program: str = "syncsh",
+        start_timeout: float | None = None,
+        on_exit: typing.Callable[[RuntimeError], object] | None = None,
+        name: str | None = None,
+        addr: str | None = None,
+        join: str | typing.Iterable[str] | None = None,
+        expect: int | None = None,
+        data: str | os.PathLike[str] | None = None,
+        key_file: str | os.PathLike[str] | None = None,
+        **options: Any,
+    ):
+        peers = join if join is None or isinstance(join, str) else ",".join(join)
+        flags = _node_flags(name=name, addr=addr, join=peers, expect=expect, data=data, key_file=key_file, **options)
+        if flags and not peers and expect is None:
+            flags.append("--expect=1")
+        self._children: list[_Child] = []
+        self._members: list[str] = []  # its own address first
+        self._proxy = ""  # the target, if there is one
+        self._direct = False  # requests go to the members
         try:
-            with contextlib.suppress(OSError):  # it has exited, and its output says why
-                os.write(self._node.stdin.fileno(), b".status\n")
-            for line in self._node.stdout:
-                if address := re.match(r"n1 .* (127\.0\.0\.1:\d+) ", line):
-                    return address[1]
-                output += line
-        finally:
-            watchdog.cancel()
-        raise RuntimeError(f"the node did not start: {output.strip()}")
+            if flags:
+                self._start_child([program, "node", "--supervised", *flags, "--", *scripts], self._read_members, start_timeout)
+            else:
+                self._start_child([program, "dev", "--nodes", "1", "--", *scripts], self._read_status, start_timeout or _START)
+            if key_file is not None:
+                # This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
+                flags = _node_flags(addr="127.0.0.1:0", key_file=key_file, connect=",".join(self._members))
+                self._start_child([program, "web", "--supervised", *flags], self._read_proxy, _START)
+            super().__init__(self._proxy or ",".join(self._members), timeout)
+        except BaseException:
+            self._stop_children()
+            raise
+        self._direct = not self._proxy
+        self._learn_members()
+        self._node = self._children[0].process
+        self.address, self.pid = self._members[0], self._node.pid
+        for child, what in zip(self._children, ["the node", "the proxy of the node"]):
+            child.on_exit(functools.partial(_report_exit, on_exit, f"{what} at {self.address}"))
 
     def close(self) -> None:
-        """Closes the client, stops the node and deletes its data."""
+        """Closes the client and stops the node cleanly. A member keeps its data."""
         try:
             super().close()
         finally:
-            if self._owner == os.getpid():
-                self._stop()
+            self._stop_children()
 
-    def _stop(self) -> None:
-        self._node.stdin.close()
-        for end in self._node.terminate, self._node.kill:  # a forked child may keep the input open
-            try:
-                self._node.wait(2)
-            except subprocess.TimeoutExpired:
-                end()
-        self._node.wait()
-        _join(self._output)
-        self._node.stdout.close()
+    def _start_child(self, command: list[Any], read: typing.Callable[[str], bool], seconds: float | None) -> None:
+        throwaway = command[1] == "dev"
+        self._children.append(child := _Child(command, read, quiet=throwaway))
+        if throwaway:
+            child.send(".status")
+        child.wait_until_ready(seconds)
+
+    def _stop_children(self) -> None:
+        for child in reversed(self._children):
+            child.stop(".quit")  # ends the REPL of a throwaway node; the others stop at any input
+
+    def _read_status(self, line: str) -> bool:
+        if address := re.match(r"n1 .* (127\.0\.0\.1:\d+) ", line):
+            self._members = [address[1]]
+        return address is not None
+
+    def _read_members(self, line: str) -> bool:
+        self._members = json.loads(line)["members"]
+        self._learn_members()
+        return True
+
+    def _read_proxy(self, line: str) -> bool:
+        self._proxy = json.loads(line)["target"]
+        return True
+
+    def _learn_members(self) -> None:
+        if self._direct:
+            self.nodes = self.nodes + [address for address in self._members if address not in self.nodes]
 
 
-def _echo(lines: Any) -> None:
-    """Shows what the node's methods print."""
-    for line in lines:
-        if not re.match(r"state \d", line):  # the rest of .status
-            print(line, end="", file=sys.stderr)
+def _node_flags(**options: Any) -> list[str]:
+    """Turns options into flags of the command, which rejects those that it doesn't know."""
+    given = {name: os.fspath(value) if isinstance(value, os.PathLike) else value for name, value in options.items() if value is not None}
+    return [f"--{name.replace('_', '-')}={value}" for name, value in given.items()]
+
+
+def _report_exit(on_exit: typing.Callable[[RuntimeError], object] | None, what: str, reason: str) -> None:
+    (on_exit or logging.getLogger("syncsh").error)(RuntimeError(f"{what} has ended: {reason}"))

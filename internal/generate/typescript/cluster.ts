@@ -3,9 +3,14 @@ import { _Dispatcher } from "./dispatcher.js";
 import { type _Answer, type _Call, type _Kind, _Lane } from "./lane.js";
 import { _Mirror } from "./mirror.js";
 import { _Nodes } from "./nodes.js";
+import { type _Entries, allPages } from "./pages.js";
+import { _Store } from "./store.js";
 import { after, now } from "./time.js";
 import { type _Value, SyncshError, encode, lost } from "./values.js";
 import { type Change, type Emitted, follow, updates, urlPath } from "./watch.js";
+
+/** The keys of a path, and optionally a mirror's options. */
+type _MirrorPath = (string | number | boolean | Uint8Array | { maxStaleness?: number | null })[];
 
 /** A client of a cluster. One per program is enough. */
 export class Cluster {
@@ -30,7 +35,7 @@ export class Cluster {
     this.#queries = new _Dispatcher(this.#nodes, "query");
   }
 
-  /** Calls a replicated method exactly once. Returns its value, or a list of at least `returns` values. */
+  /** Calls a replicated method exactly once. Returns its value, or a list of at least `returns` values, which is always truthy. */
   call(object: string, method: string, args: _Value[], returns = 1, timeout = this.#timeout): Promise<_Value> {
     return this.#run("write", object, [object, method, ...args], returns, timeout, this.#thisCaller());
   }
@@ -55,7 +60,7 @@ export class Cluster {
    * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null
    * for no limit.
    */
-  async mirror<T = _Value>(object: string, ...path: (string | number | boolean | Uint8Array | { maxStaleness?: number | null })[]): Promise<_Mirror<T>> {
+  async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<_Mirror<T>> {
     const last = path.at(-1), options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
     const { maxStaleness = 10_000 } = options ?? {}, limit = maxStaleness ?? Infinity;
     if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null"); // two heartbeats
@@ -63,6 +68,14 @@ export class Cluster {
     this.#mirrors.add(mirror);
     stop.signal.addEventListener("abort", () => this.#mirrors.delete(mirror));
     return mirror._loaded(this.#timeout);
+  }
+
+  /**
+   * Returns at once a mirror for a component that is also rendered on a server. It shows `initial` until it has loaded, and
+   * connects only while it has subscribers, which it never has on the server.
+   */
+  store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T> {
+    return new _Store(initial, () => this.mirror<T>(object, ...path));
   }
 
   /**
@@ -97,6 +110,16 @@ export class Cluster {
     return this.#run(kind, line[0], line, returns, Math.max(Math.min(most, this.#timeout), least));
   }
 
+  /** @internal Reads a bundled container from a cursor to its end. */
+  _pages(object: string, what: _Entries, cursor: _Value): Promise<_Value> {
+    return allPages(this, object, what, cursor);
+  }
+
+  /** @internal Adds the addresses that are new, in the form host:port. */
+  _learn(addresses: string[]) {
+    this.#nodes.learn(addresses);
+  }
+
   #thisCaller(): object {
     if (!this.#caller) queueMicrotask(() => (this.#caller = undefined));
     return (this.#caller ??= {});
@@ -128,7 +151,7 @@ export class Cluster {
     const answer = await ended, { index } = answer;
     this.#inFlight.delete(ended);
     if (kind === "write" && this.#mirrors.size > 0 && index && ("values" in answer || answer.happened)) {
-      await Promise.all([...this.#mirrors].map((mirror) => mirror._require(index, by)));
+      await Promise.all([...this.#mirrors].map((mirror) => mirror._require(object, index, by)));
     }
     if (!("values" in answer)) throw new SyncshError(answer);
     const { values } = answer;

@@ -1,64 +1,102 @@
-// A throwaway node for tests.
+// A node that belongs to this process: a member of a cluster, or a throwaway one for tests.
+import { _Child } from "./child.js";
 import { Cluster } from "./cluster.js";
-import { after } from "./time.js";
-import type { _Value } from "./values.js";
 
 declare global {
   interface SymbolConstructor { readonly asyncDispose: unique symbol }
 }
 
-/** A client of a new node, for tests under Node.js. close(), or the end of this process, stops the node and deletes its data. */
+const _START = 60_000; // milliseconds for a child that waits for no other
+
+/** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case, and make the node a member. */
+export interface _NodeOptions {
+  /** The deadline of a call in milliseconds. */
+  timeout?: number;
+  /** The path of the syncsh command. */
+  program?: string;
+  /** Milliseconds to wait for a quorum and the deploy. By default there is no limit. */
+  startTimeout?: number;
+  /** Called if the node ends without close(). By default the error is logged. */
+  onExit?: (error: Error) => void;
+  name?: string;
+  addr?: string;
+  join?: string | string[];
+  /** Default: 1 without `join`. */
+  expect?: number;
+  data?: string;
+  keyFile?: string;
+  [flag: string]: string | string[] | number | boolean | ((error: Error) => void) | undefined;
+}
+
+/** A client of a node that runs as a child process, under Node.js. The node ends with close(), or with this process. */
 export class _LocalNode extends Cluster {
   /** The node's host:port, for other clients. */
   readonly address: string;
-  #stop: () => Promise<void>;
+  /** The node's process id. */
+  readonly pid: number;
+  #children: _Child[];
+  #closing = false;
 
-  private constructor(address: string, stop: () => Promise<void>) {
-    super(address);
+  private constructor(target: string, address: string, children: _Child[], { timeout, onExit = console.error }: _NodeOptions) {
+    super(target, timeout);
     this.address = address;
-    this.#stop = stop;
+    this.pid = children[0]!.pid;
+    this.#children = children;
+    for (const child of children) {
+      const what = child === children[0] ? "the node" : "the proxy of the node";
+      void child.ended.then((why) => this.#closing || onExit(new Error(`${what} at ${address} has ended: ${why}`)));
+    }
   }
 
-  /** Starts `syncsh` from PATH on a free port, with the given script files or bundled objects. */
-  static async start(...scripts: string[]): Promise<_LocalNode> {
-    const { process } = globalThis as _Value;
-    if (!process?.getBuiltinModule) throw new Error("LocalNode requires Node.js 20.16 or later");
-    const { spawn } = process.getBuiltinModule("node:child_process"); // an import would break bundling for browsers
-    const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith("SYNCSH_")));
-    const node = spawn("syncsh", ["dev", "--nodes", "1", "--", ...scripts], { env }); // it exits when its input ends
-    const handles = [node, node.stdin, node.stdout, node.stderr];
-    const exited = new Promise<void>((resolve) => node.on("close", resolve));
-    const stop = async () => {
-      for (const handle of handles) handle.ref?.();
-      const timer = after(5000, () => node.kill("SIGKILL"));
-      node.stdin.end();
-      await exited;
-      clearTimeout(timer);
-    };
-    let output = "", errors = "";
-    const collect = (text: string) => (errors += text), watchdog = after(60_000, () => node.kill("SIGKILL"));
-    const address = await new Promise<string>((resolve, reject) => {
-      node.on("error", (e: Error) => reject(new Error(`LocalNode requires the syncsh command on PATH: ${e.message}`)));
-      void exited.then(() => reject(new Error(`the node did not start: ${(errors + output).trim()}`)));
-      node.stderr.setEncoding("utf8").on("data", collect);
-      node.stdout.setEncoding("utf8").on("data", (text: string) => {
-        const found = /^n1 .* (127\.0\.0\.1:\d+) /m.exec((output += text));
-        if (found) resolve(found[1]!);
+  /**
+   * Starts `syncsh` from PATH, and resolves once the given script files or bundled objects are deployed.
+   *
+   * If the last argument has options of a node, it runs a full member, and calls fail over to its peers. Otherwise it is a
+   * throwaway node on a free port, whose data is deleted when it ends.
+   */
+  static async start(...args: string[] | [...string[], _NodeOptions]): Promise<_LocalNode> {
+    const last = args.at(-1), options = typeof last === "object" ? last : {};
+    const scripts = (options === last ? args.slice(0, -1) : args) as string[];
+    const { program = "syncsh", startTimeout, keyFile } = options, flags = nodeFlags(options), children: _Child[] = [];
+    const run = (command: string[], quiet = false) => children[children.push(new _Child(program, command, quiet)) - 1]!;
+    try {
+      if (flags.length === 0) {
+        const dev = run(["dev", "--nodes", "1", "--", ...scripts], true);
+        dev.send(".status");
+        const address = await dev.ready(startTimeout ?? _START, (line) => /^n1 .* (127\.0\.0\.1:\d+) /.exec(line)?.[1]);
+        return new _LocalNode(address, address, children, options);
+      }
+      if (!options.join?.length && options.expect === undefined) flags.push("--expect=1");
+      let direct: _LocalNode | undefined = undefined, members: string[] = [];
+      await run(["node", "--supervised", ...flags, "--", ...scripts]).ready(startTimeout ?? Infinity, (line) => {
+        members = JSON.parse(line).members;
+        direct?._learn(members);
+        return members;
       });
-      node.stdin.on("error", () => {}).write(".status\n"); // if it has exited, its output says why
-    }).finally(() => clearTimeout(watchdog));
-    node.stderr.off("data", collect).on("data", (text: string) => process.stderr.write(text)); // what its methods print
-    for (const handle of handles) handle.unref?.();
-    return new _LocalNode(address, stop);
+      if (keyFile === undefined) return (direct = new _LocalNode(members.join(), members[0]!, children, options));
+      // This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
+      const proxy = run(["web", "--supervised", "--addr=127.0.0.1:0", `--key-file=${keyFile}`, `--connect=${members.join()}`]);
+      return new _LocalNode(await proxy.ready(_START, (line) => JSON.parse(line).target), members[0]!, children, options);
+    } catch (e) {
+      await Promise.all(children.map((child) => child.stop()));
+      throw e;
+    }
   }
 
-  /** Closes the client, stops the node and deletes its data. */
+  /** Closes the client and stops the node cleanly. A member keeps its data. */
   override async close(): Promise<void> {
     await super.close();
-    await this.#stop();
+    this.#closing = true;
+    await Promise.all(this.#children.map((child) => child.stop()));
   }
 
   [globalThis.Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Turns options into flags of `syncsh node`, which rejects those that it doesn't know. */
+function nodeFlags(options: _NodeOptions): string[] {
+  const given = Object.entries(options).filter(([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key));
+  return given.map(([key, value]) => `--${key.replace(/[A-Z]/g, (capital) => "-" + capital.toLowerCase())}=${value}`);
 }

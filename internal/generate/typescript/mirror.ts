@@ -1,9 +1,16 @@
 // Live local copies of state.
 import { type _Nodes, _TRY } from "./nodes.js";
-import { after, now, sleep } from "./time.js";
+import { after, now, sleep, suspended, uptime } from "./time.js";
 import { _Tree } from "./tree.js";
 import { type _Value, SyncshError } from "./values.js";
 import { follow, urlPath } from "./watch.js";
+
+const _KEEPS_UP = 2000; // the greatest age of a mirror that gets its heartbeats
+const _CATCH_UP = 250; // milliseconds that a call gives an older mirror, which may be about to recover
+const _RECHECK = 1000; // between checks of the age: a suspension ages a mirror without advancing timers
+
+/** A mirror's last value, and the error that reading it would throw. */
+export interface _Snapshot<T> { readonly value: T; readonly error: SyncshError | undefined }
 
 /** A live local copy of an object's state, from Cluster.mirror(). */
 export class _Mirror<T = _Value> {
@@ -13,13 +20,13 @@ export class _Mirror<T = _Value> {
   #stop: AbortController;
   #tree: _Tree | undefined;
   #index = 0;
-  #current = -Infinity; // when it was last known to be current
+  #current = -Infinity; // the uptime() at which it was last known to be current
   #loadingAt = now(); // when a page came
   #wanted = 0; // the index of this client's latest write
   #required = 0; // the same among the calls that have resolved before the mirror reflected them
   #error: SyncshError | undefined; // final
   #stream: { id: string; node: string; synced: number; syncing: boolean } | undefined;
-  #snapshot: { value: T; error: SyncshError | undefined } | undefined;
+  #snapshot: _Snapshot<T> | undefined;
   #readable = false; // as the listeners last learned
   #listeners = new globalThis.Set<() => void>();
   #waiters = new globalThis.Set<() => void>();
@@ -53,15 +60,16 @@ export class _Mirror<T = _Value> {
     return this.#index;
   }
 
-  /** Milliseconds since the value was last known to be current. */
+  /** Milliseconds since the value was last known to be current, including any for which the host was suspended. */
   get age(): number {
-    return now() - this.#current;
+    return uptime() - this.#current;
   }
 
   /** Calls a listener whenever getSnapshot() may have changed. Returns an unsubscribe function. */
   subscribe = (listener: () => void): (() => void) => {
     const own = () => listener(); // distinct from another subscription of the same listener
     this.#listeners.add(own);
+    if (!this.#readable) this.#tell(own); // it has missed the notification
     return () => void this.#listeners.delete(own);
   };
 
@@ -69,14 +77,15 @@ export class _Mirror<T = _Value> {
    * Returns the last value and the error that reading `value` would throw: the same object until either changes.
    * With subscribe, it is what React's useSyncExternalStore expects.
    */
-  getSnapshot = (): { readonly value: T; readonly error: SyncshError | undefined } => {
+  getSnapshot = (): _Snapshot<T> => {
+    if (this.#readable && !this.#isReadable()) this.#notify(false); // the timer is late
     const value = this.#tree!.share(), last = this.#snapshot;
     const error = this.#readable ? undefined : (this.#error ?? last?.error ?? this.#problem());
     if (!last || !Object.is(last.value, value) || last.error !== error) this.#snapshot = { value, error };
     return this.#snapshot!;
   };
 
-  /** Calls `callback` with each new value, and `onError` when it becomes stale or ends. Returns an unsubscribe function. */
+  /** Calls `callback` with each new value, and `onError` when it is or becomes stale or ended. Returns an unsubscribe function. */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
     return this.subscribe(() => {
       const { value, error } = this.getSnapshot();
@@ -102,11 +111,22 @@ export class _Mirror<T = _Value> {
     return this;
   }
 
-  /** @internal Ensures that reads reflect a write from now on: waits for it until `by`, after which reads throw until it has come. */
-  async _require(index: number, by: number): Promise<void> {
+  /**
+   * @internal Ensures that reads reflect a write to an object from now on: waits for it, after which reads throw until it has come.
+   *
+   * A write to the mirrored object waits until `by`, through a failover if necessary. Any other waits only while the mirror keeps up,
+   * and so does every write once one has waited in vain.
+   */
+  async _require(object: string, index: number, by: number): Promise<void> {
     this.#wanted = Math.max(this.#wanted, index);
     void this.#sync();
-    for (let rest; !this.#error && this.#index < index && (rest = Math.min(by, this.#current + this.#limit) - now()) > 0; ) await this.#progress(rest);
+    const patientUntil = object === this.#name ? by : now() + _CATCH_UP;
+    while (!this.#error && this.#index < index) {
+      const patience = Math.max(_KEEPS_UP - this.age, this.#index < this.#required ? 0 : patientUntil - now());
+      const rest = Math.min(patience, by - now(), this.#limit - this.age);
+      if (rest <= 0) break;
+      await this.#progress(rest);
+    }
     if (this.#index >= index) return;
     this.#required = Math.max(this.#required, index);
     this.#notify(false);
@@ -141,23 +161,34 @@ export class _Mirror<T = _Value> {
     clearTimeout(this.#timer);
     const was = this.#readable;
     this.#readable = this.#isReadable();
-    if (this.#readable) this.#timer = after(this.#limit - this.age + 1, () => this.#notify(false));
+    if (this.#readable) this.#timer = after(Math.min(this.#limit - this.age + 1, _RECHECK), () => this.#notify(false));
     if (!changed && was === this.#readable) return;
-    // In a task of its own, a listener's exception is reported and leaves the mirror running.
-    for (const listener of this.#listeners) queueMicrotask(() => this.#listeners.has(listener) && listener());
+    for (const listener of this.#listeners) this.#tell(listener);
+  }
+
+  /** Calls a listener in a task of its own, so that its exception is reported and leaves the mirror running. */
+  #tell(listener: () => void) {
+    queueMicrotask(() => this.#listeners.has(listener) && listener());
   }
 
   async #receive(url: string, depth: number, timeout: number, heartbeat: number) {
     let loading: _Tree | undefined, request = -1, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
-    const late = () => now() - confirmed > 2 * heartbeat;
+    let slept = suspended();
+    const late = () => uptime() - confirmed > 2 * heartbeat;
     for await (const { records, node, began } of follow(this.#nodes, url, "", timeout, this.#stop.signal, () => repeat)) {
       if (request !== began) {
         [request, confirmed, elapsed] = [began, began, 0];
         [slow, repeat] = [late(), false];
         if (!slow) repeatAfter = 0;
       }
+      // If the wall clock was only set forward, the gap would stay in the age like the delay of a slow request.
+      if (slept !== suspended()) [slept, slow] = [suspended(), true];
       let changed = false, call: _Value[] = [];
       for (const r of records) {
+        if (r.stream) { // in a load, or in the progress that replaces it during a migration
+          this.#stream = { id: r.stream, node, synced: 0, syncing: false };
+          void this.#sync();
+        }
         if (r.kind === "change" || r.kind === "removed") {
           call.push(r);
           if (r.more) continue;
@@ -165,14 +196,12 @@ export class _Mirror<T = _Value> {
           [this.#index, changed, call] = [r.index, true, []];
         } else if (r.kind === "load") {
           [loading, this.#loadingAt] = [new _Tree(r.value ?? null, depth), now()];
-          this.#stream = { id: r.stream, node, synced: 0, syncing: false };
-          void this.#sync();
         } else if (r.kind === "page") {
           loading!.load(r);
           this.#loadingAt = now();
         } else if (r.kind === "progress") {
           // The node's clock dates the message, since it may have waited in a buffer. 1 % allows for drift.
-          [confirmed, elapsed] = [Math.min(now(), confirmed + (r.elapsed - elapsed) * 1.01), r.elapsed];
+          [confirmed, elapsed] = [Math.min(uptime(), confirmed + (r.elapsed - elapsed) * 1.01), r.elapsed];
           this.#current = Math.max(this.#current, confirmed);
           this.#index = Math.max(this.#index, r.index);
           if (loading) [this.#tree, changed, loading] = [loading, true, undefined];

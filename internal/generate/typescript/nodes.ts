@@ -44,6 +44,11 @@ export class _Nodes {
     return this.#nodes.length;
   }
 
+  /** Adds the addresses that are new, in the form host:port. */
+  learn(addresses: string[]) {
+    this.#nodes.push(...addresses.map((address) => `http://${address}`).filter((node) => !this.#nodes.includes(node)));
+  }
+
   /** Milliseconds to give the first node, so that time is left for the others. */
   firstTry(timeout: number): number {
     return Math.min(_TRY, timeout / Math.min(this.#nodes.length, 3));

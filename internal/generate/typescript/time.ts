@@ -4,6 +4,26 @@ export function now(): number {
   return performance.now();
 }
 
+const _JUMP = 100; // the least gain of the wall clock on the monotonic one that counts as a suspension
+let _wallLead = Date.now() - now(), _suspended = 0;
+
+/**
+ * Milliseconds for which this host has been suspended. The monotonic clock stops meanwhile, and only the wall clock shows it.
+ * Setting that clock forward looks the same.
+ */
+export function suspended(): number {
+  let lead = Date.now() - now();
+  if (Math.abs(lead - _wallLead) > _JUMP) lead = Date.now() - now(); // the thread may have paused between the two readings
+  if (lead - _wallLead > _JUMP) _suspended += lead - _wallLead;
+  _wallLead = lead;
+  return _suspended;
+}
+
+/** Like now(), but it includes suspensions. For the age of data. */
+export function uptime(): number {
+  return suspended() + now();
+}
+
 export function after(ms: number, run: () => void) {
   return setTimeout(run, Math.max(0, Math.min(ms, 2 ** 31 - 1))); // a longer timer would fire at once
 }

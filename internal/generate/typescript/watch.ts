@@ -1,6 +1,6 @@
 // Streams of server-sent events: watches and subscriptions.
 import { type _Attempt, type _Nodes, _TRY } from "./nodes.js";
-import { now, sleep } from "./time.js";
+import { now, sleep, uptime } from "./time.js";
 import { type _Value, SyncshError, decode, encode } from "./values.js";
 
 /** An update of a watch. A "picture" is the whole value. `more` is set if the same call made further changes. */
@@ -9,7 +9,7 @@ export interface Change { kind: "picture" | "change" | "removed"; index: number;
 /** An event that a method published with emit(). */
 export interface Emitted { kind: "event"; number: number; index: number; object: string; topic: string; values: _Value[] }
 
-/** The records of whole messages, possibly none, with the node that sent them and the time of the request. */
+/** The records of whole messages, possibly none, with the node that sent them and the uptime() of the request. */
 export interface _Messages { records: _Value[]; node: string; began: number }
 
 export function urlPath(object: string, path: _Value[]): string {
@@ -22,7 +22,7 @@ export function follow(nodes: _Nodes, url: string, last: string, timeout: number
   return (async function* () {
     const attempt: _Attempt = { node: "", patience: nodes.firstTry(timeout), by: now() + timeout, stop };
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, attempt.patience / 10), stop)) {
-      const node = (attempt.node = nodes.current), began = now();
+      const node = (attempt.node = nodes.current), began = uptime();
       let id: string | undefined, data: string | undefined;
       try {
         for await (const lines of nodes.request(url, last ? { "Last-Event-ID": last } : {}, null, attempt)) {

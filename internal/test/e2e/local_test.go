@@ -9,9 +9,19 @@ import (
 // Programs check mirrors, futures and helpers against a LocalNode, through clients that were
 // generated without a cluster.
 func TestClientsLocalNode(t *testing.T) {
+	runLocalPrograms(t, "local", "testdata/clients/local.lua", "counter", "queue")
+}
+
+// The bundled containers are read whole, and have Python's operators.
+func TestClientsContainers(t *testing.T) {
+	runLocalPrograms(t, "containers", "../../../scripts/dict.lua", "list", "set")
+}
+
+// runLocalPrograms runs a program in each language, which starts its own node and prints "ok".
+func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	needClients(t)
 	c := newCluster(t, 0)
-	dir, commands := c.writeClients("local", "testdata/clients/local.lua", "counter", "queue")
+	dir, commands := c.writeClients(name, scripts...)
 	copyFile(t, "testdata/clients/local.lua", filepath.Join(dir, "local.lua"))
 	for _, command := range commands {
 		temp := t.TempDir()

@@ -59,32 +59,102 @@ function reports(m: Mirror, code: string | undefined): Promise<void> {
   assert.deepEqual([big.list.length, big.list[7999], Object.keys(big.names).length, big.ids.get(16000)], [8000, "value number 8000", 8000, "value number 8000"]);
 }
 
-{ // A mirror reports staleness and drops.
-  const upstreams = new Map<Socket, Socket>();
-  let frozen = false;
-  const relay = createServer((near) => {
-    const far = connect(Number(cluster.address.split(":")[1]), "127.0.0.1");
-    upstreams.set(near.on("error", () => {}), far.on("error", () => {}));
-    if (!frozen) near.pipe(far).pipe(near);
-  });
-  await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
-  const cut = () => upstreams.forEach((far, near) => (near.destroy(), far.destroy()));
-  await cluster.create("mine", "counter");
-  const m = await new Cluster(`127.0.0.1:${(relay.address() as { port: number }).port}`, 120_000).mirror("mine", "value", { maxStaleness: 500 });
+const upstreams = new Map<Socket, Socket>();
+let frozen = false;
+const relay = createServer((near) => {
+  const far = connect(Number(cluster.address.split(":")[1]), "127.0.0.1");
+  upstreams.set(near.on("error", () => {}), far.on("error", () => {}));
+  if (!frozen) near.pipe(far).pipe(near);
+});
+await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
+const relayed = new Cluster(`127.0.0.1:${(relay.address() as { port: number }).port}`, 3_600_000);
+
+function freeze() {
   frozen = true;
   for (const far of upstreams.values()) far.unpipe();
+}
+
+/** Closes the relay's connections, and passes new ones on. */
+function cut() {
+  frozen = false;
+  upstreams.forEach((far, near) => (near.destroy(), far.destroy()));
+}
+
+{ // A mirror reports staleness and drops, also to a listener that comes late.
+  await cluster.create("mine", "counter");
+  const m = await relayed.mirror("mine", "value", { maxStaleness: 500 });
+  freeze();
   await reports(m, "stale");
   assert.throws(() => m.value, { code: "stale" });
   await cluster.call("mine", "inc", []);
-  frozen = false;
   cut();
   await reports(m, undefined);
   assert.equal(m.getSnapshot().value, 1);
   await cluster.drop("mine");
   await reports(m, "not_found");
   await assert.rejects(cluster.mirror("mine"), { code: "not_found" });
+  assert.equal((await new Promise<SyncshError>((resolve) => m.onChange(() => {}, resolve))).code, "not_found");
+}
+
+{ // A suspension, which only the wall clock shows, ages a mirror. It recovers even if the clock was merely set forward.
+  const m = await relayed.mirror("counter", "value", { maxStaleness: 600_000 }), { now } = Date;
+  Date.now = () => now() + 3_600_000;
+  assert.throws(() => m.value, { code: "stale" });
+  assert.equal(m.getSnapshot().error?.code, "stale");
+  await reports(m, undefined);
+  Date.now = now;
+  assert.equal(m.value, 1);
+  m.close();
+}
+
+{ // During a migration, a mirror that reconnects keeps its value. One that has missed the beginning holds up no call.
+  const deploy = async (version: number, migrate: string) => {
+    const body = `local R = object("rates", {version = ${version}, stepwise = true})
+      function R:init() self.eur = 7 end
+      function R:migrate(_, cursor) ${migrate} end`;
+    assert((await fetch(`http://${cluster.address}/v1/scripts/rates.lua`, { method: "PUT", body })).ok);
+  };
+  const halts = "self.eur = 0; assert(not cursor); return 1", inc = () => relayed.call("counter", "inc", []);
+  await deploy(1, "");
+  const m = await relayed.mirror("rates", "eur", { maxStaleness: null });
+  await deploy(2, halts);
+  await inc();
+  await reports(m, undefined);
   cut();
-  relay.close();
+  await inc();
+  await reports(m, undefined);
+  assert.equal(m.value, 7);
+
+  freeze();
+  await deploy(2, "self.eur = 700");
+  await cluster.call("counter", "inc", []);
+  await deploy(3, halts);
+  cut();
+  await inc();
+  assert.throws(() => m.value, { code: "stale" });
+  await deploy(3, "self.eur = 900");
+  await reports(m, undefined);
+  assert.equal(m.value, 900);
+  m.close();
+}
+cut();
+relay.close();
+
+{ // A store shows its initial value until it has a subscriber, and on the server always.
+  const store = cluster.store({ a: 0, b: 0 }, "world", "pair"), initial = store.getServerSnapshot();
+  assert(store.getSnapshot() === initial);
+  store.subscribe(() => assert.fail("it has unsubscribed"))(); // as in React's strict mode
+  let unsubscribe = () => {};
+  await new Promise<void>((resolve) => (unsubscribe = store.subscribe(resolve)));
+  await world.move();
+  assert.deepEqual([store.getSnapshot().value.b, store.getServerSnapshot()], [503, initial]);
+  unsubscribe();
+  await world.move();
+  assert.deepEqual(store.getSnapshot(), { value: { a: -403, b: 503 }, error: undefined });
+
+  const missing = cluster.store(0, "missing");
+  await new Promise<void>((resolve) => missing.subscribe(resolve));
+  assert.equal(missing.getSnapshot().error?.code, "not_found");
 }
 
 await assert.rejects(world.fail(), (e: SyncshError) => e.traceback!.includes("local.lua"));

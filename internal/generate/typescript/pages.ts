@@ -1,0 +1,30 @@
+// Whole containers, read in pages.
+import type { Cluster } from "./cluster.js";
+import { type _Value, SyncshError } from "./values.js";
+
+const _PAGE = 1000; // entries per query, unless they are too large for one
+
+/** Of a dict, of a set, and a list's values. */
+export type _Entries = "keys" | "values" | "items" | "members" | "positions";
+
+/** Returns all entries from a cursor on. Each page is a query of its own, so calls may run between two. */
+export function allPages(cluster: Cluster, object: string, what: _Entries, cursor: _Value): Promise<_Value> {
+  const method = { values: "items", positions: "values" }[what as string] ?? what;
+  return (async () => {
+    const all: _Value[] = [];
+    for (let limit = _PAGE; ; ) {
+      let page: _Value[];
+      try {
+        page = Array.from(await cluster.query(object, method, [limit, cursor]));
+      } catch (e) {
+        if (limit === 1 || !(e instanceof SyncshError) || !["budget", "script"].includes(e.code)) throw e;
+        limit >>= 1;
+        continue;
+      }
+      all.push(...(what === "values" ? page.map(([, value]) => value) : page));
+      if (page.length < limit) return all;
+      if (what === "positions") cursor = (cursor ?? 1) + limit;
+      else cursor = method === "items" ? page.at(-1)[0] : page.at(-1);
+    }
+  })();
+}

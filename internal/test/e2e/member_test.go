@@ -1,0 +1,164 @@
+//go:build unix
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// Three programs form a cluster with LocalNode, in each language, with and without a key.
+func TestClientsAreTheCluster(t *testing.T) {
+	needClients(t)
+	dir, commands := newCluster(t, 0).writeClients("member", "../../../scripts/counter.lua")
+	for _, command := range commands {
+		for _, keyed := range []bool{false, true} {
+			t.Run(fmt.Sprint(command[0], "/key=", keyed), func(t *testing.T) {
+				m := &members{cluster: newCluster(t, 0), dir: t.TempDir(), addrs: wiretest.Addrs(t, 3)}
+				m.command = []string{command[0], filepath.Join(dir, command[1])}
+				if keyed {
+					m.keyFile = filepath.Join(m.dir, "cluster.key")
+					m.syncsh("keygen", m.keyFile)
+				}
+				m.live()
+			})
+		}
+		t.Run(command[0]+"/errors", func(t *testing.T) {
+			m := &members{cluster: newCluster(t, 0), dir: t.TempDir(), command: []string{command[0], filepath.Join(dir, command[1])}}
+			if err := os.WriteFile(filepath.Join(m.dir, "bad.lua"), []byte(`local B = object "b" function B:init() error("on purpose") end`), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0"}, "bad.lua"), "on purpose")
+			m.expect(m.run(map[string]any{"adr": "127.0.0.1:0"}), "--adr")
+			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0", "keyFile": ""}), "--key-file must not be empty")
+		})
+	}
+}
+
+// members are the programs of testdata/clients/member.py or member.ts.
+type members struct {
+	*cluster
+	dir, keyFile   string
+	command, addrs []string
+	count          int // the counter's value
+}
+
+func (m *members) live() {
+	programs := []*program{m.start(0), m.start(1), m.start(2)}
+	var nodes []int
+	for _, p := range programs {
+		nodes = append(nodes, m.ready(p))
+		m.inc(p)
+	}
+
+	// A forked worker can use the node, but does not stop it.
+	if m.command[0] == "python3" {
+		m.fork(programs[1])
+		m.inc(programs[1])
+	}
+
+	// The owner of a node that dies is told, and its calls fail over.
+	if err := syscall.Kill(nodes[0], syscall.SIGKILL); err != nil {
+		m.t.Fatal(err)
+	}
+	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
+	m.inc(programs[0])
+
+	// A node ends with its owner, whose workers may live on, and with close.
+	programs[1].kill()
+	m.await("the end of a killed owner's node", func() bool { return !listens(m.addrs[1]) })
+	for _, p := range []*program{programs[0], programs[2]} {
+		p.tell("close")
+		m.expect(p, "closed")
+	}
+	if listens(m.addrs[2]) {
+		m.t.Error("a closed node still listens")
+	}
+
+	// They have kept their data.
+	programs = []*program{m.start(0), m.start(2)}
+	for _, p := range programs {
+		m.ready(p)
+		m.inc(p)
+	}
+	for _, p := range programs {
+		p.tell("close")
+		m.expect(p, "closed")
+	}
+}
+
+func (m *members) start(i int) *program {
+	name := fmt.Sprint("n", i)
+	options := map[string]any{"name": name, "addr": m.addrs[i], "join": m.addrs, "expect": 3, "data": name}
+	if m.keyFile != "" {
+		options["keyFile"] = m.keyFile
+	}
+	return m.run(options, "counter")
+}
+
+func (m *members) run(options map[string]any, scripts ...string) *program {
+	text, _ := json.Marshal(options) // plain values
+	path := "PATH=" + filepath.Dir(binary) + string(os.PathListSeparator) + os.Getenv("PATH")
+	return m.startProgram(m.dir, slices.Concat(m.command, []string{string(text)}, scripts), path)
+}
+
+// ready returns the process id of a program's node.
+func (m *members) ready(p *program) int {
+	m.t.Helper()
+	line := p.hear()
+	pid, err := strconv.Atoi(line)
+	if err != nil {
+		m.t.Fatalf("%s printed %q", p.name, line)
+	}
+	return pid
+}
+
+func (m *members) expect(p *program, want string) {
+	m.t.Helper()
+	if got := p.hear(); !strings.Contains(got, want) {
+		m.t.Fatalf("%s printed %q, want %q", p.name, got, want)
+	}
+}
+
+func (m *members) inc(p *program) {
+	m.t.Helper()
+	m.count++
+	p.tell("inc")
+	if got := p.hear(); got != strconv.Itoa(m.count) {
+		m.t.Fatalf("%s counted %q, want %d", p.name, got, m.count)
+	}
+}
+
+// fork makes a program fork workers, one of which lives until the test ends.
+func (m *members) fork(p *program) {
+	linger := filepath.Join(m.dir, "linger")
+	if err := syscall.Mkfifo(linger, 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+	pipe, err := os.OpenFile(linger, os.O_RDWR, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() { pipe.Close() })
+	p.tell("fork")
+	m.expect(p, "forked")
+	m.count++
+}
+
+func listens(addr string) bool {
+	conn, err := net.Dial("tcp", addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
