@@ -5,8 +5,10 @@ import time
 from syncsh import Cluster
 
 with Cluster() as cluster, cluster.mirror("tanks") as tanks:
+    print("waiting for the event", flush=True)
+    while not tanks.value["begun"]:
+        time.sleep(0.001)
     left = tanks.value["left"]
-    print(f"{left} tanks to go", flush=True)
     while left > 0:
         game = tanks.value  # a local read, of the state after a whole call
         assert game["left"] + sum(game["count"].values()) == game["begun"]
