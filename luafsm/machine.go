@@ -387,7 +387,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 			need.Method = ""
 		}
 		if err != nil || !rights.Allow(need) {
-			return m.refuse(b, command.CodeDenied, "%s", rights.Denied(user, need))
+			return m.deny(b, user, rights, need)
 		}
 	}
 	switch h.Kind {

@@ -113,6 +113,10 @@ const (
 	quirkHandlerAlwaysCalled quirk = 4
 	// A traceback names a method only if Lua code called it by name.
 	quirkUnnamedMethods quirk = 4
+	// Errors about users and permissions have their old wording.
+	quirkPermissionWording quirk = 4
+	// A user can be given a permission that can never match, such as call:counter:inc.
+	quirkUncheckedPermissions quirk = 4
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -47,11 +47,19 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 		delete(users, name)
 	} else {
 		u, err := newUser(name, public, node, rights)
-		if err != nil {
-			return m.refuse(b, command.CodeBadArgument, "%v", err)
+		if err == nil && !m.limits.has(quirkUncheckedPermissions) {
+			err = u.Rights.Check()
 		}
-		if !known && len(users) >= access.UsersMax {
+		oldWording, full := m.limits.has(quirkPermissionWording), !known && len(users) >= access.UsersMax
+		switch {
+		case err != nil && oldWording:
+			return m.refuse(b, command.CodeBadArgument, "%s", access.OldText(err))
+		case err != nil:
+			return m.refuse(b, command.CodeBadArgument, "%v", err)
+		case full && oldWording:
 			return m.refuse(b, command.CodeBudget, "there are %d users, as many as there may be", len(users))
+		case full:
+			return m.refuse(b, command.CodeBudget, "the limit of %d users has been reached", len(users))
 		}
 		grows := !known || len(strings.Join(rights, "")) > len(strings.Join(users[name].Rights.Strings(), ""))
 		if size := m.sizeOf(sectionUsers); grows && size >= int64(m.limits.usersBytes()) && !m.limits.has(quirkFixedBounds) {
@@ -68,6 +76,14 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 	m.commit()
 	m.users = &users
 	return m.appendLines(b, nil)
+}
+
+// deny appends the result of a command that the user's permissions don't allow.
+func (m *Machine) deny(b []byte, user string, rights access.Rights, need access.Need) []byte {
+	if m.limits.has(quirkPermissionWording) {
+		return m.refuse(b, command.CodeDenied, "%s", rights.OldDenied(user, need))
+	}
+	return m.refuse(b, command.CodeDenied, "%s", rights.Denied(user, need))
 }
 
 // ForgetUsers removes all users, bypassing the log, from a state that starts a new cluster.

@@ -56,10 +56,11 @@ func TestUsers(t *testing.T) {
 		{"replace", setUser("anna", 5, "deploy"), "", "{{Al,{admin}},{anna,{deploy}}}"},
 		{"remove", removeUser("Al"), "", "{{anna,{deploy}}}"},
 		{"remove nobody", removeUser("Al"), "not_found: no user \"Al\"", "{{anna,{deploy}}}"},
-		{"bad name", setUser("a b", 1, "read"), "bad_argument: user \"a b\"", "{{anna,{deploy}}}"},
-		{"bad right", setUser("anna", 1, "write"), "bad_argument: right \"write\"", "{{anna,{deploy}}}"},
-		{"no rights", setUser("anna", 1), "bad_argument: 0 rights", "{{anna,{deploy}}}"},
-		{"too many rights", setUser("anna", 1, many...), "bad_argument: 100 rights", "{{anna,{deploy}}}"},
+		{"bad name", setUser("a b", 1, "read"), "bad_argument: invalid user name \"a b\"", "{{anna,{deploy}}}"},
+		{"bad right", setUser("anna", 1, "write"), "bad_argument: unknown permission \"write\"", "{{anna,{deploy}}}"},
+		{"colon", setUser("anna", 1, "call:t:inc"), "bad_argument: invalid permission", "{{anna,{deploy}}}"},
+		{"no rights", setUser("anna", 1), "bad_argument: got 0 permissions", "{{anna,{deploy}}}"},
+		{"too many rights", setUser("anna", 1, many...), "bad_argument: got 100 permissions", "{{anna,{deploy}}}"},
 		{"short key", command.AppendSetUser(nil, 0, 0, "anna", []byte("x"), make([]byte, 32), []string{"read"}), "bad_argument: user anna: keys of 1 and 32 bytes", "{{anna,{deploy}}}"},
 		{"one key", command.AppendSetUser(nil, 0, 0, "anna", make([]byte, 32), nil, []string{"read"}), "bad_argument: ", "{{anna,{deploy}}}"},
 		{"bytes behind it", append(removeUser("anna"), 0), "bad_argument: unreadable", "{{anna,{deploy}}}"},
@@ -180,15 +181,15 @@ func TestRightsWhenApplied(t *testing.T) {
 		{"anna", inc, "1"},
 		{"anna", command.AppendCall(nil, 0, 0, "u", "inc", nil), "denied: anna may not call u"},
 		{"anna", command.AppendCreate(nil, 0, 0, "u", "t"), "denied: anna may not deploy"},
-		{"anna", command.AppendSetting(nil, 0, 0, "events", 7), "denied: anna is no administrator"},
-		{"anna", setUser("anna", 1, "admin"), "denied: anna is no administrator"},
+		{"anna", command.AppendSetting(nil, 0, 0, "events", 7), "denied: anna does not have the admin permission"},
+		{"anna", setUser("anna", 1, "admin"), "denied: anna does not have the admin permission"},
 		{"rita", inc, "denied: rita may not call t"},
 		{"rita", command.AppendOpen(nil), "denied: rita may not call anything"},
 		{"dan", command.AppendCreate(nil, 0, 0, "u", "t"), ""},
 		{"dan", command.AppendDrop(nil, 0, 0, "u"), ""},
-		{"dan", removeUser("anna"), "denied: dan is no administrator"},
+		{"dan", removeUser("anna"), "denied: dan does not have the admin permission"},
 		{"root", command.AppendSetting(nil, 0, 0, "events", 7), ""},
-		{"root", command.AppendTick(nil), "denied: root may not do this: only members may"},
+		{"root", command.AppendTick(nil), "denied: root may not do this: it is reserved for cluster members"},
 		{"root", command.AppendUpgrade(nil, MachineVersion+1), "bad_argument: unreadable command"},
 		{"root", command.AppendBy(nil, "dan", inc), "bad_argument: unreadable command"},
 		{"root", command.AppendBy(nil, "", inc), "bad_argument: unreadable command"},
@@ -346,5 +347,32 @@ func TestSessionsOfAUser(t *testing.T) {
 	r.apply(command.AppendTick(nil))
 	if n := r.m.store.Section(sectionOwned).Count(nil); n != 0 {
 		t.Errorf("%d entries of ended sessions are left", n)
+	}
+}
+
+// Earlier machine versions keep their error messages, and accept a permission that names
+// nothing. A user who has one can still be loaded.
+func TestUsersOfEarlierVersions(t *testing.T) {
+	r := newRigV1(t)
+	for _, c := range []struct {
+		cmd  []byte
+		want string
+	}{
+		{setUser("anna", 1, "call:t:inc"), ""},
+		{setUser("a b", 1, "read"), `bad_argument: user "a b": want 1 to 64 letters, digits and any of . _ -`},
+		{setUser("ben", 1), "bad_argument: 0 rights given, want 1 to 16"},
+		{setUser("ben", 1, "write"), `bad_argument: right "write": want read, call, deploy or admin`},
+		{setUser("ben", 1, "admin:t"), `bad_argument: right "admin:t": admin is for all objects`},
+		{setUser("ben", 1, "read:*t"), `bad_argument: right "read:*t": want names of objects with commas between them; * may stand at the end of one`},
+	} {
+		if got := show(r.apply(c.cmd)[0]); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+	if got := r.by("anna", removeUser("anna")); got != "denied: anna is no administrator" {
+		t.Error(got)
+	}
+	if _, known := (*restored(t, r.m).Users())["anna"]; !known {
+		t.Error("the user was not restored")
 	}
 }

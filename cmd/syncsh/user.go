@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,7 +45,8 @@ is shown only once. If the user exists, its permissions and secret are replaced.
 
 Each permission includes those above it. OBJECTS is a comma-separated list of
 names; a trailing * matches any suffix. OBJECT.METHOD allows calling one method,
-without access to the object's state, watches or events.`,
+without access to the object's state, watches or events. An object or method that
+does not exist yet is accepted with a warning.`,
 		Example: `  syncsh user add anna read call:counter,kv* --key-file cluster.key -c 10.0.0.1:7400
   syncsh user add ben call:board.take,board.mine --key-file cluster.key
   syncsh user add ci deploy --key-file cluster.key >ci.txt`,
@@ -62,7 +64,8 @@ without access to the object's state, watches or events.`,
 		if err := access.CheckName(name); err != nil {
 			return usage("%v", err)
 		}
-		if _, err := access.ParseRights(rights); err != nil {
+		parsed, err := access.ParseRights(rights)
+		if err = cmp.Or(err, parsed.Check()); err != nil {
 			return usage("%v", err)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
@@ -70,9 +73,16 @@ without access to the object's state, watches or events.`,
 			if err != nil {
 				return err
 			}
+			warnings, err := idlePermissions(ctx, c, parsed)
+			if err != nil {
+				return err
+			}
 			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, members)}
 			if t.Secret, err = c.AddUser(ctx, name, rights...); err != nil {
 				return err
+			}
+			for _, text := range warnings {
+				warn(cmd, text)
 			}
 			if !f.json {
 				fmt.Fprintf(tty.Stderr, "Connection string for %s, for use with 'syncsh login' or SYNCSH_CONNECT. It is not shown again.\n", name)

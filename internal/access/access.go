@@ -4,7 +4,7 @@
 // A node checks permissions before it executes a request, and every replica checks them
 // again when it applies the command, because the user may have been removed in between.
 // Members and holders of the cluster key are not users, and are exempt. Error messages from
-// this package are part of replicated results and must not change.
+// this package are part of replicated results, and change only with the machine version.
 package access
 
 import (
@@ -54,11 +54,12 @@ func (g Grant) covers(n Need) bool {
 		if n.Any {
 			return !ofMethod || !n.Whole
 		}
-		return n.Object != "" && matches(pattern, n.Object) || ofMethod && n.Method != "" && object == n.Object && matches(method, n.Method)
+		return n.Object != "" && Matches(pattern, n.Object) || ofMethod && n.Method != "" && object == n.Object && Matches(method, n.Method)
 	})
 }
 
-func matches(pattern, name string) bool {
+// Matches reports whether name equals pattern, in which a final * matches any suffix.
+func Matches(pattern, name string) bool {
 	prefix, open := strings.CutSuffix(pattern, "*")
 	return pattern == name || open && strings.HasPrefix(name, prefix)
 }
@@ -111,7 +112,8 @@ func CheckName(name string) error {
 		ok = ok && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-')
 	}
 	if !ok {
-		return fmt.Errorf("user %q: want 1 to %d letters, digits and any of . _ -", name, NameBytesMax)
+		return reworded("invalid user name %q: expected 1 to %d letters, digits, periods, underscores or hyphens",
+			"user %q: want 1 to %d letters, digits and any of . _ -", name, NameBytesMax)
 	}
 	return nil
 }
@@ -121,22 +123,26 @@ func ParseGrant(text string) (Grant, error) {
 	name, objects, some := strings.Cut(text, ":")
 	right := Right(slices.Index(rightNames[:Nobody], name))
 	if slices.Index(rightNames[:Nobody], name) < int(Read) {
-		return Grant{}, fmt.Errorf("right %q: want read, call, deploy or admin", name)
+		return Grant{}, reworded("unknown permission %q: expected read, call, deploy or admin",
+			"right %q: want read, call, deploy or admin", name)
 	}
 	g := Grant{Right: right}
 	if !some {
 		return g, nil
 	}
 	if right > Call {
-		return Grant{}, fmt.Errorf("right %q: %s is for all objects", text, name)
+		return Grant{}, reworded("invalid permission %q: %s can't be limited to some objects",
+			"right %q: %s is for all objects", text, name)
 	}
 	g.Objects = strings.Split(objects, ",")
 	if len(g.Objects) > objectsMax {
-		return Grant{}, fmt.Errorf("right %s for %d objects, at most %d", name, len(g.Objects), objectsMax)
+		return Grant{}, reworded("the permission %s lists %d names, but the limit is %d",
+			"right %s for %d objects, at most %d", name, len(g.Objects), objectsMax)
 	}
 	for _, o := range g.Objects {
 		if o == "" || len(o) > patternMax || strings.Contains(strings.TrimSuffix(o, "*"), "*") {
-			return Grant{}, fmt.Errorf("right %q: want names of objects with commas between them; * may stand at the end of one", text)
+			return Grant{}, reworded("invalid permission %q: expected a comma-separated list of OBJECT or OBJECT.METHOD, each optionally ending in *",
+				"right %q: want names of objects with commas between them; * may stand at the end of one", text)
 		}
 	}
 	return g, nil
@@ -145,7 +151,7 @@ func ParseGrant(text string) (Grant, error) {
 // ParseRights parses a list of permissions.
 func ParseRights(texts []string) (Rights, error) {
 	if len(texts) == 0 || len(texts) > grantsMax {
-		return nil, fmt.Errorf("%d rights given, want 1 to %d", len(texts), grantsMax)
+		return nil, reworded("got %d permissions, expected 1 to %d", "%d rights given, want 1 to %d", len(texts), grantsMax)
 	}
 	rights := make(Rights, len(texts))
 	for i, text := range texts {
@@ -155,6 +161,35 @@ func ParseRights(texts []string) (Rights, error) {
 		}
 	}
 	return rights, nil
+}
+
+// isObjectPattern reports whether text is an identifier, as an object's name must be, or a
+// prefix of one followed by *.
+func isObjectPattern(text string) bool {
+	for i, c := range []byte(strings.TrimSuffix(text, "*")) {
+		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || i > 0 && c >= '0' && c <= '9') {
+			return false
+		}
+	}
+	return text != ""
+}
+
+// Check rejects a permission for something that no object or method can be called.
+// ParseRights accepts these, because users created before machine version 4 may have them.
+func (r Rights) Check() error {
+	for _, g := range r {
+		for _, pattern := range g.Objects {
+			switch object, method, ofMethod := strings.Cut(pattern, "."); {
+			case strings.Contains(object, ":"):
+				return fmt.Errorf("invalid permission %q: write a method as OBJECT.METHOD, as in %s:%s", g, g.Right, strings.Replace(pattern, ":", ".", 1))
+			case !isObjectPattern(object):
+				return fmt.Errorf("invalid permission %q: %q is not a valid object name", g, object)
+			case ofMethod && method == "":
+				return fmt.Errorf("invalid permission %q: expected a method name after %q", g, pattern)
+			}
+		}
+	}
+	return nil
 }
 
 // Strings returns the permissions in the format of ParseRights.
@@ -200,26 +235,28 @@ func (r Rights) hasMethodOf(object string) bool {
 }
 
 // Denied returns the error message for a user whose permissions do not satisfy n.
-func (r Rights) Denied(user string, n Need) string {
+func (r Rights) Denied(user string, n Need) string { return r.denial(user, n).Error() }
+
+func (r Rights) denial(user string, n Need) error {
 	switch methods := r.hasMethodOf(n.Object); {
 	case methods && n.Method != "":
-		return fmt.Sprintf("%s may not %s %s:%s", user, n.Right, n.Object, n.Method)
+		return fmt.Errorf("%s may not %s %s:%s", user, n.Right, n.Object, n.Method)
 	case methods && n.Right == Read:
-		return fmt.Sprintf("%s may not read the state of %s, only use some of its methods", user, n.Object)
+		return fmt.Errorf("%s may not read the state of %s, only use some of its methods", user, n.Object)
 	case n.Whole && len(r) > 0:
-		return user + " may only use single methods"
+		return reworded("%s has permissions only for individual methods", "%s may only use single methods", user)
 	case n.Right == Nobody:
-		return user + " may not do this: only members may"
+		return reworded("%s may not do this: it is reserved for cluster members", "%s may not do this: only members may", user)
 	case n.Object != "":
-		return fmt.Sprintf("%s may not %s %s", user, n.Right, n.Object)
+		return fmt.Errorf("%s may not %s %s", user, n.Right, n.Object)
 	case n.Right == Admin:
-		return user + " is no administrator"
+		return reworded("%s does not have the admin permission", "%s is no administrator", user)
 	case n.Any:
-		return fmt.Sprintf("%s may not %s anything", user, n.Right)
+		return fmt.Errorf("%s may not %s anything", user, n.Right)
 	case n.Right < Deploy:
-		return fmt.Sprintf("%s may not %s all objects", user, n.Right)
+		return fmt.Errorf("%s may not %s all objects", user, n.Right)
 	}
-	return fmt.Sprintf("%s may not %s", user, n.Right)
+	return fmt.Errorf("%s may not %s", user, n.Right)
 }
 
 // OfCommand returns the permission that a command requires, given the fields after its

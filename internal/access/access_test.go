@@ -77,3 +77,22 @@ func ofQuery(query []byte) (Need, error) {
 	need, err := OfQuery(kind, query[d.Offset():])
 	return need, errors.Join(unreadable, err)
 }
+
+func TestCheckRejectsImpossibleNames(t *testing.T) {
+	for text, want := range map[string]string{
+		"call:counter.inc,kv*,*,kv.*,_a1": "",
+		"call:kv,counter:inc":             "as in call:counter.inc",
+		"call:kv, counter":                `" counter" is not a valid object name`,
+		"read:shop-*":                     `"shop-*" is not a valid object name`,
+		"call:.inc":                       `"" is not a valid object name`,
+		"call:kv.":                        "expected a method name",
+	} {
+		rights, err := ParseRights([]string{text})
+		if err != nil {
+			t.Fatalf("a stored user with %s would not load: %v", text, err)
+		}
+		if err = rights.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

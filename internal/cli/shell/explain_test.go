@@ -26,7 +26,7 @@ func TestExplainShows(t *testing.T) {
 		{line: "as anna counter:inc(2)", want: "changes  counter.value  0 -> 2\nnothing was changed\n"},
 		{line: "\n\nas anna counter:inc(2)", want: "changes  counter.value  0 -> 2\nnothing was changed\n"},
 		{line: "\n\nas anna counter:inc(1 + {})", fault: "input:3:"},
-		{line: "as " + strings.Repeat("a", 65) + " counter:inc()", fault: "want 1 to 64 letters"},
+		{line: "as " + strings.Repeat("a", 65) + " counter:inc()", fault: "expected 1 to 64 letters"},
 		{line: "", fault: errNoCall.Text},
 		{line: "counter", fault: errNoCall.Text},
 		{line: "counter.value", fault: errNoCall.Text},

@@ -66,7 +66,7 @@ func TestUsersOfACluster(t *testing.T) {
 	denied("a call", err, "anna may not call other")
 	denied("a drop", anna.Drop(ctx, "counter"), "anna may not deploy")
 	_, err = anna.AddUser(ctx, "eve", "admin")
-	denied("a user", err, "anna is no administrator")
+	denied("a user", err, "anna does not have the admin permission")
 	_, err = shy.Query(ctx, "counter", "get")
 	denied("a query", err, "shy may not read counter")
 	_, err = shy.Call(ctx, "other", "inc")

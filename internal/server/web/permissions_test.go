@@ -285,7 +285,7 @@ func TestSingleMethods(t *testing.T) {
 	anna := *root
 	anna.login = &client.Target{User: "anna", Secret: regexp.MustCompile(`.*"secret":"|".*`).ReplaceAllString(text, "")}
 	root.expect(200, `[{"name":"anna","rights":["call:board.take","read:board.mi*"]},{"name":"root","rights":["admin"]}]`, "GET /v1/users", "")
-	root.expect(400, `/want read, call`, "PUT /v1/users/anna", `{"rights":[1]}`)
+	root.expect(400, `/expected read, call`, "PUT /v1/users/anna", `{"rights":[1]}`)
 	anna.expect(200, `/"values":\["anna"\]`, "POST /v1/call/board/take", "")
 	anna.expect(200, `/"values":\["anna"\]`, "GET /v1/call/board/mine?read=stale", "")
 	root.expect(200, `/"values":\["root"\]`, "GET /v1/call/board/mine", "")

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"crypto/sha256"
 
 	"github.com/syncsh/syncsh/internal/access"
@@ -14,7 +15,7 @@ import (
 func (w *World) NewUser(name string, permissions []string) (*Client, error) {
 	rights, err := access.ParseRights(permissions)
 	if err == nil {
-		err = access.CheckName(name)
+		err = cmp.Or(access.CheckName(name), rights.Check())
 	}
 	c, key := w.NewClient(name), sha256.Sum256([]byte(name))
 	c.user = access.User{Name: name, Public: key[:], Node: key[:], Rights: rights}
