@@ -285,7 +285,7 @@ print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
 const slow = cluster.query("o", "slow", []);
 console.log(await cluster.query("o", "quick", []), await cluster.query("o", "last", []), await slow)`,
 		py: `
-cluster._dispatcher("query").inbox.put(gate := Future())
+cluster._sender("query").hold_until(gate := Future())
 slow, quick = cluster._submit_query("o", "slow"), cluster._submit_query("o", "quick")
 gate.set_result(None)
 print(quick.result(), cluster.query("o", "last"), slow.result())`,
@@ -335,7 +335,7 @@ await cluster.call("o", "m", [], 1, 200).catch((e) => console.log(e.code, e.happ
 		py: `
 together([])
 time.sleep(0.1)
-while not cluster._dispatcher("write")._stalled:
+while not cluster._sender("write")._dispatcher._stalled:
     time.sleep(0.01)
 cluster.timeout = 0.2
 e = cluster.submit("o", "m").exception()
@@ -432,7 +432,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from syncsh import Cluster, SyncshError
 cluster, pool = Cluster(timeout=20), ThreadPoolExecutor()
 def together(*calls, object="o"):  # in one batch
-    cluster._dispatcher("write").inbox.put(gate := Future())
+    cluster._sender("write").hold_until(gate := Future())
     futures = [cluster.submit(object, "m", *args) for args in calls]
     gate.set_result(None)
     return futures

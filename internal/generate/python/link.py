@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import concurrent.futures
 import contextlib
 import functools
 import http.client
@@ -12,12 +13,13 @@ import re
 import socket
 import ssl
 import threading
-import time
+import typing
 import weakref
 from collections.abc import Iterator
 from typing import Any
 
-from .threads import _spawn
+from .process import _FORK_AWARE, _from_signal_handler, _now
+from .threads import _in_thread, _spawn
 from .values import SyncshError, _problem
 
 _TRY = 3.0  # seconds for one node to respond
@@ -29,7 +31,10 @@ _SEEK, _SEEK_MAX = 5.0, 300.0  # between two searches; it doubles
 _READ = 1 << 16  # bytes per read, and the limit of a response's headers
 _LOST = (OSError, http.client.HTTPException, ValueError)
 _PREFER = "values=exact, heartbeat=1, order=any"
+_NUMERIC = re.compile(r"[\d.:]+$|\[")  # an address that needs no lookup
 _HEADERS = re.compile(rb"\n(content-length|transfer-encoding|connection|preference-applied):[ \t]*([^\r]*)")
+# The head of the usual response: a success that keeps the connection open, and whose length is known.
+_PLAIN = re.compile(rb"HTTP/1\.1 200 OK\r\n(?:(?!(?i:connection|transfer-encoding))[^\r]+\r\n)*?Content-Length: (\d+)\r\n\r\n")
 
 
 class _Nodes:
@@ -44,13 +49,18 @@ class _Nodes:
             raise ValueError("the target contains no node address")
         self.timeout = timeout
         self.head: dict[str, str] = {}
-        self.connect: Any = http.client.HTTPConnection
         if login:
             self.head = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()}
-        if scheme == "https" or login and scheme != "http":
-            self.connect = functools.partial(http.client.HTTPSConnection, context=ssl.create_default_context())
+        self._tls = ssl.create_default_context() if scheme == "https" or login and scheme != "http" else None
         self._at = 0  # modulo len(nodes); it only grows, so that a link can tell whether another has moved on
         self._seek_at, self._seek_wait = 0.0, _SEEK
+
+    def connect(self, host: str, timeout: float) -> http.client.HTTPConnection:
+        if self._tls is None:
+            return http.client.HTTPConnection(host, timeout=timeout)
+        if not isinstance(self._tls, ssl.SSLContext):  # gevent has patched ssl since, and the old sockets would block all greenlets
+            self._tls = ssl.create_default_context()
+        return http.client.HTTPSConnection(host, timeout=timeout, context=self._tls)
 
     def _first_try(self, timeout: float) -> float:
         """Returns the seconds to give the first node, so that time is left for the others."""
@@ -59,11 +69,11 @@ class _Nodes:
     def _leave(self, at: int) -> None:
         """Sends further requests to the next node, unless another request has already moved on."""
         if self._at == at:
-            self._at, self._seek_at, self._seek_wait = at + 1, time.monotonic() + _SEEK, _SEEK
+            self._at, self._seek_at, self._seek_wait = at + 1, _now() + _SEEK, _SEEK
 
     def _seek_nearer(self) -> None:
         """Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one."""
-        began, at, present = time.monotonic(), self._at, threading.Event()
+        began, at, present = _now(), self._at, threading.Event()
         if len(self.nodes) == 1 or began < self._seek_at:
             return
         self._seek_at, self._seek_wait = began + self._seek_wait, min(2 * self._seek_wait, _SEEK_MAX)
@@ -75,7 +85,7 @@ class _Nodes:
                 ready = connection.getresponse().status == 200
                 if step == 0:
                     present.set()
-                elif ready and not present.wait(time.monotonic() - began + _NEAR / 2) and self._at == at:
+                elif ready and not present.wait(_now() - began + _NEAR / 2) and self._at == at:
                     self._at = at + step
 
         with contextlib.suppress(RuntimeError):
@@ -84,7 +94,7 @@ class _Nodes:
 
 
 class _Link:
-    """A connection, for one request at a time.
+    """A connection, for one request at a time, in the process that created it.
 
     http.client only connects it: its parser of responses costs more CPU than all the rest of a call.
     """
@@ -94,46 +104,94 @@ class _Link:
         self._pinned = pinned
         self._sock: Any = None
         self._buffer = bytearray()  # received, not yet parsed
-        self._at, self._used, self._process = 0, 0.0, os.getpid()
+        self._at, self._used, self._pid = 0, 0.0, os.getpid()
+        self._timeout = 0.0  # the socket's
+        self._stopped = False
         self.began = 0.0  # when the last request was sent
-        self.stopped = False
+        _FORK_AWARE.add(self)
+
+    @property
+    def stopped(self) -> bool:
+        return self._stopped or self._pid != os.getpid()
 
     def open(self, nodes: _Nodes, patience: float, by: float) -> None:
         """Connects for an attempt in which the node has `patience` seconds, and which ends at `by`."""
         at = nodes._at if self._pinned is None else self._pinned
-        if at != self._at or time.monotonic() - self._used > _IDLE:
-            self.close()
-        self._nodes, self._at, self._patience, self._by = weakref.ref(nodes), at, patience, by
-        self._node, self._head = nodes.nodes[at % len(nodes.nodes)], nodes.head
+        self._patience, self._by = patience, by
+        if self._sock is not None and at == self._at and _now() - self._used < _IDLE and not self.stopped:
+            return
+        self.close()
+        self._nodes, self._at, self._node = weakref.ref(nodes), at, nodes.nodes[at % len(nodes.nodes)]
         try:
-            if self._sock is None:
-                connection = nodes.connect(self._node.partition("/")[0], timeout=self._within(min(patience, _TRY)))
-                connection.connect()
-                self._sock, self._used = connection.sock, time.monotonic()
+            if not self.stopped:
+                self._connect(nodes)
             if self.stopped:
                 raise OSError("stopped")
         except _LOST as e:
             raise self.lost(e, False) from None
 
-    def request(self, path: str, body: bytes | None, head: dict[str, str]) -> Iterator[str]:
-        """Yields a response as it arrives, in whole lines. Without a body it is a stream, which has no deadline.
+    def _connect(self, nodes: _Nodes) -> None:
+        host, slash, prefix = self._node.partition("/")
+        head = {"Host": host if host.isascii() else host.encode("idna").decode(), **nodes.head, "Prefer": _PREFER}
+        self._root, self._head = f"{slash}{prefix}/v1/", "".join(f"{name}: {value}\r\n" for name, value in head.items())
+        connection = nodes.connect(host, timeout=self._within(min(self._patience, _TRY)))
+        if self._by == math.inf or _NUMERIC.match(host):
+            connection.connect()
+        else:
+            _connect_by_name(connection, self._within(threading.TIMEOUT_MAX))
+        self._timeout, self._used, self._sock = 0.0, _now(), connection.sock
 
-        After an error, further requests go to the next node. A caller that stops reading must close the link.
+    def request(self, path: str, body: bytes | None, head: str = "") -> typing.Iterable[str]:
+        self.send(path, body, head)
+        return self._response(stream=True) if body is None else self.response()
+
+    def send(self, path: str, body: bytes | None, head: str) -> None:
+        """Sends a request, with further header lines. Without a body it opens a stream, which has no deadline.
+
+        After an error, here or in the response, further requests go to the next node.
         """
-        self.began = time.monotonic()
+        self.began = _now()
+        timeout = 0.9 * (self._by - self.began)  # the node times out first, because it knows better what became of a call
+        target, self._silence = _timing(path, self._patience, timeout if timeout < self._patience else self._patience)
+        if body is None:
+            data = f"GET {self._root}{target}{self._head}{head}\r\n".encode()
+        else:
+            data = f"POST {self._root}{target}{self._head}{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
+            if len(body) > _SPEED // 100:
+                self._silence += len(body) / _SPEED
         try:
-            self._send(path, body, head)
-            if body:
-                yield ""  # the caller may use the time that the node needs
+            self._limit_wait()
+            self._sock.sendall(data)
+        except (BrokenPipeError, ConnectionResetError):
+            pass  # the response may say why
+        except _LOST as e:
+            raise self.lost(e, None) from None
+
+    def response(self) -> typing.Iterable[str]:
+        """Yields the response as it arrives, in whole lines. A caller that stops reading must close the link."""
+        try:
+            self._limit_wait()
+            data = self._sock.recv(_READ)
+            now, plain = _now(), _PLAIN.match(data)
+            if plain and int(plain[1]) == len(data) - plain.end() and now - self.began <= _NEAR and not self._buffer:
+                self._used = now
+                return (data[plain.end() :].decode(),)
+        except _LOST as e:
+            raise self.lost(e, None) from None
+        self._buffer += data
+        return self._response(stream=False)
+
+    def _response(self, stream: bool) -> Iterator[str]:
+        try:
             status, headers = self._read_headers()
-            self._used = time.monotonic()
+            self._used = _now()
             if status >= 300:
                 problem = _problem(status, b"".join(self._read_body(headers)))
                 self.leave()
                 raise problem
-            if body is None:
+            if stream:
                 applied, self._by = re.split(b", *", headers.get(b"preference-applied", b"")), math.inf
-                self._sock.settimeout(_SILENCE if b"heartbeat=1" in applied else _SILENCE_OLD)
+                self._silence = _SILENCE if b"heartbeat=1" in applied else _SILENCE_OLD
             elif self._used - self.began > _NEAR and (nodes := self._nodes()) is not None:
                 nodes._seek_nearer()
             text = bytearray()
@@ -142,23 +200,10 @@ class _Link:
                 if end := text.rfind(b"\n", len(text) - len(part)) + 1:
                     yield text[:end].decode()
                     del text[:end]
-            if text and body is not None:
+            if text and not stream:
                 yield text.decode()
         except _LOST as e:
             raise self.lost(e, None) from None
-
-    def _send(self, path: str, body: bytes | None, head: dict[str, str]) -> None:
-        # The node times out first, because it knows better what became of a call.
-        timeout = max(min(self._patience, 0.9 * self._within(math.inf), 3600), 0.001)
-        silence = self._patience + min(self._patience / 4, 1)
-        host, slash, prefix = self._node.partition("/")
-        lines = [f"{'GET' if body is None else 'POST'} {slash}{prefix}/v1/{path}timeout={timeout:.3f}s HTTP/1.1"]
-        head = {"Host": host if host.isascii() else host.encode("idna").decode(), **self._head, "Prefer": _PREFER, **head}
-        lines += [f"{name}: {value}" for name, value in head.items()]
-        lines.append("\r\n" if body is None else f"Content-Length: {len(body)}\r\n\r\n")
-        self._sock.settimeout(self._within(silence + len(body or b"") / _SPEED))
-        with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the response may say why
-            self._sock.sendall("\r\n".join(lines).encode() + (body or b""))
 
     def _read_headers(self) -> tuple[int, dict[bytes, bytes]]:
         while True:
@@ -204,17 +249,29 @@ class _Link:
         return data
 
     def _receive(self) -> bool:
-        if time.monotonic() >= self._by:
-            raise OSError("timed out")
+        self._limit_wait()
         data = self._sock.recv(_READ)
         self._buffer += data
         return bool(data)
 
+    def _limit_wait(self) -> None:
+        """Makes the socket's next operation end after the allowed silence, or at the deadline."""
+        timeout = self._by - _now()
+        if timeout > self._silence:
+            timeout = self._silence
+        elif timeout <= 0:
+            raise OSError("timed out")
+        if timeout != self._timeout:  # it costs a system call
+            self._sock.settimeout(timeout)
+            self._timeout = timeout
+
     def _within(self, seconds: float) -> float:
-        return max(min(seconds, self._by - time.monotonic()), 0.001)
+        return max(min(seconds, self._by - _now()), 0.001)
 
     def lost(self, why: Exception, happened: bool | None) -> SyncshError:
         """Leaves a node that did not respond properly, and returns the error to report."""
+        if _from_signal_handler(why):
+            raise why
         self.leave()
         return SyncshError("timeout", f"no response from {self._node}: {str(why) or type(why).__name__}", happened, 504)
 
@@ -231,8 +288,32 @@ class _Link:
 
     def stop(self) -> None:
         """Ends the request that another thread waits for, and prevents further ones."""
-        self.stopped = True
+        self._stopped = True
         sock = self._sock
-        if sock is not None and self._process == os.getpid():  # a child shares its parent's socket
+        if sock is not None and self._pid == os.getpid():  # a child shares its parent's socket
+            plain: Any = super(type(sock), sock) if hasattr(sock, "cipher") else sock  # TLS is not thread-safe
             with contextlib.suppress(OSError):  # it is closed
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)  # bypassing TLS, which is not thread-safe
+                plain.shutdown(socket.SHUT_RDWR)
+
+    def _after_fork(self) -> None:
+        """Closes the child's descriptor, or an inherited greenlet would read what was sent to the parent."""
+        if self._sock is not None and self._pid != os.getpid():
+            self._sock.close()
+
+
+@functools.lru_cache(64)
+def _timing(path: str, patience: float, timeout: float) -> tuple[str, float]:
+    """Returns the rest of a request's first line, and how long the node may stay silent."""
+    return f"{path}timeout={max(min(timeout, 3600), 0.001):.3f}s HTTP/1.1\r\n", patience + min(patience / 4, 1)
+
+
+def _connect_by_name(connection: http.client.HTTPConnection, seconds: float) -> None:
+    """Connects on another thread, because a socket's timeout does not limit the lookup."""
+    try:
+        connecting = _in_thread(connection.connect)
+    except RuntimeError:
+        return connection.connect()
+    if not concurrent.futures.wait([connecting], seconds).done:
+        connecting.add_done_callback(lambda _: connection.close())
+        raise OSError("timed out")
+    connecting.result()

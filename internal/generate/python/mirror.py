@@ -4,56 +4,33 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
+import inspect
 import math
 import os
-import threading
-import time
 import typing
-import weakref
 from typing import Any
 
-from .link import _TRY, _Link, _Nodes
-from .threads import _in_thread, _join, _shielded, _spawn, _Worker
-from .tree import _Tree
+from .copy import _UNREADABLE, _Copy
+from .link import _Nodes
+from .listener import _Listener
+from .process import _FORK_AWARE, _UWSGI, _now, _start_in_child
+from .stream import _Stream
+from .threads import _in_thread, _running_loop
 from .values import SyncshError
-from .watch import _follow, _url_path
-
-_UNREADABLE = None, -math.inf
-_CATCH_UP = 0.25  # seconds that a call waits for a mirror whose readers can wait instead
-_MIRRORS: weakref.WeakSet[_Mirror] = weakref.WeakSet()
 
 
 class _Mirror:
-    """A live local copy of an object's state, from Cluster.mirror(). Threads may share it."""
+    """A live local copy of an object's state, from Cluster.mirror(). Threads may share it; a forked child loads its own."""
 
     def __init__(self, nodes: _Nodes, object: str, path: tuple[Any, ...], max_staleness: float | None):
         if max_staleness is not None and not max_staleness >= 0.2:  # two heartbeats
             raise ValueError("max_staleness must be at least 0.2 seconds, or None")
-        self._nodes, self._name, self._depth, self._limit = nodes, object, len(path), max_staleness or math.inf
-        self._heartbeat = max(min(self._limit / 4, 1), 0.1)
-        self._url = f"mirror/{_url_path(object, path)}?heartbeat={self._heartbeat:.3f}s&"
-        self._index = 0
-        self._wanted = 0  # the index of this client's latest write
-        self._required = 0  # the same among the calls that have returned before the mirror reflected them
-        self._stuck_at = -1  # the mirror's index when that last happened
-        self._error: SyncshError | None = None  # final
-        self._listeners: list[tuple[Any, Any]] = []
-        self._loop: asyncio.AbstractEventLoop | None = None  # if set, reads never wait, so calls must
-        self._reset()
-        _MIRRORS.add(self)
-
-    def _reset(self) -> None:
-        """Starts without a value or threads, as a forked child must too."""
-        self._show(_UNREADABLE)
-        self._changed = threading.Condition()
-        self._tree: _Tree | None = None
-        self._current, self._loading_at = -math.inf, 0.0  # when it was last known to be current; when a page came
-        self._link, self._notifier, self._syncer = _Link(), _Worker(), _Worker()
-        self._stream: tuple[str, _Link] | None = None  # its id, and a link to its node
-        self._synced: object = None  # the last request for progress
-        self._notifying = False
-        self._thread: threading.Thread | None = None
+        self._nodes, self._name, self._path, self._limit = nodes, object, path, max_staleness or math.inf
+        self._view: tuple[Any, float] = _UNREADABLE
+        self._streams: dict[int, _Stream] = {}  # by process, the latest last
+        self._listeners: list[_Listener] = []
+        self._loop: asyncio.AbstractEventLoop | None = None  # in which it was opened
+        _FORK_AWARE.add(self)
 
     @property
     def value(self) -> Any:
@@ -61,47 +38,44 @@ class _Mirror:
 
         Raises SyncshError "stale" while older than max_staleness, and "not_found" after a drop or a restore.
         """
-        now = time.monotonic()
+        now = _now()
         view = self._view
-        return view[0] if now < view[1] else self._read(self._loop is None)[0]
+        return view[0] if now < view[1] else self.snapshot()[0]
 
     @property
     def index(self) -> int:
         """The log index that the value reflects."""
-        return self._index
+        return self._copy().index or max(stream.copy.index for stream in self._streams.copy().values())
 
     @property
     def age(self) -> float:
         """Seconds since the value was last known to be current."""
-        return time.monotonic() - self._current
+        return _now() - self._copy().current
 
     def snapshot(self) -> tuple[Any, int]:
         """Returns the value and its log index as a consistent pair."""
-        return self._read(self._loop is None)
+        copy = self._copy()
+        return copy.read(0 if copy.in_event_loop and _running_loop() else self._nodes.timeout)
 
     def on_change(
         self, callback: typing.Callable[[Any], object], on_error: typing.Callable[[SyncshError], object] | None = None
     ) -> typing.Callable[[], None]:
-        """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) when the mirror ends.
+        """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) once the mirror has ended.
 
-        They run on a thread of the mirror; after `async with`, in the event loop. Returns an unsubscribe function.
+        They run on a thread of the mirror; after `async with`, in the event loop while that is open. Either may
+        be an `async def`, which runs in the caller's event loop if there is one. Returns an unsubscribe function.
         """
-        listener = lambda value: callback(value), on_error  # distinct from another registration of the same callback
-        self._listeners.append(listener)
-
-        def cancel() -> None:
-            with contextlib.suppress(ValueError):
-                self._listeners.remove(listener)
-
-        return cancel
+        loop = self._loop if self._copy().in_event_loop else None
+        if loop is not None or inspect.iscoroutinefunction(callback) or inspect.iscoroutinefunction(on_error):
+            loop = _running_loop() or loop
+        return self._listen(callback, on_error, loop)
 
     def close(self) -> None:
-        self._end(SyncshError("closed", "the mirror is closed", False, 409))
-        self._link.stop()
+        self._stream().close()
 
     def __enter__(self) -> _Mirror:  # noqa: PYI034 (Self needs Python 3.11)
         try:
-            self._read(True, fresh=True)
+            self._copy().read(self._nodes.timeout, fresh=True)
         except BaseException:
             self.close()
             raise
@@ -111,7 +85,7 @@ class _Mirror:
         self.close()
 
     async def __aenter__(self) -> _Mirror:  # noqa: PYI034 (Self needs Python 3.11)
-        self._loop = asyncio.get_running_loop()
+        self._loop, self._copy().in_event_loop = asyncio.get_running_loop(), True
         try:
             return await asyncio.wrap_future(_in_thread(self.__enter__))
         except asyncio.CancelledError:
@@ -124,201 +98,67 @@ class _Mirror:
     def __await__(self) -> typing.Generator[Any, None, _Mirror]:
         return self.__aenter__().__await__()
 
-    async def __aiter__(self) -> typing.AsyncIterator[Any]:
+    def __aiter__(self) -> _Values:
         """Yields the value now and after changes, until close()."""
-        loop, changed = asyncio.get_running_loop(), asyncio.Event()
+        return _Values(self)
 
-        def wake(_: object) -> None:
-            loop.call_soon_threadsafe(changed.set)
+    def _listen(
+        self,
+        callback: typing.Callable[[Any], object],
+        on_error: typing.Callable[[SyncshError], object] | None,
+        loop: asyncio.AbstractEventLoop | None,
+    ) -> typing.Callable[[], None]:
+        copy = self._copy()
+        version, _, error = copy.latest()
+        listener = _Listener(callback, on_error, loop, version if error is None else None)
+        self._listeners.append(listener)
+        self._start_notifier()
+        copy.notify()
 
-        cancel = self.on_change(wake, wake)
-        try:
-            while True:
-                changed.clear()
-                try:
-                    value = self._read(False)[0]
-                except SyncshError as e:
-                    if e.code == "closed":
-                        return
-                    if e.code != "stale":
-                        raise
-                    await asyncio.sleep(0.1)
-                else:
-                    yield value
-                    await changed.wait()
-        finally:
-            cancel()
+        def cancel() -> None:
+            listener.cancelled = True
+            with contextlib.suppress(ValueError):
+                self._listeners.remove(listener)
 
-    def _start(self) -> None:
-        with self._changed:
-            if self._thread is None and self._error is None:
-                self._thread, self._loading_at = _spawn(self._run), time.monotonic()
+        return cancel
 
-    def _read(self, wait: bool, fresh: bool = False) -> tuple[Any, int]:
-        """Returns value and index. May wait for the first load, for this client's writes and, with fresh, for a heartbeat."""
-        self._start()
-        required, deadline = self._required, time.monotonic() + self._nodes.timeout
-        with self._changed:
-            while self._error is None:
-                now = time.monotonic()
-                if self._tree is not None and self._index >= required and now < self._current + self._limit:
-                    return self._tree.share(), self._index
-                if self._tree is None or fresh:
-                    by = self._loading_at + self._nodes.timeout + 0.1  # the stream's own error comes first
-                else:
-                    by = min(deadline, self._current + self._limit)
-                if not wait or now >= by:
-                    why = "is not loaded" if self._tree is None else f"was last current {self.age:.1f} s ago"
-                    raise SyncshError("stale", f"the mirror of {self._name} {why}", False, 503)
-                self._changed.wait(min(by - now, 3600))
-            raise SyncshError(**vars(self._error))
+    def _stream(self) -> _Stream:
+        """Returns this process's stream, which may not have started."""
+        pid = os.getpid()
+        if (stream := self._streams.get(pid)) is None:
+            copy = _Copy(self._name, self._limit, self._listeners, self._show)
+            inherited = [s.copy for s in self._streams.copy().values() if s.copy.pid != pid]
+            if inherited:
+                copy.version = copy.error = inherited[-1].error
+                self._listeners[:] = [listener for listener in self._listeners if not listener.open_loop()]  # that is the parent's
+            begun = any(parent.index for parent in inherited)
+            stream = self._streams.setdefault(pid, _Stream(self._nodes, copy, self._path, max(min(self._limit / 4, 1), 0.1), begun))
+        return stream
+
+    def _copy(self) -> _Copy:
+        """Returns this process's copy, which is being kept up to date."""
+        stream = self._stream()
+        self._start_notifier()
+        stream.start()
+        return stream.copy
+
+    def _start_notifier(self) -> None:
+        """The stream's thread would start it too, but as a greenlet that never runs if gevent has patched the process since."""
+        copy = self._stream().copy
+        if copy.error is None and self._has_thread_listeners():
+            copy.notifier.start()
+
+    def _has_thread_listeners(self) -> bool:
+        return any(not listener.open_loop() for listener in self._listeners.copy())
+
+    def _after_fork(self) -> None:
+        self._show(_UNREADABLE)
+        if self._has_thread_listeners():  # the child may rely on them without using the mirror
+            _start_in_child(self._copy)
 
     def _show(self, view: tuple[Any, float]) -> None:
-        """Sets the value, and until when it may be read without the lock."""
-        self._view = view
-
-    def _publish(self) -> None:
-        """Requires the lock."""
-        if self._tree is None or self._error is not None or self._index < self._required:
-            self._show(_UNREADABLE)
-        else:
-            self._show((self._tree.share(), self._current + self._limit))
-        self._changed.notify_all()
-
-    def _end(self, error: SyncshError) -> None:
-        with self._changed:
-            if self._error is None:
-                self._error, self._tree = error, None
-                self._publish()
-                self._notify()
-
-    def _run(self) -> None:
-        try:
-            self._receive()
-        except SyncshError as e:
-            self._end(e)
-        except Exception as e:  # noqa: BLE001 (readers must learn that the thread has ended)
-            self._end(SyncshError("bad_argument", f"invalid data in the mirror of {self._name}: {e!r}", False, 502))
-        finally:
-            self._link.close()
-            with self._changed:  # after _end has notified
-                self._notifier.stop()
-            self._use_stream(None)
-            self._syncer.stop()
-            _join(self._syncer.thread)
-
-    def _receive(self) -> None:
-        link, loading = self._link, None
-        began = confirmed = elapsed = repeat_after = 0.0
-        slow = repeat = False
-
-        def late() -> bool:
-            return time.monotonic() - confirmed > 2 * self._heartbeat
-
-        messages = _follow(self._nodes, link, self._url, None, lambda: repeat)
-        for records in messages:
-            if began != link.began:
-                began, confirmed, elapsed = link.began, link.began, 0.0
-                slow, repeat = late(), False
-                repeat_after = repeat_after if slow else 0.0
-            for kind, group in itertools.groupby(records, lambda r: r["kind"].replace("removed", "change")):
-                if kind == "change":
-                    self._apply(list(group))
-                    continue
-                for record in group:
-                    if kind == "load":
-                        loading, self._loading_at = _Tree(record.get("value"), self._depth), time.monotonic()
-                        self._use_stream((record["stream"], _Link(link._at)))
-                    elif kind == "page" and loading is not None:
-                        loading.load(record)
-                        self._loading_at = time.monotonic()
-                    elif kind == "progress":
-                        # The node's clock dates the message, since it may have waited in a buffer. 1 % allows for drift.
-                        confirmed = min(time.monotonic(), confirmed + (record["elapsed"] / 1000 - elapsed) * 1.01)
-                        elapsed = record["elapsed"] / 1000
-                        self._advance(record["index"], confirmed, loading)
-                        loading = None
-                        # The time that a request took to arrive stays in the age, so repeat a slow one: less and less
-                        # often, in case the network is always slow. After a quick response, lateness is only a backlog.
-                        if slow and not repeat and late() and elapsed >= repeat_after:
-                            repeat, repeat_after = True, 2 * repeat_after + 1
-                    elif kind == "error":
-                        raise SyncshError(**record["problem"])
-
-    def _apply(self, changes: list[dict[str, Any]]) -> None:
-        with self._changed:
-            self._show(_UNREADABLE)  # readers now wait for the lock, and the view's reference doesn't force a copy
-            tree, self._tree = self._tree, None  # if this fails, nobody sees half a call
-            if tree is not None:
-                tree.apply(changes)
-                self._tree, self._index = tree, changes[-1]["index"]
-                self._publish()
-                self._notify()
-
-    def _advance(self, index: int, current: float, loaded: _Tree | None) -> None:
-        with self._changed:
-            self._index, self._current = max(self._index, index), max(self._current, current)
-            if loaded is not None and self._error is None:
-                self._tree = loaded
-                self._notify()
-            self._publish()
-
-    def _notify(self) -> None:
-        """Requires the lock."""
-        if self._listeners and not self._notifying:
-            self._notifying = True
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                (self._loop or self._notifier).call_soon_threadsafe(self._call_listeners)
-
-    def _call_listeners(self) -> None:
-        with self._changed:
-            self._notifying, error, tree = False, self._error, self._tree
-            value = tree and tree.share()
-        for callback, on_error in self._listeners.copy():
-            if tree is not None:
-                _shielded(callback, value)
-            elif error is not None and on_error is not None:
-                _shielded(on_error, error)
-
-    def _want(self, index: int) -> None:
-        """Requests progress up to a write. If it changed nothing here, only the next heartbeat would show that."""
-        with self._changed:
-            if index > max(self._index, self._wanted) and self._error is None:
-                self._wanted = index
-                if self._stream is not None:
-                    self._syncer.call_soon_threadsafe(self._sync)
-
-    def _use_stream(self, stream: tuple[str, _Link] | None) -> None:
-        with self._changed:
-            old, self._stream = self._stream, stream
-            if old is not None:
-                old[1].stop()
-                self._syncer.call_soon_threadsafe(old[1].close)
-            if stream is not None and self._wanted > self._index:
-                self._syncer.call_soon_threadsafe(self._sync)
-
-    def _sync(self) -> None:
-        stream, index = self._stream, self._wanted
-        if stream is None or self._synced == (stream, index):
-            return
-        self._synced, (name, link) = (stream, index), stream
-        for _ in range(4):  # behind a load balancer, a new connection may reach the right node
-            if self._index < index:
-                with contextlib.suppress(SyncshError):
-                    link.open(self._nodes, _TRY, time.monotonic() + _TRY)
-                    "".join(link.request(f"sync/{name}?index={index}&", b"", {}))
-                    return
-
-    def _require(self, index: int, by: float) -> None:
-        """Ensures that reads reflect a write from now on. Waits for it until `by` at most, to spare the readers."""
-        with self._changed:
-            if self._loop is None:
-                by = 0 if self._index == self._stuck_at else min(by, time.monotonic() + _CATCH_UP)
-            while self._tree and self._index < index and (rest := min(by, self._current + self._limit) - time.monotonic()) > 0:
-                self._changed.wait(min(rest, 3600))
-            if index > max(self._index, self._required):
-                self._required, self._stuck_at = index, self._index
-                self._publish()
+        if _UWSGI is None:  # otherwise a fork may go unannounced, so every read must check the process id
+            self._view = view
 
 
 class _ValueUnlessShown:
@@ -331,21 +171,53 @@ class _ValueUnlessShown:
 class _UnlimitedMirror(_Mirror):
     """A mirror without max_staleness. It needs no clock, so its value is a plain attribute while readable."""
 
-    value: Any = _ValueUnlessShown()
+    value: Any = _ValueUnlessShown()  # pyright: ignore[reportIncompatibleMethodOverride]
 
     def _show(self, view: tuple[Any, float]) -> None:
         if view is _UNREADABLE:
             with contextlib.suppress(AttributeError):
                 del self.value
-        else:
+        elif _UWSGI is None:
             self.value = view[0]
 
 
-def _reset_mirrors() -> None:
-    for mirror in _MIRRORS:
-        mirror._reset()
-        mirror._loop = None
+class _Values:
+    """A mirror's values, for `async for`. Unlike a generator, it continues after a wait has been cancelled."""
 
+    def __init__(self, mirror: _Mirror):
+        self._mirror = mirror
+        self._seen: object = None
+        self._closed = False
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_reset_mirrors)
+    def __aiter__(self) -> _Values:
+        return self
+
+    async def __anext__(self) -> Any:
+        loop, changed = asyncio.get_running_loop(), asyncio.Event()
+
+        def wake(_: object) -> None:
+            if not loop.is_closed():
+                changed.set()
+
+        copy, cancel = self._mirror._copy(), self._mirror._listen(wake, wake, loop)
+        try:
+            while not self._closed:
+                changed.clear()
+                if (version := copy.version) is self._seen and copy.error is None:
+                    await changed.wait()
+                    continue
+                try:
+                    value, self._seen = copy.read(0)[0], version
+                    return value
+                except SyncshError as e:
+                    if e.code == "closed":
+                        break
+                    if e.code != "stale":
+                        raise
+                await asyncio.sleep(0.1)
+            raise StopAsyncIteration
+        finally:
+            cancel()
+
+    async def aclose(self) -> None:
+        self._closed = True

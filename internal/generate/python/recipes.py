@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import contextlib
+import functools
 import math
 import os
 import socket
 import threading
-import time
 import typing
 from typing import Any
 
 from .cluster import Cluster
+from .process import _now
 from .threads import _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
 
@@ -37,15 +39,15 @@ class _Lease:
         return self._lost
 
     def _left(self) -> float:
-        return self._sent + _VALID * self._ttl - time.monotonic()
+        return self._sent + _VALID * self._ttl - _now()
 
     def _recent(self) -> bool:
         """Whether enough time is left to start the user's code."""
-        return time.monotonic() - self._sent <= self._ttl / 2
+        return _now() - self._sent <= self._ttl / 2
 
     def _renew(self, renewal: list[Any], kept: object) -> bool:
         """Makes the call `renewal`, which returns `kept` unless the lease is lost. Returns whether it got a response."""
-        sent = time.monotonic()
+        sent = _now()
         try:
             valid = self._cluster._run([self._object, *renewal], "renewal", 1, self._left()) == kept
         except SyncshError:
@@ -58,17 +60,22 @@ class _Lease:
 
     def _keep(self, renewal: list[Any], kept: object, on_lost: typing.Callable[[], object]) -> None:
         """Renews in a thread. A renewal's deadline is the end of the lease, so it never delays on_lost."""
+        pid = os.getpid()
 
         def run() -> None:
             due = self._sent + self._ttl / 4
-            while not self._ended.wait(min(due - time.monotonic(), self._left())):
+            while not self._ended.wait(min(due - _now(), self._left())) and pid == os.getpid():
                 renewed = not self.lost and self._wanted and self._renew(renewal, kept)
-                if self.lost:
+                if self.lost and pid == os.getpid():
                     on_lost()
                     return
-                due = self._sent + self._ttl / 4 if renewed else time.monotonic() + self._ttl / 20
+                due = self._sent + self._ttl / 4 if renewed else _now() + self._ttl / 20
 
-        _spawn(run)
+        try:
+            _spawn(run)
+        except BaseException:  # the caller was interrupted, and the thread would renew forever
+            self._end()
+            raise
 
     def _end(self) -> bool:
         """Stops renewing. Returns whether it was lost."""
@@ -88,7 +95,7 @@ class _Waiter:
 
     def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
         """Returns the first result that is not None, or None after the timeout. Outlasts outages once it has connected."""
-        self.by = math.inf if timeout is None else time.monotonic() + timeout
+        self.by = math.inf if timeout is None else _now() + timeout
         with contextlib.ExitStack() as stack:
             watching = False
             while not self.cancelled:
@@ -96,15 +103,15 @@ class _Waiter:
                     result, self._connected = attempt(), True
                 except SyncshError as e:
                     transient = e.status >= 503 or e.code in ("session", "forgotten")
-                    if not transient or not self._connected or time.monotonic() >= self.by:
+                    if not transient or not self._connected or _now() >= self.by:
                         raise
                     continue
-                if result is not None or time.monotonic() >= self.by:
+                if result is not None or _now() >= self.by:
                     return result
                 if not watching:
                     watching = True
                     _in_thread(self._watch, stack.enter_context(contextlib.closing(self._cluster.watch(*self._path))))
-                self._wake.wait(min(interval, self.by - time.monotonic()))
+                self._wake.wait(min(interval, self.by - _now()))
                 self._wake.clear()
         return None
 
@@ -157,12 +164,13 @@ class HeldLock(_Lease):
             raise RuntimeError("call hold() again for each `with` block")
         try:
             self.token = self._waiter.until(self._acquire, self._wait, max(self._ttl, 5) / 3) or 0
-        finally:
-            if not self.token and self._claimed:
+            if not self.token:
+                raise SyncshError("locked", f"{self.name} is held by {self._holder}", False, 409, self._holder)
+            self._keep(["prolong", self.name, self.owner, self._ttl], self.token, self._report_loss)
+        except BaseException:
+            if self._claimed:
                 self._release()
-        if not self.token:
-            raise SyncshError("locked", f"{self.name} is held by {self._holder}", False, 409, self._holder)
-        self._keep(["prolong", self.name, self.owner, self._ttl], self.token, self._report_loss)
+            raise
         return self
 
     def _acquire(self) -> Any:
@@ -172,7 +180,7 @@ class HeldLock(_Lease):
             line = [self._object, "acquire", self.name, self.owner, self._ttl, max(self._ttl, 5)]  # how long the place is kept
         slow = 0
         while not self._waiter.cancelled:
-            self._sent, claimed, self._claimed = time.monotonic(), self._claimed, True
+            self._sent, claimed, self._claimed = _now(), self._claimed, True
             try:
                 token, self._holder = self._cluster._run(line, "write", 2, self._cluster.timeout)[:2]
             except SyncshError as e:
@@ -181,7 +189,7 @@ class HeldLock(_Lease):
             self._claimed = token is not None or self._wait != 0
             if token is None or self._recent():
                 return token
-            if (slow := slow + 1) >= 3 and time.monotonic() >= self._waiter.by:
+            if (slow := slow + 1) >= 3 and _now() >= self._waiter.by:
                 raise SyncshError("lock_lost", f"acquiring {self.name} takes more than half its ttl", None, 409)
         return None
 
@@ -311,31 +319,72 @@ class _Consumer:
     """Yields the jobs of a queue to `for` or `async for`, waiting for each."""
 
     def __init__(self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None):
+        self._new_taker = functools.partial(_Taker, cluster, object, seconds, delay, timeout)
+
+    def __iter__(self) -> typing.Iterator[ReservedJob]:
+        return _Jobs(self._new_taker)
+
+    def __aiter__(self) -> typing.AsyncIterator[ReservedJob]:
+        return _Jobs(self._new_taker)
+
+
+class _Jobs:
+    """One loop over a consumer. Unlike a generator, it continues after a wait has been interrupted."""
+
+    def __init__(self, new_taker: typing.Callable[[], _Taker]):
+        self._job: ReservedJob | None = None
+        self._new_taker, self._taker = new_taker, new_taker()
+
+    def __iter__(self) -> _Jobs:
+        return self
+
+    def __next__(self) -> ReservedJob:
+        self.close()
+        self._job = self._taker.take()
+        if self._job is None:
+            raise builtins.StopIteration
+        return self._job
+
+    def __aiter__(self) -> _Jobs:
+        return self
+
+    async def __anext__(self) -> ReservedJob:
+        while True:
+            self.close()
+            if self._taker.waiter.cancelled:  # it may still be giving back a job
+                self._taker = self._new_taker()
+            self._job = await self._taker.waiter.in_thread(self._taker.take, lambda job: job and job._give_back())
+            if self._job is None:
+                raise StopAsyncIteration
+            if not self._job.lost:  # the event loop may have been slow to resume this task
+                return self._job
+
+    def close(self) -> None:
+        """Lets the reservation of the last job expire, unless the job was entered."""
+        job, self._job = self._job, None
+        if job is not None:
+            job._wanted = job._entered
+
+    async def aclose(self) -> None:
+        self.close()
+
+    __del__ = close
+
+
+class _Taker:
+    """Waits for jobs and reserves them, one at a time."""
+
+    def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, timeout: float | None):
         self._cluster, self._object, self._seconds, self._delay, self._timeout = cluster, object, seconds, delay, timeout
-        self._waiter = _Waiter(cluster, [object, "ready_count"], bool)
+        self.waiter = _Waiter(cluster, [object, "ready_count"], bool)
         self._older = False  # the queue has no reserve_once
         self._key = ""  # makes reserve_once return the same job again
         self._idle = self._claimed = False  # the last attempt found no job; it may have reserved one
 
-    def __iter__(self) -> typing.Iterator[ReservedJob]:
-        while job := self._take():
-            try:
-                yield job
-            finally:
-                job._wanted = job._entered
-
-    async def __aiter__(self) -> typing.AsyncIterator[ReservedJob]:
-        while job := await self._waiter.in_thread(self._take, lambda job: job and job._give_back()):
-            try:
-                if not job.lost:  # the event loop may have been slow to resume this task
-                    yield job
-            finally:
-                job._wanted = job._entered
-
-    def _take(self) -> Any:
+    def take(self) -> ReservedJob | None:
         self._key, self._idle, self._claimed = os.urandom(16).hex(), False, False
         try:
-            job = self._waiter.until(self._attempt, self._timeout, 5)
+            job: ReservedJob | None = self.waiter.until(self._attempt, self._timeout, 5)
         finally:
             if self._claimed and not self._older:
                 with contextlib.suppress(SyncshError):
@@ -349,7 +398,7 @@ class _Consumer:
         """Returns a job whose reservation was confirmed recently, or None."""
         if self._idle and self._cluster.query(self._object, "empty"):  # an idle consumer writes nothing
             return None
-        while not self._waiter.cancelled:
+        while not self.waiter.cancelled:
             self._idle, claimed, self._claimed = False, self._claimed, True
             try:
                 job = self._reserve(self._cluster.timeout)
@@ -362,7 +411,7 @@ class _Consumer:
                     continue
                 raise
             if job is not None and self._older and not job._recent():
-                job._sent = time.monotonic()
+                job._sent = _now()
                 if not self._cluster.call(self._object, *job._renewal):
                     continue
             if job is None or job._recent():
@@ -371,6 +420,6 @@ class _Consumer:
         return None
 
     def _reserve(self, timeout: float) -> ReservedJob | None:
-        sent, call = time.monotonic(), ["reserve"] if self._older else ["reserve_once", self._key]
+        sent, call = _now(), ["reserve"] if self._older else ["reserve_once", self._key]
         job = self._cluster._run([self._object, *call, self._seconds], "write", 1, timeout)
         return ReservedJob(self._cluster, self._object, self._seconds, self._delay, sent, job) if job else None

@@ -1,17 +1,22 @@
-"""Background threads. Unlike an executor's, they delay the program's exit only on request."""
+"""Background threads. Unlike an executor's, they delay the program's exit only on request.
+
+A signal handler or a gevent.Timeout can interrupt a caller almost anywhere. So callers hand work to these
+threads without taking a lock, and every step of that is either atomic or safe to repeat.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import atexit
+import collections
 import concurrent.futures
+import math
 import os
-import queue
 import sys
 import threading
-import time
 import typing
 from typing import Any
+
+from .process import _UNFINISHED, _delay_exit, _now
 
 
 def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thread:
@@ -21,10 +26,16 @@ def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thre
     return thread
 
 
-def _in_thread(function: typing.Callable[..., Any], *args: Any) -> concurrent.futures.Future[Any]:
-    """Runs a function that may block forever."""
+def _started_future() -> concurrent.futures.Future[Any]:
+    """Returns a future that can't be cancelled."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
+    return future
+
+
+def _in_thread(function: typing.Callable[..., Any], *args: Any) -> concurrent.futures.Future[Any]:
+    """Runs a function that may block forever."""
+    future = _started_future()
 
     def run() -> None:
         try:
@@ -36,26 +47,16 @@ def _in_thread(function: typing.Callable[..., Any], *args: Any) -> concurrent.fu
     return future
 
 
-def _in_event_loop() -> bool:
+def _running_loop() -> asyncio.AbstractEventLoop | None:
     try:
-        return asyncio.get_running_loop() is not None
+        return asyncio.get_running_loop()
     except RuntimeError:
-        return False
-
-
-# Futures that the program's exit waits for, with their callbacks, and until when at most.
-_UNFINISHED: dict[Any, float] = {}
+        return None
 
 
 def _finish_before_exit(future: concurrent.futures.Future[Any], seconds: float) -> None:
-    _UNFINISHED[future] = time.monotonic() + seconds
+    _delay_exit(future, _now() + seconds)
     future.add_done_callback(lambda _: _UNFINISHED.pop(future, None))
-
-
-def _await_unfinished() -> None:
-    for future, by in _UNFINISHED.copy().items():
-        while future in _UNFINISHED and time.monotonic() < by:
-            time.sleep(0.005)
 
 
 def _join(thread: threading.Thread | None) -> None:
@@ -63,42 +64,98 @@ def _join(thread: threading.Thread | None) -> None:
         thread.join()
 
 
-def _shielded(callback: typing.Callable[..., object], *args: Any) -> None:
+def _report_exception() -> None:
+    """Reports the exception that is being handled, as if it had ended the thread."""
+    threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
+
+
+def _shielded(callback: typing.Callable[..., Any], *args: Any) -> Any:
     """Calls the user's code on one of the client's threads, which must survive it."""
     try:
-        callback(*args)
+        return callback(*args)
     except BaseException:  # noqa: BLE001 (reported like that of any thread)
-        threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
+        _report_exception()
+
+
+class _Bell:
+    """Wakes the one thread that waits for it. Unlike an Event or a queue, ringing never blocks or switches greenlets."""
+
+    __slots__ = ("_lock",)
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def ring(self) -> None:
+        if self._lock.locked():
+            try:
+                self._lock.release()
+            except RuntimeError:  # another thread was faster
+                pass
+
+    def wait(self, by: float = math.inf) -> bool:
+        """Returns whether it has rung since the last wait, or does so by the given time."""
+        seconds = by - _now()
+        return self._lock.acquire(True, 0 if seconds < 0 else seconds if seconds < threading.TIMEOUT_MAX else -1)
 
 
 class _Worker:
-    """Runs functions in order on one thread, which starts with the first of them."""
+    """Runs functions in order on one thread, in the process that created it."""
 
-    def __init__(self) -> None:
-        self._inbox: queue.SimpleQueue[tuple[Any, ...]] = queue.SimpleQueue()
-        self._starting = threading.Lock()
-        self.thread: threading.Thread | None = None
+    def __init__(self, only: typing.Callable[[], object] | None = None):
+        """only: a function for start() to run, after which the thread ends."""
+        self._work: collections.deque[tuple[Any, ...]] = collections.deque([(only,)] if only else [])
+        self._stopping, self._ended = only is not None, False
+        self._pid = os.getpid()
+        self._threads: list[threading.Thread] = []  # several if start() has raced; all but one end at once
+        self._active: dict[str, _Bell] = {}  # has the bell of that one
+
+    def start(self) -> bool:
+        """Starts the thread if necessary. Returns False if there can be none."""
+        if not self._threads:
+            try:
+                self._threads.append(_spawn(self._run, _Bell()))  # together, so that gevent has patched both or neither
+            except RuntimeError:
+                return False
+        return True
 
     def call_soon_threadsafe(self, function: typing.Callable[..., object], *args: Any) -> None:
-        """Named as in an event loop, so that either can be given the results of calls."""
-        if self.thread is None:
-            try:
-                with self._starting:
-                    self.thread = self.thread or _spawn(self._run)
-            except RuntimeError:
-                return _shielded(function, *args)
-        self._inbox.put((function, *args))
+        """Named as in an event loop, so that either can be given work. Without a thread, the caller does it."""
+        started = self.start()
+        self._work.append((function, *args))
+        self._ring()
+        if self._ended or not started:
+            self._drain()
 
     def stop(self) -> None:
         """Ends the thread after the functions that it has been given."""
-        self._inbox.put(())
+        self._stopping = True
+        self._ring()
 
-    def _run(self) -> None:
-        while work := self._inbox.get():
+    def is_current(self) -> bool:
+        return threading.current_thread() in self._threads
+
+    def join(self) -> None:
+        for thread in self._threads:
+            _join(thread)
+
+    def _ring(self) -> None:
+        if bell := self._active.get("bell"):
+            bell.ring()
+
+    def _run(self, bell: _Bell) -> None:
+        if self._active.setdefault("bell", bell) is bell:
+            self._drain()
+            while not self._stopping:
+                bell.wait()
+                self._drain()
+            self._ended = True
+            self._drain()
+
+    def _drain(self) -> None:
+        while self._work and self._pid == os.getpid():
+            try:
+                work = self._work.popleft()
+            except IndexError:  # a caller has taken it
+                return
             _shielded(*work)
-            del work  # an idle thread must not keep its cluster alive
-
-
-atexit.register(_await_unfinished)
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_UNFINISHED.clear)

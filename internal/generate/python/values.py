@@ -43,6 +43,15 @@ class SyncshError(Exception):
         return f"{self.code}: {self.detail}"
 
 
+class _Results(tuple[Any, ...]):
+    """The results of a method that has several. As in Lua, they are false if the first is None or False."""
+
+    __slots__ = ()
+
+    def __bool__(self) -> bool:
+        return len(self) > 0 and self[0] is not None and self[0] is not False
+
+
 def _problem(status: int, text: bytes) -> SyncshError:
     """Returns the error in a response, which may come from a proxy instead of a node."""
     with contextlib.suppress(ValueError, TypeError):
@@ -93,7 +102,12 @@ def _unsupported(v: Any) -> Any:
 
 def _decode(text: str) -> Any:
     hooks = '"$' in text or _LONG_NUMBER.search(text)  # they are several times slower than the parser
-    return (_HOOKED_DECODER if hooks else _DECODER).decode(text)
+    decoder = _HOOKED_DECODER if hooks else _DECODER
+    if text[:1] == "[":  # the usual case, without the two searches for white space
+        value, end = decoder.raw_decode(text)
+        if end == len(text):
+            return value
+    return decoder.decode(text)
 
 
 def _form(v: dict[str, Any]) -> Any:

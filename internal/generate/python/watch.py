@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import collections
 import concurrent.futures
-import contextlib
 import math
+import os
 import time
 import typing
 from collections.abc import Iterator
@@ -14,7 +15,8 @@ from typing import Any
 from urllib.parse import quote
 
 from .link import _TRY, _Link, _Nodes
-from .threads import _in_thread
+from .process import _now
+from .threads import _started_future, _Worker
 from .values import SyncshError, _decode, _encode
 
 
@@ -24,18 +26,19 @@ def _url_path(object: str, path: typing.Iterable[Any]) -> str:
 
 
 def _follow(
-    nodes: _Nodes, link: _Link, url: str, last: Any, reconnect: typing.Callable[[], bool] = lambda: False
-) -> typing.Generator[list[dict[str, Any]], None, None]:
-    """Yields the records of whole messages, possibly none, until the link is stopped. Once begun, it outlasts outages.
+    nodes: _Nodes, link: _Link, url: str, last: Any, begun: bool, reconnect: typing.Callable[[], bool] = lambda: False
+) -> typing.Generator[tuple[list[dict[str, Any]], Any], None, None]:
+    """Yields the records of whole messages, possibly none, with the id to resume from, until the link is stopped.
 
-    After each yield, reconnect() says whether to replace the request.
+    Once it has begun, here or in a parent process, it outlasts outages. After each yield, reconnect() says whether
+    to replace the request.
     """
-    by, patience, outdated = time.monotonic() + nodes.timeout, nodes._first_try(nodes.timeout), 0
+    by, patience, outdated = math.inf if begun else _now() + nodes.timeout, nodes._first_try(nodes.timeout), 0
     while not link.stopped:
         try:
             link.open(nodes, patience, by)
             message: dict[str, str] = {}
-            for lines in link.request(url, None, {} if last is None else {"Last-Event-ID": quote(str(last))}):
+            for lines in link.request(url, None, "" if last is None else f"Last-Event-ID: {quote(str(last))}\r\n"):
                 records: list[dict[str, Any]] = []
                 complete = False
                 for line in lines.split("\n")[:-1]:
@@ -47,14 +50,14 @@ def _follow(
                         last, complete, message = message.get("id", last), True, {}
                 if complete:
                     by, patience = math.inf, _TRY
-                    yield records
+                    yield records, last
                     if reconnect():
                         break
         except SyncshError as e:
             if e.status == 404 and e.detail.startswith("there is nothing at /v1/mirror"):
                 if (outdated := outdated + 1) >= len(nodes.nodes) and by < math.inf:
                     raise SyncshError(e.code, "mirrors require a newer version of syncsh: upgrade the nodes", False, 404) from None
-            elif not link.stopped and (e.status < 503 or time.monotonic() + patience / 10 > by):
+            elif not link.stopped and (e.status < 503 or _now() + patience / 10 > by):
                 raise
         finally:
             link.close()
@@ -63,46 +66,92 @@ def _follow(
             time.sleep(min(0.25, patience / 10))
 
 
+class _Position(typing.NamedTuple):
+    """How far a watch has come. It is replaced as a whole, so that a fork can't see it half updated."""
+
+    unread: collections.deque[dict[str, Any]]
+    last: Any  # the id of the last message
+    begun: bool
+
+
+class _Feed:
+    """A watch's connection in one process. It reads on a thread of its own, so that an interrupted wait loses nothing."""
+
+    def __init__(self, nodes: _Nodes, url: str, position: _Position):
+        self.position, self.pid = position, os.getpid()
+        self.error: Exception | None = None  # final
+        self._link, self._worker = _Link(), _Worker()
+        self._messages = _follow(nodes, self._link, url, position.last, position.begun)
+        self._reading: concurrent.futures.Future[None] | None = None
+
+    def read(self) -> concurrent.futures.Future[None]:
+        """Starts to read the next message, unless that is in progress. The future only says when it is over."""
+        if (reading := self._reading) is None or reading.done():
+            reading = _started_future()
+            self._worker.call_soon_threadsafe(self._read, reading)
+            self._reading = reading
+        return reading
+
+    def _read(self, reading: concurrent.futures.Future[None]) -> None:
+        try:
+            if not self.position.unread and (message := next(self._messages, None)):
+                self.position = _Position(collections.deque(message[0]), message[1], True)
+        except Exception as e:  # noqa: BLE001 (the reader gets it)
+            self.error = e
+            self._worker.stop()
+        finally:
+            reading.set_result(None)
+
+    def close(self) -> None:
+        self._link.stop()
+        if self._reading is not None and self.pid == os.getpid():
+            self._worker.call_soon_threadsafe(self._messages.close)
+        self._worker.stop()
+
+
 class _Watch(Iterator[dict[str, Any]]):
-    """Yields updates to `for` or `async for`, until close()."""
+    """Yields updates to `for` or `async for`, until close(). A forked child continues from the same position."""
 
     def __init__(self, nodes: _Nodes, url: str, last: Any):
-        self._link = _Link()
-        self._messages = _follow(nodes, self._link, url, last)
-        self._steps: collections.deque[dict[str, Any]] = collections.deque()
-        self._reading: concurrent.futures.Future[Any] | None = None
+        self._nodes, self._url, self._closed = nodes, url, False
+        self._feed = _Feed(nodes, url, _Position(collections.deque(), last, False))
 
-    def _read_ahead(self) -> concurrent.futures.Future[Any]:
-        """Reads the next message in a thread. The read outlives a cancellation, so that its message is not lost."""
-        self._reading = self._reading or _in_thread(next, self._messages, None)
-        return self._reading
+    def _own_feed(self) -> _Feed:
+        if (feed := self._feed).pid != os.getpid():
+            self._feed = feed = _Feed(self._nodes, self._url, feed.position)
+        return feed
+
+    def _read_ahead(self) -> concurrent.futures.Future[None]:
+        return self._own_feed().read()
+
+    def _take(self) -> dict[str, Any] | None:
+        """Returns the next update if it has arrived."""
+        feed = self._own_feed()
+        if feed.position.unread:
+            return feed.position.unread.popleft()
+        if feed.error is not None:
+            raise feed.error
+        return None
 
     def __next__(self) -> dict[str, Any]:
-        while not self._steps:
-            if self._reading is None:
-                self._steps.extend(next(self._messages))
-            else:
-                self._reading.exception()  # waits
-                reading, self._reading = self._reading, None
-                self._steps.extend(reading.result() or [])
-        return self._steps.popleft()
+        while not self._closed:
+            if (update := self._take()) is not None:
+                return update
+            self._read_ahead().result()
+        raise builtins.StopIteration
 
     def __aiter__(self) -> _Watch:
         return self
 
     async def __anext__(self) -> dict[str, Any]:
-        while not self._steps:
-            message = await asyncio.wrap_future(self._read_ahead())
-            self._reading = None
-            if message is None:
-                raise StopAsyncIteration
-            self._steps.extend(message)
-        return self._steps.popleft()
+        while not self._closed:
+            if (update := self._take()) is not None:
+                return update
+            await asyncio.wrap_future(self._read_ahead())
+        raise StopAsyncIteration
 
     def close(self) -> None:
-        self._link.stop()
-        self._steps.clear()
-        with contextlib.suppress(ValueError):  # another thread waits: it ends now
-            self._messages.close()
+        self._closed = True
+        self._feed.close()
 
     __del__ = close

@@ -129,7 +129,7 @@ async def asyncio_forms():
     await jobs.put("unseen")
     cluster._node.send_signal(signal.SIGSTOP)
     consumer = asyncio.ensure_future(jobs.consume().__aiter__().__anext__())
-    while not cluster._dispatcher("write")._stalled:
+    while not any(call.in_flight for call in cluster._sender("write")._callers.copy()):
         await asyncio.sleep(0.01)
     consumer.cancel()
     await asyncio.wait([consumer])

@@ -1,0 +1,53 @@
+"""The calls of submit(), which nobody waits for."""
+
+from __future__ import annotations
+
+import threading
+import time
+import typing
+
+from .call import _Call
+from .process import _POLL, _UNFINISHED, _delay_exit, _now
+from .threads import _Worker
+from .values import SyncshError
+
+_BACKLOG = 32 << 20  # bytes of a client's submitted writes, and again of its queries
+_OVERHEAD = 2048  # bytes of a call and its future
+
+
+class _Backlog:
+    """Bounds the submitted calls, completes their futures, and makes the exit wait for both."""
+
+    def __init__(self) -> None:
+        self.worker = _Worker()  # runs the futures' callbacks
+        self.size = 0
+        self._lock = threading.RLock()  # never held while waiting; a signal handler may re-enter it
+
+    def add(self, call: _Call) -> None:
+        """Waits for room. The call's timeout starts once it has some."""
+        size, by = len(call.line) + _OVERHEAD, call.by + 1  # by then, the earlier calls have expired
+        while self.size and self.size + size > _BACKLOG and not self.worker.is_current():  # a callback would wait for itself
+            if _now() > by:
+                raise SyncshError("overloaded", "too many submitted calls are unfinished: is a future's callback blocked?", False, 503)
+            time.sleep(_POLL)
+            call.by = _now() + call.timeout
+        with self._lock:
+            _delay_exit(call, call.by + 1)
+            self.size += size
+
+    def remove(self, call: _Call) -> None:
+        with self._lock:
+            if _UNFINISHED.pop(call, None):
+                self.size -= len(call.line) + _OVERHEAD
+
+    def call_soon_threadsafe(self, complete: typing.Callable[[list[_Call]], object], calls: list[_Call]) -> None:
+        """Stands in for the event loop of an asyncio caller."""
+
+        def run() -> None:
+            for call in calls:
+                try:
+                    complete([call])
+                finally:
+                    self.remove(call)
+
+        self.worker.call_soon_threadsafe(run)

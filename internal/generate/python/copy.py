@@ -1,0 +1,154 @@
+"""The state of a mirror in one process."""
+
+from __future__ import annotations
+
+import math
+import os
+import threading
+import typing
+from typing import Any
+
+from .listener import _Listener
+from .process import _now
+from .threads import _Worker
+from .tree import _Tree
+from .values import SyncshError
+
+_UNREADABLE = None, -math.inf
+_CATCH_UP = 0.25  # seconds that a write waits for a copy whose readers can wait instead
+_KEEPING_UP = 2.0  # the age up to which it waits if they can't: two heartbeats
+
+
+class _Copy:
+    """A mirror's value, how current it is, and the waits of its readers and of the client's writes.
+
+    A stream feeds it through loading(), apply(), advance() and end().
+    """
+
+    def __init__(self, name: str, limit: float, listeners: list[_Listener], show: typing.Callable[[tuple[Any, float]], None]):
+        """show() publishes the value, with the time until which it may be read without the lock."""
+        self.name, self.pid = name, os.getpid()
+        self.index = 0
+        self.current = -math.inf  # when it was last known to be current
+        self.error: SyncshError | None = None  # final
+        self.version: object = None
+        self.in_event_loop = False  # reads there never wait, so writes must
+        self.notifier = _Worker()
+        self.wanted = 0  # the index of this client's latest write
+        self.request_progress: typing.Callable[[], None] = lambda: None  # set by the stream
+        self._limit, self._listeners, self._show = limit, listeners, show
+        self._tree: _Tree | None = None
+        self._loading_at = _now()  # when the last page came
+        self._required = 0  # the latest write that has returned before the copy reflected it
+        self._missed = 0  # the first such write; until the copy reaches it, no write waits
+        self._lock = threading.RLock()  # entered directly, since an exception can interrupt a Condition's __enter__
+        self._changed = threading.Condition(self._lock)
+
+    def read(self, timeout: float, fresh: bool = False) -> tuple[Any, int]:
+        """Returns value and index. May wait for the first load, for this client's writes and, with fresh, for a heartbeat."""
+        required, deadline = self._required, _now() + timeout
+        with self._lock:
+            while self.error is None:
+                now = _now()
+                if self._tree is not None and self.index >= required and now < self.current + self._limit:
+                    return self._tree.share(), self.index
+                if self._tree is None or fresh:
+                    by = self._loading_at + timeout + 0.1  # the stream's own error comes first
+                else:
+                    by = min(deadline, self.current + self._limit)
+                if not timeout or now >= by:
+                    raise SyncshError("stale", f"the mirror of {self.name} {self._why_stale(now)}", False, 503)
+                self._changed.wait(min(by - now, 3600))
+            raise SyncshError(**vars(self.error))
+
+    def _why_stale(self, now: float) -> str:
+        if self._tree is None:
+            return "is not loaded"
+        if now < self.current + self._limit:
+            return "does not reflect this client's writes yet"
+        return f"was last current {now - self.current:.1f} s ago"
+
+    def latest(self) -> tuple[object, Any, SyncshError | None]:
+        with self._lock:
+            return self.version, self._tree and self._tree.share(), self.error
+
+    def loading(self) -> None:
+        self._loading_at = _now()
+
+    def apply(self, changes: list[dict[str, Any]]) -> None:
+        with self._lock:
+            if self._tree is not None:
+                self._show(_UNREADABLE)  # readers now wait for the lock, and the view's reference doesn't force a copy
+                tree, self._tree, self.version = self._tree, None, None  # if this fails, nobody sees half a call
+                tree.apply(changes)
+                self._tree, self.index, self.version = tree, changes[-1]["index"], object()
+                self._publish()
+        self.notify()
+
+    def advance(self, index: int, current: float, loaded: _Tree | None) -> None:
+        with self._lock:
+            self.index, self.current = max(self.index, index), max(self.current, current)
+            if loaded is not None and self.error is None:
+                self._tree, self.version = loaded, object()
+            self._publish()
+        self.notify()
+
+    def end(self, error: SyncshError) -> None:
+        with self._lock:
+            if self.error is None:
+                self.error, self._tree, self.version = error, None, error
+                self._publish()
+        self.notify()
+        self.notifier.stop()
+
+    def notify(self) -> None:
+        if self._listeners and self.pid == os.getpid():
+            for listener in self._listeners.copy():
+                listener.notify(self)
+
+    def _publish(self) -> None:
+        """Requires the lock."""
+        if self.pid != os.getpid():
+            return
+        if self._tree is None or self.index < self._required:
+            self._show(_UNREADABLE)
+        else:
+            self._show((self._tree.share(), self.current + self._limit))
+        self._changed.notify_all()
+
+    def stuck(self) -> bool:
+        """Whether it has failed to catch up with a write, and still lacks it."""
+        return self.index < self._missed
+
+    def may_reach(self, index: int) -> bool:
+        """Whether it lacks a write, and waiting for that could spare its readers an error."""
+        return self._tree is not None and self.index < index and _now() < self.current + self._limit
+
+    def want(self, index: int) -> None:
+        """Requests progress up to a write. If that changed nothing here, only the next heartbeat would show it."""
+        with self._lock:
+            if index <= max(self.index, self.wanted) or self.error is not None:
+                return
+            self.wanted = index
+        self.request_progress()
+
+    def require(self, index: int, began: float, by: float) -> None:
+        """Ensures that reads reflect a write from now on. To spare the readers, it first waits briefly, until `by` at most."""
+        with self._lock:
+            by = min(by, max(began + _CATCH_UP, self.current + _KEEPING_UP if self.in_event_loop else 0))
+            while not self.stuck() and self.may_reach(index) and (rest := by - _now()) > 0:
+                self._changed.wait(rest)
+            if index > max(self.index, self._required):
+                self._required, self._missed = index, self._missed if self.stuck() else index
+                self._publish()
+
+
+def _request_progress(copies: list[_Copy], index: int) -> None:
+    for copy in copies:
+        copy.want(index)
+
+
+def _await_copies(copies: list[_Copy], index: int, by: float) -> None:
+    began = _now()
+    for copy in copies:
+        copy.require(index, began, by)

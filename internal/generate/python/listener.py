@@ -1,0 +1,81 @@
+"""The callbacks of on_change."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import typing
+from typing import Any
+
+from .threads import _report_exception, _running_loop, _shielded, _Worker
+from .values import SyncshError
+
+
+class _Source(typing.Protocol):
+    """What a listener follows."""
+
+    notifier: _Worker
+    version: object  # replaced by every change, and by the end
+
+    def latest(self) -> tuple[object, Any, SyncshError | None]:
+        """Returns the version, with its value or the final error. The version is None if there is neither."""
+        ...
+
+
+class _Listener:
+    """Calls a callback with the latest value, one call at a time.
+
+    It runs in its event loop for as long as that is open, and otherwise on the source's notifier.
+    """
+
+    def __init__(
+        self,
+        callback: typing.Callable[[Any], object],
+        on_error: typing.Callable[[SyncshError], object] | None,
+        loop: asyncio.AbstractEventLoop | None,
+        seen: object,
+    ):
+        self._callback, self._on_error, self._loop, self._seen = callback, on_error, loop, seen
+        self._pending: dict[object, object] = {}  # has the loop or notifier on which a call is scheduled or running
+        self._task: object = None  # the loop keeps only a weak reference
+        self.cancelled = False
+
+    def open_loop(self) -> asyncio.AbstractEventLoop | None:
+        return None if self._loop is None or self._loop.is_closed() else self._loop
+
+    def notify(self, source: _Source) -> None:
+        """Schedules a call if there is something new. Any thread may call it."""
+        place, claim = self.open_loop() or source.notifier, object()
+        if source.version not in (self._seen, None) and not self.cancelled and self._pending.setdefault(place, claim) is claim:
+            with contextlib.suppress(RuntimeError):  # the loop has just closed; the next heartbeat notifies again
+                place.call_soon_threadsafe(self._call, source, place)
+
+    def _call(self, source: _Source, place: object) -> None:
+        def done(_: object = None) -> None:
+            del self._pending[place]
+            self.notify(source)
+
+        version, value, error = source.latest()
+        result = None
+        if version not in (self._seen, None) and not self.cancelled:
+            self._seen = version
+            if error is None:
+                result = _shielded(self._callback, value)
+            elif self._on_error is not None:
+                result = _shielded(self._on_error, error)
+        if not inspect.iscoroutine(result):
+            done()
+        elif loop := _running_loop():
+            self._task = task = loop.create_task(_awaited(result))
+            task.add_done_callback(done)
+        else:
+            _shielded(asyncio.run, _awaited(result))
+            done()
+
+
+async def _awaited(result: typing.Awaitable[object]) -> None:
+    try:
+        await result
+    except Exception:  # noqa: BLE001 (reported like that of a plain callback)
+        _report_exception()

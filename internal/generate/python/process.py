@@ -1,0 +1,108 @@
+"""The process around the client: its clock, its forks and its exit.
+
+Every thread, socket and queue belongs to the process that created it, and is created on first use.
+A forked child therefore gets its own, and whatever it has inherited does nothing there. Threads must
+check that for themselves: under gevent they are greenlets, which survive a fork.
+"""
+
+from __future__ import annotations
+
+import _thread
+import atexit
+import functools
+import os
+import sys
+import threading
+import time
+import types
+import typing
+import weakref
+from typing import Any
+
+_POLL = 0.005  # seconds between checks, in waits that are too rare to deserve a notification
+
+# Seconds on a clock that runs while the host is suspended, as time.monotonic does only on Windows.
+_now: typing.Callable[[], float] = time.monotonic
+if sys.platform == "linux":
+    _now = functools.partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+elif sys.platform == "darwin":
+    _now = functools.partial(time.clock_gettime, time.CLOCK_MONOTONIC)
+
+
+def _uses_greenlets() -> bool:
+    """Whether gevent has patched the threading module. Under gunicorn --preload it does so after the fork."""
+    return type(threading.get_ident) is not types.BuiltinFunctionType
+
+
+def _scheduler() -> tuple[int, int]:
+    """Identifies the threads that can wait for each other: those of a process, or the greenlets of one of its threads."""
+    return os.getpid(), threading.get_native_id() if _uses_greenlets() else 0
+
+
+# Objects whose _after_fork() runs in a forked child. It must not block, or start a thread except through _start_in_child.
+_FORK_AWARE: weakref.WeakSet[Any] = weakref.WeakSet()
+
+# uWSGI skips Python's fork hooks, and the application may replace the one that it offers instead.
+_UWSGI: Any = sys.modules.get("uwsgi")
+
+
+def _announce_fork(next_hook: typing.Callable[[], object] | None = None) -> None:
+    for inherited in list(_FORK_AWARE):
+        inherited._after_fork()
+    if next_hook is not None:
+        next_hook()
+
+
+def _start_in_child(start: typing.Callable[[], object]) -> None:
+    """Calls a function that starts threads, from a fork hook."""
+    if _uses_greenlets():
+        _thread.start_new_thread(start, ())  # waiting for a thread here would run all inherited greenlets, even before an exec
+    else:
+        start()  # at once, so that gevent can't patch the process halfway through
+
+
+# What the exit waits for: the process that it belongs to, and until when at most.
+_UNFINISHED: dict[object, tuple[int, float]] = {}
+
+
+def _delay_exit(work: object, by: float) -> None:
+    """Makes the process's exit wait until `work` is removed from _UNFINISHED."""
+    pid = os.getpid()
+    _hook_worker_exit(pid)
+    _UNFINISHED[work] = pid, by
+
+
+@functools.cache
+def _hook_worker_exit(pid: int) -> None:
+    """The workers of multiprocessing and Celery end with os._exit, which skips atexit."""
+    if util := sys.modules.get("multiprocessing.util"):
+        util.Finalize(None, _await_unfinished, exitpriority=100)  # before its queues, which a callback may use, are closed
+    if signals := sys.modules.get("celery.signals"):
+        signals.worker_process_shutdown.connect(_await_unfinished)
+
+
+def _await_unfinished(**_: object) -> None:
+    pid = os.getpid()
+    while any(owner == pid and _now() < by for owner, by in _UNFINISHED.copy().values()):
+        time.sleep(_POLL)
+
+
+def _from_signal_handler(e: BaseException) -> bool:
+    """Whether a signal handler has raised an exception. A TimeoutError from there must not pass for the socket's.
+
+    A handler is recognized by its argument: the frame that it has interrupted.
+    """
+    entry = e.__traceback__
+    while entry is not None and entry.tb_next is not None:
+        interrupted, entry = entry.tb_frame, entry.tb_next
+        for value in list(entry.tb_frame.f_locals.values()):
+            if value is interrupted or type(value) is tuple and any(item is interrupted for item in value):
+                return True
+    return False
+
+
+atexit.register(_await_unfinished)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_announce_fork)
+if _UWSGI is not None:
+    _UWSGI.post_fork_hook = functools.partial(_announce_fork, getattr(_UWSGI, "post_fork_hook", None))

@@ -1,0 +1,160 @@
+"""How a call gets from its caller to a lane."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import threading
+import time
+from typing import Any
+
+from .backlog import _Backlog
+from .call import _Call, _complete, _Kind, _wake
+from .copy import _await_copies, _Copy, _request_progress
+from .dispatcher import _Dispatcher
+from .lane import _Lane
+from .process import _POLL, _now, _uses_greenlets
+from .threads import _Bell, _started_future, _Worker
+
+_SPARE = 4  # idle lanes that are kept for callers
+
+
+class _Sender:
+    """Sends one kind of a client's calls, in one process.
+
+    A blocking caller that is alone uses a lane itself, which saves two thread switches each way. So does
+    a renewal, which must wait for nothing. All other calls are batched by the dispatcher.
+    """
+
+    def __init__(self, kind: _Kind):
+        self._kind: _Kind = kind
+        self._callers: dict[_Call, int | None] = {}  # the calls that someone waits for; with the thread, unless it is a task
+        self._gates: set[concurrent.futures.Future[Any]] = set()
+        self._spare: list[_Lane] = []
+        self._backlog = _Backlog()
+        self._dispatcher = _Dispatcher(kind, self._finish)
+        self._worker = _Worker(self._run_dispatcher)
+        self._finisher = _Worker()  # waits for mirrors
+        self._closed = False
+        # A greenlet gains little from doing its own I/O, and its timeout could not be told from the socket's.
+        self._direct = not _uses_greenlets()
+
+    def run(self, call: _Call) -> Any:
+        """Returns the call's outcome."""
+        try:
+            self._callers[call] = threading.get_ident()
+            alone = self._direct and len(self._callers) == 1 and not self._backlog.size and not self._gates
+            if alone or self._kind == "renewal" or not self._worker.start():
+                self._send(call)
+            else:
+                call.waiter = _Bell()
+                self._enqueue(call)
+                if not call.waiter.wait(call.by):  # it may have ended, and be waiting for a mirror
+                    call.abandoned = True
+                    _await_copies(self._copies(call), call.index, 0)
+            return call.outcome()
+        finally:
+            call.abandoned = True
+            self._callers.pop(call, None)
+
+    async def arun(self, call: _Call) -> Any:
+        call.loop = asyncio.get_running_loop()
+        call.waiter = call.loop.create_future()
+        if self._kind == "write":
+            call.caller = call.object  # tasks that start together expect their order to be kept
+        try:
+            self._callers[call] = None
+            self._start(call)
+            return await call.waiter
+        finally:
+            call.abandoned = True
+            self._callers.pop(call, None)
+
+    def submit(self, call: _Call) -> concurrent.futures.Future[Any]:
+        future = _started_future()
+        call.waiter, call.loop = future, self._backlog
+        if self._kind == "write":
+            call.caller = threading.get_ident()
+        try:
+            self._backlog.add(call)
+            self._start(call)
+        except BaseException:
+            call.abandoned = True
+            self._backlog.remove(call)
+            raise
+        return future
+
+    def hold_until(self, gate: concurrent.futures.Future[Any]) -> None:
+        """Makes the calls that start from now on wait for a future."""
+        self._gates.add(gate)
+        gate.add_done_callback(self._gates.discard)
+        gate.add_done_callback(lambda _: self._dispatcher.progress())
+
+    def stop(self) -> None:
+        """Frees threads and connections once the calls have ended."""
+        self._closed = True
+        self._dispatcher.stop()
+        self._close_spare(keep=0)
+
+    def join(self) -> None:
+        """After stop(), waits for the calls of other threads and for the futures' callbacks."""
+        self._worker.join()
+        self._backlog.worker.join()
+        for call, thread in self._callers.copy().items():
+            while thread not in (None, threading.get_ident()) and call in self._callers and _now() < call.by:
+                time.sleep(_POLL)
+
+    def _start(self, call: _Call) -> None:
+        if self._worker.start():
+            self._enqueue(call)
+        else:
+            self._send(call)
+            call.loop.call_soon_threadsafe(_complete, [call])
+
+    def _enqueue(self, call: _Call) -> None:
+        if self._gates:
+            call.after = self._gates.copy()
+        self._dispatcher.put(call)
+
+    def _send(self, call: _Call) -> None:
+        """Sends a call on the caller's thread."""
+        try:
+            lane = self._spare.pop()
+        except IndexError:
+            lane = _Lane(self._kind)
+        try:
+            lane.send([call])
+        finally:
+            self._spare.append(lane)
+            if self._closed or len(self._spare) > _SPARE:
+                self._close_spare(keep=0 if self._closed else _SPARE)
+        if copies := self._copies(call):
+            _request_progress(copies, call.index)
+            _await_copies(copies, call.index, call.by)
+
+    def _close_spare(self, keep: int) -> None:
+        while len(self._spare) > keep:
+            with contextlib.suppress(IndexError):  # another thread was faster
+                self._spare.pop(0).link.close()
+
+    def _run_dispatcher(self) -> None:
+        self._dispatcher.run()
+        self._finisher.stop()
+        self._finisher.join()
+        self._backlog.worker.stop()
+
+    def _finish(self, calls: list[_Call]) -> None:
+        """Wakes the callers once the client's mirrors reflect their writes."""
+        copies = self._copies(calls[0])
+        if not copies:
+            return _wake(calls)
+        index, by = max(c.index for c in calls), min(c.by for c in calls)
+        _request_progress(copies, index)
+        self._finisher.call_soon_threadsafe(_await_copies, copies, index, by)
+        self._finisher.call_soon_threadsafe(_wake, calls)
+
+    def _copies(self, call: _Call) -> list[_Copy]:
+        """Returns the copies that must reflect a call."""
+        cluster: Any = call.nodes
+        return cluster._copies() if self._kind == "write" and cluster._mirrors else []
