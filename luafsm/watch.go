@@ -19,7 +19,8 @@ import (
 const (
 	changeBytesMax   = 1 << 20 // size of the value in one change
 	changeEntriesMax = 10_000  // number of table entries in the value of one change
-	changesBytesMax  = 4 << 20 // total size of the values in all changes of one log entry
+	changesBytesMax  = 4 << 20 // total size of the values and long paths in all changes of one log entry
+	shortPathBytes   = 256     // size of the keys in a path that does not count as long
 )
 
 // TopicAll is the topic that matches all events.
@@ -50,7 +51,8 @@ type Change struct {
 	Watch *Watch
 	Index raft.Index // the command's log index
 	// For a path watch, Path is a msgpack array of keys relative to the watched path, and
-	// Value is the new value. Value is nil if the key was removed or TooLarge is set.
+	// Value is the new value. Value is nil if the key was removed or TooLarge is set. If the
+	// path itself is too large, it is empty.
 	Path, Value []byte
 	TooLarge    bool
 	// Event is set for a topic watch.
@@ -69,7 +71,7 @@ type watches struct {
 	places  int // number of places created so far
 	topics  map[string]*Watch
 	changes []Change // changes made by the current entry
-	bytes   int      // total size of their values
+	bytes   int      // total size of their values and long paths
 	kept    int      // length of changes when the open transaction began
 
 	mu       sync.Mutex
@@ -81,9 +83,11 @@ type place struct {
 	watch *Watch // nil if only descendants of this path are watched
 	drop  *Watch // watch that fires when the object is dropped, or nil
 	below map[lua.LValue]*place
-	order int        // creation order, from 1
-	above *place     // parent; nil for an object
-	key   lua.LValue // key in the parent, or the object's name
+	// longest is at least the length of any key in below. A longer key need not be hashed.
+	longest int
+	order   int        // creation order, from 1
+	above   *place     // parent; nil for an object
+	key     lua.LValue // key in the parent, or the object's name
 }
 
 // WatchPlace returns a watch on a path in an object's state. The path need not exist.
@@ -100,7 +104,7 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 			}
 			w.places++
 			next = &place{order: w.places, above: p, key: k}
-			p.below[k] = next
+			p.below[k], p.longest = next, max(p.longest, keyBytes(k))
 		}
 		p, value = next, fieldOf(value, k)
 	}
@@ -296,6 +300,9 @@ func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 		if i == len(path) {
 			break
 		}
+		if keyBytes(path[i]) > p.longest {
+			return
+		}
 		if p = p.below[path[i]]; p == nil {
 			return
 		}
@@ -329,7 +336,13 @@ func fieldOf(v, k lua.LValue) lua.LValue {
 
 // report adds a change. The value is encoded once for all clients that share the watch.
 func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
-	c := Change{Watch: to, Index: raft.Index(w.m.current.index), Path: pathBytes(path)}
+	c := Change{Watch: to, Index: raft.Index(w.m.current.index)}
+	if !w.admitPath(path) {
+		c.Path, c.TooLarge = pathBytes(nil), true
+		w.changes = append(w.changes, c)
+		return
+	}
+	c.Path = pathBytes(path)
 	if len(path) == 0 {
 		to.seen(value)
 	}
@@ -350,6 +363,29 @@ func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
 		}
 	}
 	w.changes = append(w.changes, c)
+}
+
+// admitPath counts a long path against the entry's limit, and reports whether it fits. Writes
+// below a long key are not charged for that key, yet each of their changes repeats it.
+func (w *watches) admitPath(path []lua.LValue) bool {
+	size := 0
+	for _, k := range path {
+		size += keyBytes(k)
+	}
+	if size <= shortPathBytes {
+		return true
+	}
+	if size > changesBytesMax-w.bytes {
+		return false
+	}
+	w.bytes += size
+	return true
+}
+
+// keyBytes returns the length of a string key, and 0 for any other key.
+func keyBytes(k lua.LValue) int {
+	s, _ := k.(lua.LString)
+	return len(s)
 }
 
 func pathBytes(path []lua.LValue) []byte {

@@ -47,7 +47,10 @@ type written struct {
 type changes struct {
 	list []written
 	at   map[slot]int // index into list
-	path []lua.LValue
+	// whole holds the tables that are reported as a whole. Looking up their slots instead
+	// would hash their keys, which may be long, for every write below them.
+	whole map[*Table]bool
+	path  []lua.LValue
 }
 
 // observe reports the outermost transaction's changes to the observer. The headers must be
@@ -66,7 +69,8 @@ func (s *Store) observe() {
 		}
 		if e.op == opSet {
 			c.add(slot{e.t, e.key}, e.old, false)
-		} else if e.t != objects {
+		} else if e.t != objects && !c.whole[e.t] {
+			c.addWhole(e.t)
 			c.add(slot{e.t.h.parent, e.t.h.place.key()}, &e.t.ud, true)
 		}
 	}
@@ -75,7 +79,11 @@ func (s *Store) observe() {
 	}
 	for i := range c.list {
 		w := &c.list[i]
-		w.apart = w.moved || w.t.out(w.k, w.t.at(nil).get(w.k, w.k.index())) != w.old
+		value := w.t.out(w.k, w.t.at(nil).get(w.k, w.k.index()))
+		w.apart = w.moved || value != w.old
+		if t, ok := TableOf(value); ok && w.apart {
+			c.addWhole(t)
+		}
 	}
 	for i := range c.list {
 		if w := &c.list[i]; w.apart && !c.covered(w.t) {
@@ -83,9 +91,10 @@ func (s *Store) observe() {
 		}
 	}
 	if c.list = dropAll(c.list); c.list == nil {
-		c.at = nil
+		c.at, c.whole = nil, nil
 	}
 	clear(c.at)
+	clear(c.whole)
 }
 
 func objectOf(objects, t *Table) (string, bool) {
@@ -110,10 +119,17 @@ func (c *changes) add(at slot, old lua.LValue, moved bool) {
 	c.list = append(c.list, written{slot: at, old: old, moved: moved})
 }
 
+func (c *changes) addWhole(t *Table) {
+	if c.whole == nil {
+		c.whole = map[*Table]bool{}
+	}
+	c.whole[t] = true
+}
+
 // covered reports whether t is at or below a reported path.
 func (c *changes) covered(t *Table) bool {
 	for ; t.h.parent != nil; t = t.h.parent {
-		if i, ok := c.at[slot{t.h.parent, t.h.place.key()}]; ok && c.list[i].apart {
+		if c.whole[t] {
 			return true
 		}
 	}
