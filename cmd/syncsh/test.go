@@ -37,14 +37,17 @@ always gives the same run.
 
 A file is a spec if its name ends in _spec.lua or _test.lua, or if it calls test.
 Any other file is a script to deploy. Given a directory (default: the current
-one), runs all specs in it and in its spec/ subdirectory.
+one), runs all specs in it and anywhere in its spec/ subdirectory, and names those
+in other subdirectories.
 
-Each spec runs with the given scripts, any built-in objects it mentions, and the
-script it is named after: lock_spec.lua uses lock.lua from the same directory or
-its parent. See docs/TESTING.md for how to write specs.
+Each spec runs with the given scripts, the script it is named after (lock.lua for
+lock_spec.lua), and the scripts that define the other objects it needs. These come
+from the spec's directory or its parent, or else are built in. See docs/TESTING.md
+for how to write specs.
 
 Prints one line per file and, for each failure, its location, cause and seed, and
-the command that reproduces it. Exits with 1 if a test failed.`,
+the command that reproduces it. Skipped tests and whatever a test left unchecked
+are listed too. Exits with 1 if a test failed.`,
 		Example: `  syncsh test
   syncsh test counter_spec.lua
   syncsh test counter.lua checks.lua --seeds 200
@@ -100,6 +103,7 @@ func runTests(ctx context.Context, conf *spec.Config, paths []string, json bool)
 	if err != nil {
 		return err
 	}
+	report.NotRun = spec.NotRun(paths, files)
 	if json {
 		return failUnless(report.Passed, printJSON(report))
 	}

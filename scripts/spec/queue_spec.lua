@@ -51,6 +51,7 @@ test("each job is done once by workers that live", function(t)
   t:eventually(function() return #done == 6 end)
   table.sort(done)
   t:equal(done, {1, 2, 3, 4, 5, 6})
+  for i = 1, 2 do t:client("w" .. i):kill() end
 end)
 
 test("first in, first out, up to its capacity", function(t)

@@ -13,11 +13,14 @@ type Words struct {
 	Names   map[string]bool // variables
 	Calls   map[string]bool // functions called by an unqualified name
 	Objects map[string]bool // objects defined with object "name"
+	// Instances holds the objects created with object("name", "prototype"), and Prototypes
+	// their prototypes.
+	Instances, Prototypes map[string]bool
 }
 
 // WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
 func WordsOf(source string) (Words, error) {
-	w := Words{map[string]bool{}, map[string]bool{}, map[string]bool{}}
+	w := Words{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
 	if err == nil {
 		w.visit(reflect.ValueOf(stmts))
@@ -68,6 +71,12 @@ func (w Words) note(node any) {
 			return
 		}
 		name, ok := node.Args[0].(*ast.StringExpr)
+		if prototype, isName := node.Args[len(node.Args)-1].(*ast.StringExpr); isName && len(node.Args) == 2 {
+			w.Prototypes[prototype.Value] = true
+			if ok {
+				w.Instances[name.Value] = true
+			}
+		}
 		if ok && len(node.Args) > 1 { // a definition takes a table of options; an instance takes a prototype name
 			_, ok = node.Args[1].(*ast.TableExpr)
 		}

@@ -83,6 +83,16 @@ func CompileScript(name, source string) (*lua.FunctionProto, error) {
 	return compile(stmts, luacode.Tokens(deploy.PlainSource(source)), name)
 }
 
+// Globals returns the global variables that a script reads, and those that it assigns.
+func Globals(name, source string) (read, assigned map[string]bool, err error) {
+	proto, err := CompileScript(name, source)
+	if err != nil {
+		return nil, nil, err
+	}
+	read, assigned = luacode.Globals(proto)
+	return read, assigned, nil
+}
+
 func parseChunk(src, name string) ([]ast.Stmt, error) {
 	src = deploy.PlainSource(src)
 	// The newline makes an unterminated string fail on its own line instead of at EOF.

@@ -51,7 +51,12 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 		l.ArgError(1, err.Error())
 	}
 	if headers, ok := options.RawGetString("headers").(*lua.LTable); ok {
-		headers.ForEach(func(k, v lua.LValue) { req.Header.Set(k.String(), v.String()) })
+		headers.ForEach(func(k, v lua.LValue) {
+			if _, isText := luastd.Text(v); k.Type() != lua.LTString || !isText && v.Type() != lua.LTBool {
+				s.Warn(l, `http: option "headers" must map names to strings, as in {["content-type"] = "text/plain"}`)
+			}
+			req.Header.Set(k.String(), v.String())
+		})
 	}
 	var resp *http.Response
 	var got []byte

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ func (s *Session) openLibraries() {
 	l := s.lua
 	openBasics(l)
 	s.openOrdered(l)
-	openModules(l)
+	s.openModules(l)
 	s.errorMeta = errorMetatable(l)
 	s.handleMeta = functions(l, luastd.Library{"__index": s.handleIndex, "__tostring": proxyText})
 	s.proxyMeta = functions(l, luastd.Library{"__index": s.proxyIndex, "__newindex": s.proxyNewIndex, "__len": s.proxyLen, "__tostring": proxyText})
@@ -202,9 +203,10 @@ type timer struct {
 	proc    *Process
 	name    string // used in error messages
 	run     func(*task) error
-	period  time.Duration // 0 for a one-shot timer
-	unset   func()        // cancels the next firing
-	running bool          // t.run has not returned yet
+	fn      *lua.LFunction // the function that run calls, if client code set the timer
+	period  time.Duration  // 0 for a one-shot timer
+	unset   func()         // cancels the next firing
+	running bool           // t.run has not returned yet
 	ended   bool
 }
 
@@ -228,9 +230,9 @@ func (s *Session) luaTimer(l *lua.LState, repeat bool) int {
 	t := s.newTimer("timer", d, repeat, func(k *task) error {
 		k.renewal = renewal
 		defer func() { k.renewal = false }()
-		_, err := Call(k.thread, fn)
-		return err
+		return k.callBack(fn)
 	})
+	t.fn = fn
 	return Return(l, s.newHandle(&handle{timer: t}))
 }
 
@@ -314,6 +316,7 @@ type handle struct {
 	watch   *subscription // set for a watch
 	proc    *Process      // this field and those below are set for an asynchronous call
 	name    string
+	place   string // "file:line: " of the call; set only in a simulation
 	done    bool
 	values  []lua.LValue
 	err     error
@@ -350,17 +353,21 @@ func checkHandle(l *lua.LState) *handle {
 	return h
 }
 
+// handleFields are the fields of all kinds of handles. Code may test for them to tell the
+// kinds apart.
+var handleFields = []string{"stop", "stopped", "blind", "wait", "value", "index", "lagged", "await"}
+
 func (s *Session) handleIndex(l *lua.LState) int {
 	h := checkHandle(l)
 	switch name := l.CheckString(2); {
 	case name == "stop" && (h.timer != nil || h.watch != nil):
-		l.Push(l.NewFunction(luaStop))
+		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "h:stop()"}, luaStop)))
 	case name == "stopped" && h.watch != nil:
 		l.Push(lua.LBool(h.watch.ended && !h.watch.news.blind || h.watch.news.over))
 	case name == "blind" && h.watch != nil && h.watch.fn == nil:
 		l.Push(lua.LBool(h.watch.news.blind))
 	case name == "wait" && h.watch != nil && h.watch.fn == nil:
-		l.Push(l.NewFunction(s.luaWait))
+		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "w:wait([seconds])"}, s.luaWait)))
 	case name == "value" && h.watch != nil && h.watch.fn == nil:
 		l.Push(h.watch.news.value)
 	case name == "index" && h.watch != nil:
@@ -368,8 +375,11 @@ func (s *Session) handleIndex(l *lua.LState) int {
 	case name == "lagged" && h.watch != nil:
 		l.Push(lua.LNumber(h.watch.lagged))
 	case name == "await" && h.timer == nil && h.watch == nil:
-		l.Push(l.NewFunction(s.luaAwait))
+		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "call:await()"}, s.luaAwait)))
 	default:
+		if !slices.Contains(handleFields, name) {
+			s.Warn(l, fmt.Sprintf("%v has no field %.64q%s", h, name, api.Suggest(name, slices.Clone(handleFields))))
+		}
 		l.Push(lua.LNil)
 	}
 	return 1
@@ -417,6 +427,9 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("too many asynchronous calls in flight (%d)", s.open)})
 	}
 	h := &handle{proc: s.sched.current.proc, name: object + ":" + name}
+	if s.conf.World != nil {
+		h.place = host{l}.Place(1)
+	}
 	if m.Kind == command.Local {
 		s.open++
 		s.sched.post(func() { s.startLocal(h, object, name, args, callback) })
@@ -470,8 +483,7 @@ func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.L
 		return
 	}
 	s.background(h.proc, "callback of "+h.name, func(t *task) error {
-		_, err := Call(t.thread, callback, s.callbackArgs(h)...)
-		return err
+		return t.callBack(callback, s.callbackArgs(h)...)
 	})
 }
 

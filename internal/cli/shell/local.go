@@ -132,7 +132,7 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 
 // deployedModule loads a built-in or deployed module, as a node would, or returns nil.
 func (s *Session) deployedModule(l *lua.LState, by *localScript, env *lua.LTable, name string) lua.LValue {
-	if t := builtinModule(l, name); t != nil {
+	if t := s.builtinModule(l, name); t != nil {
 		return t
 	}
 	deployed := s.Description().Scripts

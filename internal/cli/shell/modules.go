@@ -13,12 +13,15 @@ import (
 var builtinModules = luastd.Modules(func(l *lua.LState) luastd.ModuleHost { return host{l} })
 
 // builtinModule returns a new copy of the named built-in module, or nil.
-func builtinModule(l *lua.LState, name string) *lua.LTable {
+func (s *Session) builtinModule(l *lua.LState, name string) *lua.LTable {
 	if builtinModules[name] == nil {
 		return nil
 	}
 	t := l.NewTable()
 	for field, v := range builtinModules[name] {
+		if u, ok := moduleUsage(name, field); ok {
+			v = l.NewFunction(s.Checked(u, v.(*lua.LFunction).GFunction))
+		}
 		t.RawSetString(field, v)
 	}
 	return t
@@ -26,10 +29,10 @@ func builtinModule(l *lua.LState, name string) *lua.LTable {
 
 // openModules lets require find the built-in modules. They are searched last, so that a
 // program's own module, such as utf8.lua, takes precedence.
-func openModules(l *lua.LState) {
+func (s *Session) openModules(l *lua.LState) {
 	loaders := l.GetField(l.GetGlobal("package"), "loaders").(*lua.LTable)
 	loaders.Append(l.NewFunction(func(l *lua.LState) int {
-		t := builtinModule(l, l.CheckString(1))
+		t := s.builtinModule(l, l.CheckString(1))
 		if t == nil {
 			return Return(l, lua.LNil)
 		}

@@ -30,6 +30,8 @@ type Config struct {
 	JSON    bool          // results are printed as JSON
 	Out     io.Writer     // receives results and print output
 	Err     io.Writer     // receives warnings, and errors from timers and callbacks at the REPL
+	// Warn, if set, receives the warnings about mistakes in client code, instead of Err.
+	Warn func(text string)
 	// If KeepGoing is set, timer and callback errors are printed but are not fatal.
 	KeepGoing bool
 	// Pretty formats results for a terminal. If nil, each value is printed on one line.
@@ -77,6 +79,7 @@ type Session struct {
 	proxies   map[string]*lua.LUserData
 	scripts   map[string]*localScript // by name
 	declared  map[string]bool         // names of all globals ever assigned; reading them is not an error
+	warned    map[string]bool         // the warnings reported so far
 	timers    map[*timer]bool
 	watches   map[*subscription]bool
 	results   []lua.LValue // the most recent results, for .all; kept only if Config.Pretty is set
@@ -100,7 +103,7 @@ func New(conf Config) *Session {
 	s := &Session{
 		conf: conf, lua: l, sched: newScheduler(l), ctx: ctx, cancel: cancel, done: make(chan struct{}),
 		proxies: map[string]*lua.LUserData{}, scripts: map[string]*localScript{},
-		declared: map[string]bool{}, timers: map[*timer]bool{}, watches: map[*subscription]bool{},
+		declared: map[string]bool{}, warned: map[string]bool{}, timers: map[*timer]bool{}, watches: map[*subscription]bool{},
 	}
 	s.stdout = s.yieldingWriter(s)
 	s.JSON.Store(conf.JSON)
@@ -116,6 +119,7 @@ func New(conf Config) *Session {
 	if conf.World != nil {
 		s.openWorld()
 	}
+	s.openUsages()
 	if conf.Instructions > 0 {
 		s.sched.left = &s.conf.Instructions
 	}

@@ -45,6 +45,7 @@ type task struct {
 	proc    *Process
 	ctx     context.Context // cancellation stops the Lua code at the next instruction
 	job     func(*task)
+	running *lua.LFunction // the timer function or callback that the task is running, if any
 	turn    chan struct{}
 	waiting uint64 // sequence number of the current wait, or 0
 	waits   uint64 // number of waits so far
@@ -144,6 +145,14 @@ func (t *task) loop() {
 		t.job, t.ended = nil, true
 		t.sched.parked <- struct{}{}
 	}
+}
+
+// callBack calls a timer's function or a callback, and discards its results.
+func (t *task) callBack(fn *lua.LFunction, args ...lua.LValue) error {
+	t.running = fn
+	defer func() { t.running = nil }()
+	_, err := Call(t.thread, fn, args...)
+	return err
 }
 
 func (s *scheduler) resumeTask(t *task) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 const (
@@ -30,13 +31,15 @@ func (s *Session) noteUnawaited(h *handle, err error) {
 	case s.conf.KeepGoing:
 		s.uncaught(h.proc.ctx, h.name, err)
 		return
-	case s.conf.World != nil || h.proc.ctx.Err() != nil: // test specs inject failures on purpose
+	case h.proc.ctx.Err() != nil:
+		return
+	case s.conf.World != nil && Unavailable(err): // specs cause outages on purpose
 		return
 	}
 	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {
 		u.first = append(u.first, h)
 	}
-	if u.warned {
+	if u.warned || s.conf.World != nil {
 		return
 	}
 	u.warned = true
@@ -47,6 +50,16 @@ func (s *Session) noteUnawaited(h *handle, err error) {
 			}
 		})
 	})
+}
+
+// Unawaited returns an error if an asynchronous call has failed and nothing has received its
+// error. It must be called from a task.
+func (s *Session) Unawaited() error { return s.unawaited.err() }
+
+// Unavailable reports whether a call failed only because the cluster was out of reach.
+func Unavailable(err error) bool {
+	failed, ok := errors.AsType[*command.Error](err)
+	return ok && failed.Code.Retry() == command.Elsewhere
 }
 
 func (u *unawaited) remove(h *handle) {
@@ -65,5 +78,5 @@ func (u *unawaited) err() error {
 	if len(u.first) == 0 {
 		return errors.New(text)
 	}
-	return fmt.Errorf("%s: %s: %w", text, u.first[0].name, u.first[0].err)
+	return fmt.Errorf("%s%s: %s: %w", u.first[0].place, text, u.first[0].name, u.first[0].err)
 }

@@ -180,7 +180,14 @@ func (s *Session) watchTarget(l *lua.LState) client.WatchOptions {
 		} else {
 			l.ArgError(1, "expected a table with 'topic', 'path', or both 'object' and 'path'")
 		}
-		if from, ok := v.RawGetString("from").(lua.LNumber); ok {
+		if path.Type() != lua.LTTable && v.RawGetString("object") != lua.LNil {
+			s.Warn(l, `watch: option "object" is ignored unless "path" is a list of keys`)
+		}
+		if given := v.RawGetString("from"); lua.LVAsBool(given) {
+			from, ok := given.(lua.LNumber)
+			if !ok { // starting at the end instead would lose events
+				l.ArgError(1, "'from' must be a number, not a "+typeName(given))
+			}
 			if !(from >= 0 && from <= 1<<53) {
 				l.ArgError(1, "'from' must be a non-negative log index")
 			}
@@ -303,7 +310,7 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 	case client.WatchEmitted:
 		args, err := luaValues(e.Event.Values)
 		if err == nil {
-			_, err = Call(t.thread, w.fn, args...)
+			err = t.callBack(w.fn, args...)
 		}
 		return err
 	}
@@ -319,7 +326,7 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 		if err != nil {
 			return err
 		}
-		if _, err := Call(t.thread, w.fn, v, lua.LString(strings.TrimPrefix(pathText(path), ".")), lua.LNumber(e.Index)); err != nil {
+		if err := t.callBack(w.fn, v, lua.LString(strings.TrimPrefix(pathText(path), ".")), lua.LNumber(e.Index)); err != nil {
 			return err
 		}
 	}

@@ -114,6 +114,29 @@ func (p *Process) Kill() {
 	}
 }
 
+// Unfinished returns the functions of a live process's pending one-shot timers, and those of
+// the timers and callbacks that it is running, in no particular order. It must be called
+// from a task.
+func (s *Session) Unfinished(p *Process) (out []*lua.LFunction) {
+	if p.Dead() {
+		return nil
+	}
+	for t := range s.timers {
+		if t.proc == p && t.period == 0 {
+			out = append(out, t.fn)
+		}
+	}
+	for _, t := range p.tasks {
+		if t.running != nil {
+			out = append(out, t.running)
+		}
+	}
+	return out
+}
+
+// Main returns the process that runs the session's inputs.
+func (s *Session) Main() *Process { return s.main }
+
 // Dead reports whether the process was killed.
 func (p *Process) Dead() bool { return p.ctx.Err() != nil }
 

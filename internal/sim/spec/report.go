@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -59,9 +59,11 @@ func (c *Config) withFaults(seed uint64) bool { return c.Faults && seed != 0 }
 type Result struct {
 	File    string `json:"file"`
 	Test    string `json:"test"`
-	Passed  bool   `json:"passed"`
-	Skipped string `json:"skipped,omitempty"` // the reason for skipping
+	Passed  bool   `json:"passed"`            // no seed failed, which includes a skipped test
+	Skipped string `json:"skipped,omitempty"` // the reason, if all seeds were skipped
 	Seeds   int    `json:"seeds"`             // number of seeds that passed
+	// SkippedSeeds is the number of seeds that were skipped.
+	SkippedSeeds int `json:"skipped_seeds,omitempty"`
 	// For a failed test, these describe the failure with the lowest seed.
 	Seed    *uint64 `json:"seed,omitempty"`
 	Place   string  `json:"place,omitempty"` // file:line
@@ -73,8 +75,33 @@ type Result struct {
 	Replay string `json:"replay,omitempty"`
 	// Seconds is the virtual time taken by the longest run.
 	Seconds float64 `json:"seconds"`
+	// Warnings describes what the test ignored or left unchecked.
+	Warnings []string `json:"warnings,omitempty"`
+	// BuiltIn names the built-in objects that were deployed because the project has none.
+	BuiltIn []string `json:"built_in,omitempty"`
 
 	story []string
+}
+
+// Counts is the number of tests with each result.
+type Counts struct {
+	Passed  int `json:"passed"`
+	Failed  int `json:"failed"`
+	Skipped int `json:"skipped"`
+}
+
+func count(tests []Result) (n Counts) {
+	for _, t := range tests {
+		switch {
+		case !t.Passed:
+			n.Failed++
+		case t.Skipped != "":
+			n.Skipped++
+		default:
+			n.Passed++
+		}
+	}
+	return n
 }
 
 type Report struct {
@@ -82,14 +109,14 @@ type Report struct {
 	Tests  []Result  `json:"tests"`
 	Worlds int       `json:"worlds"`
 	Faults lab.Stats `json:"faults"`
+	Counts Counts    `json:"counts"`
+	// NotRun lists the specs that the directories left out. The caller sets it; see NotRun.
+	NotRun []string `json:"not_run,omitempty"`
 	// Problem describes a failure that is not specific to one test.
 	Problem string `json:"problem,omitempty"`
 
 	faulty int // runs with faults enabled
 }
-
-// failedTimer matches the line that the state machine prints when a timer's call fails.
-var failedTimer = regexp.MustCompile(`(?m)^timer \S+ failed: .*$`)
 
 // job is a test with all its seeds.
 type job struct {
@@ -121,6 +148,7 @@ func (c *Config) Run(ctx context.Context, files []*File, each func([]Result)) (*
 		}
 		all = all[n:]
 	}
+	r.Counts = count(r.Tests)
 	if r.faulty >= faultySeeds && r.Passed && r.Faults.Faults() == 0 {
 		r.Passed, r.Problem = false, fmt.Sprintf("no faults were injected in %d runs; the tests must make calls to exercise fault handling", r.faulty)
 	}
@@ -134,33 +162,46 @@ func (c *Config) runFile(ctx context.Context, r *Report, jobs []*job) ([]Result,
 	}
 	first := len(r.Tests)
 	for _, j := range jobs {
-		res := Result{File: j.file.Path, Test: j.name, Passed: true}
-		for i, seed := range seeds {
-			o := &j.outcomes[i]
-			r.Worlds++
-			if c.withFaults(seed) && o.skipped == "" {
-				r.faulty++
-			}
-			r.Faults.Add(o.stats)
-			res.Seconds = max(res.Seconds, o.took.Round(time.Millisecond).Seconds())
-			if o.failure != nil {
-				c.describeFailure(ctx, &res, j, seed, o)
-				break
-			}
-			if res.Skipped = o.skipped; o.skipped == "" {
-				res.Seeds++
-			}
-			if i == 0 && c.Verbose {
-				res.Output = o.output
-			}
-			if res.Timer == "" {
-				res.Timer = failedTimer.FindString(o.output)
-			}
-		}
+		res := c.result(ctx, r, j, seeds)
 		r.Passed = r.Passed && res.Passed
 		r.Tests = append(r.Tests, res)
 	}
 	return r.Tests[first:], nil
+}
+
+// result combines a test's outcomes, up to the first failure, and adds them to r's totals.
+func (c *Config) result(ctx context.Context, r *Report, j *job, seeds []uint64) Result {
+	res := Result{File: j.file.Path, Test: j.name, Passed: true, BuiltIn: j.file.BuiltIn}
+	reason := ""
+	for i, seed := range seeds {
+		o := &j.outcomes[i]
+		r.Worlds++
+		if c.withFaults(seed) && o.skipped == "" {
+			r.faulty++
+		}
+		r.Faults.Add(o.stats)
+		res.Seconds = max(res.Seconds, o.took.Round(time.Millisecond).Seconds())
+		res.Timer = cmp.Or(res.Timer, o.timer)
+		for _, text := range o.warnings {
+			res.Warnings = addWarning(res.Warnings, text)
+		}
+		if o.failure != nil {
+			c.describeFailure(ctx, &res, j, seed, o)
+			return res
+		}
+		if o.skipped != "" {
+			res.SkippedSeeds++
+			reason = cmp.Or(reason, o.skipped)
+			continue
+		}
+		if res.Seeds++; res.Seeds == 1 && c.Verbose {
+			res.Output = o.output
+		}
+	}
+	if res.Seeds == 0 {
+		res.Skipped = reason
+	}
+	return res
 }
 
 // jobs returns the tests in files that match c.Match.
@@ -284,92 +325,4 @@ func (f *failure) text(path string) string {
 		return path + ": " + f.message
 	}
 	return f.place + ": " + f.message
-}
-
-// Lines prints the results of one file: a single line if all tests passed, and otherwise
-// the failures.
-func (c *Config) Lines(tests []Result) {
-	failed, skipped := 0, 0
-	for _, t := range tests {
-		if !t.Passed {
-			failed++
-		} else if t.Skipped != "" {
-			skipped++
-		}
-		if c.Verbose || !t.Passed {
-			c.line(t)
-		}
-	}
-	if failed > 0 || c.Verbose {
-		return
-	}
-	more := ""
-	if skipped > 0 {
-		more = fmt.Sprintf(", %d skipped", skipped)
-	}
-	fmt.Fprintf(c.Out, "ok    %s: %s%s\n", tests[0].File, tty.Count(len(tests), "test"), more)
-	for _, t := range tests {
-		if t.Timer != "" {
-			fmt.Fprintf(c.Out, "      %s: %s\n", t.Test, t.Timer)
-		}
-	}
-}
-
-func (c *Config) line(t Result) {
-	switch {
-	case t.Skipped != "":
-		fmt.Fprintf(c.Out, "skip  %s: %s: %s\n", t.File, t.Test, t.Skipped)
-		return
-	case t.Passed:
-		fmt.Fprintf(c.Out, "ok    %s: %s (%.3f s of virtual time at most)\n", t.File, t.Test, t.Seconds)
-		c.printed(t)
-		return
-	}
-	fmt.Fprintf(c.Out, "FAIL  %s: %s (seed %d): %s\n", t.Place, t.Test, *t.Seed, strings.ReplaceAll(t.Message, "\n", "; "))
-	if t.Code != "" {
-		fmt.Fprintf(c.Out, "      | %s\n", t.Code)
-	}
-	if advice := shell.Advice(t.Message, t.Code); advice != "" {
-		fmt.Fprintf(c.Out, "      %s\n", advice)
-	}
-	for _, line := range t.story {
-		fmt.Fprintf(c.Out, "      %s\n", line)
-	}
-	c.printed(t)
-	fmt.Fprintf(c.Out, "      replay: %s\n", t.Replay)
-}
-
-// printed prints a test's output, including that of replicated code.
-func (c *Config) printed(t Result) {
-	if t.Output != "" {
-		fmt.Fprintf(c.Out, "      output:\n")
-		for line := range strings.Lines(t.Output) {
-			fmt.Fprintf(c.Out, "        %s\n", strings.TrimRight(line, "\n"))
-		}
-	}
-}
-
-func (c *Config) Summary(r *Report) {
-	failed := 0
-	for _, t := range r.Tests {
-		if !t.Passed {
-			failed++
-		}
-	}
-	with := fmt.Sprintf("seeds 0 to %d", c.Seeds)
-	if c.One {
-		with = fmt.Sprintf("seed %d", c.Seed)
-	}
-	if failed > 0 {
-		fmt.Fprintf(c.Out, "%d of %s failed, %s\n", failed, tty.Count(len(r.Tests), "test"), with)
-		return
-	}
-	if r.Problem != "" {
-		fmt.Fprintf(c.Out, "FAIL  %s\n", r.Problem)
-		return
-	}
-	fmt.Fprintf(c.Out, "%s passed, %s\n", tty.Count(len(r.Tests), "test"), with)
-	if c.Verbose {
-		fmt.Fprintf(c.Out, "injected faults: %v\n", r.Faults)
-	}
 }

@@ -2,11 +2,13 @@ package spec
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/fnv"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,23 +26,37 @@ const (
 	instructionsMax = 10_000_000
 	// outputMax limits the captured output of one test, in bytes.
 	outputMax = 64 << 10
+	// warningsMax limits the warnings that are reported for one test.
+	warningsMax = 20
 )
 
 // world adapts a lab.World for shell.Session.
 type world struct {
 	*lab.World
-	over  bool // the test has ended, so time no longer advances
-	limit time.Duration
-	late  func() // called when the limit is reached
+	over   bool // the test has ended, so time no longer advances
+	limit  time.Duration
+	late   func() // called when the limit is reached
+	links  []*link
+	ending *ending // set once the test function has returned
 }
 
-func (w *world) After(d time.Duration, f func()) (stop func()) { return w.World.After(d, f).Stop }
+func (w *world) After(d time.Duration, f func()) (stop func()) {
+	return w.World.After(d, func() {
+		if w.ending == nil {
+			f()
+		}
+	}).Stop
+}
 
 func (w *world) Step() bool {
 	if w.over {
 		return false
 	}
-	if w.Elapsed() > w.limit {
+	if w.ending != nil && w.quiet() {
+		w.ending.done()
+		return true
+	}
+	if w.ending == nil && w.Elapsed() > w.limit {
 		w.over = true
 		w.late()
 		return false
@@ -55,29 +71,36 @@ func (w *world) Step() bool {
 
 // testRun is one run of a test with one seed.
 type testRun struct {
-	conf    *Config
-	file    *File
-	name    string // the test to run, or empty to only list the tests
-	seed    uint64
-	world   *world
-	session *shell.Session
-	clients map[string]*lua.LTable // named clients and users
-	output  bytes.Buffer
-	cut     bool // the output was truncated
+	conf     *Config
+	file     *File
+	name     string // the test to run, or empty to only list the tests
+	seed     uint64
+	world    *world
+	session  *shell.Session
+	clients  map[string]*lua.LTable // named clients and users
+	programs []*program             // all clients and users
+	output   bytes.Buffer
+	cut      bool // the output was truncated
 
 	names   []string       // all test names, in order
 	run     *lua.LFunction // the test function
 	place   string         // where the test's error was raised
+	loaded  bool           // the spec's top level has run
 	skipped string
-	out     outcome
+	// asserted is the message of the last failed assertion, and hidden that of the first one
+	// that a local method could catch.
+	asserted, hidden string
+	out              outcome
 }
 
 type outcome struct {
-	failure *failure // nil if the test passed
-	skipped string   // the reason for skipping
-	output  string
-	took    time.Duration // virtual time
-	stats   lab.Stats
+	failure  *failure // nil if the test passed
+	skipped  string   // the reason for skipping
+	timer    string   // the error of the first timer that failed
+	warnings []string
+	output   string
+	took     time.Duration // virtual time
+	stats    lab.Stats
 }
 
 type failure struct {
@@ -98,7 +121,7 @@ func worldSeed(name string, seed uint64) uint64 {
 // means that the test could not be run.
 func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64, story func(string)) (*testRun, error) {
 	p := &testRun{conf: c, file: f, name: name, seed: seed, clients: map[string]*lua.LTable{}}
-	w := lab.New(lab.Config{Seed: worldSeed(name, seed), Nodes: c.Nodes, Memo: &c.memo, Story: story, Print: func(text string) { fmt.Fprintln(p, text) }})
+	w := lab.New(lab.Config{Seed: worldSeed(name, seed), Nodes: c.Nodes, Memo: &c.memo, Story: story, Print: p.print})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p.world = &world{World: w, limit: c.Limit, late: cancel}
@@ -116,7 +139,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 		w.Faults()
 	}
 	p.session = shell.New(shell.Config{
-		Cluster: Connection{w.NewClient("spec")}, World: p.world, Timeout: 0, Out: p, Err: p, Instructions: instructionsMax, Open: p.open,
+		Cluster: p.connect(w.NewClient("spec")), World: p.world, Out: p, Err: p, Warn: p.warn, Instructions: instructionsMax, Open: p.open,
 	})
 	began := w.Elapsed()
 	err := p.session.Task(ctx, func(l *lua.LState) error {
@@ -129,19 +152,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	if faults {
 		p.out.stats = w.Stats()
 	}
-	if p.skipped != "" {
-		p.out.skipped = p.skipped
-		return p, w.Err()
-	}
-	if serr := p.session.Err(); err == nil && serr != nil {
-		err = serr
-	}
-	if w.Err() != nil {
-		err = w.Err()
-	}
-	if err != nil {
-		p.out.failure = p.failed(err)
-	}
+	p.judge(cmp.Or(err, p.session.Err()))
 	return p, nil
 }
 
@@ -154,16 +165,62 @@ func (p *testRun) test(l *lua.LState) error {
 	if _, err := shell.Call(l, l.NewFunctionFromProto(proto)); err != nil {
 		return p.locate(err)
 	}
-	if p.name == "" {
+	if p.loaded = true; p.name == "" {
 		return nil
 	}
 	if p.run == nil {
 		return fmt.Errorf("the spec does not define this test when run with this seed; the set of tests must not depend on randomness")
 	}
-	if _, err := shell.Call(l, p.run, p.newT(l)); err != nil {
+	results, err := shell.Call(l, p.run, p.newT(l))
+	if err != nil {
 		return p.locate(err)
 	}
-	return nil
+	if len(results) > 0 && results[0] == lua.LFalse {
+		p.warn(fmt.Sprintf("%s: the test returned false, which does not fail it; use t:truthy", p.file.Path))
+	}
+	return p.finish()
+}
+
+// judge records the outcome of a test that ended with err. A failure outweighs a skip.
+func (p *testRun) judge(err error) {
+	if err != nil && p.skipped != "" && strings.HasSuffix(err.Error(), skipping) {
+		err = nil
+	}
+	if p.hidden != "" { // it came first, and may have caused err
+		err, p.place = errors.New(p.hidden), ""
+	}
+	if err = cmp.Or(p.world.Err(), err); err != nil {
+		p.out.failure = p.failed(err)
+		return
+	}
+	p.out.skipped = p.skipped
+	if p.asserted != "" {
+		p.warn(p.asserted + "; this assertion failed, but the spec caught its error")
+	}
+}
+
+// failedTimer matches what the state machine prints when a timer's call fails.
+var failedTimer = regexp.MustCompile(`^timer \S+ failed: .*`)
+
+// print receives the output of replicated code.
+func (p *testRun) print(text string) {
+	if p.out.timer == "" {
+		p.out.timer = failedTimer.FindString(text)
+	}
+	fmt.Fprintln(p, text)
+}
+
+func (p *testRun) warn(text string) { p.out.warnings = addWarning(p.out.warnings, text) }
+
+// addWarning appends a warning, unless the list already has one for the same line or is full.
+// Warnings about one line may differ from seed to seed.
+func addWarning(list []string, text string) []string {
+	at := position.FindString(text)
+	same := func(other string) bool { return other == text || at != "" && strings.HasPrefix(other, at) }
+	if len(list) >= warningsMax || slices.ContainsFunc(list, same) {
+		return list
+	}
+	return append(list, text)
 }
 
 // locate finds the innermost line of the spec in an error's traceback and stores it in

@@ -14,15 +14,17 @@
 //
 // # Where to start reading
 //
-// spec.go finds specs and their scripts, run.go runs one test on one cluster, lua.go
-// defines the Lua test API, and report.go runs all tests and prints the results.
+// spec.go finds specs and scripts.go their scripts. run.go runs one test on one cluster, and
+// ending.go deals with what it leaves running. lua.go defines the Lua test API, except for
+// the assertions in assert.go. report.go runs all tests, and print.go prints the results.
 package spec
 
 import (
 	"fmt"
-	"maps"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,23 +32,28 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
-	"github.com/syncsh/syncsh/scripts"
 )
 
 // endings are the file name suffixes that mark a spec. A file with another name is also a
 // spec if it calls test().
 var endings = []string{"_spec.lua", "_test.lua"}
 
+// specDir is the subdirectory that belongs to a directory of specs, at any depth.
+const specDir = "spec"
+
+// searchedMax bounds the search for specs that a directory leaves out, since the directory
+// may be someone's home.
+const searchedMax = 20_000
+
 type File struct {
 	Path    string
 	Given   []string // the command-line arguments that select this spec: its scripts, then its path
 	Source  string
 	Scripts []command.Script
+	BuiltIn []string // the built-in objects among Scripts that were not given
 }
 
-// Load reads specs, scripts and directories of specs. Each spec runs with the given
-// scripts, the bundled objects that it mentions, and the script that it is named after. For
-// example, lock_spec.lua runs with the lock.lua in its own or its parent directory. If
+// Load reads specs, scripts and directories of specs, and chooses each spec's scripts. If
 // paths contains only scripts, Load uses the specs named after them.
 func Load(paths []string) ([]*File, error) {
 	paths, err := expand(paths)
@@ -79,120 +86,187 @@ func Load(paths []string) ([]*File, error) {
 			return nil, err
 		}
 	}
+	project := project{}
 	for _, f := range files {
-		if err := f.choose(given, names); err != nil {
+		if err := f.choose(given, names, project); err != nil {
 			return nil, err
 		}
 	}
 	return files, nil
 }
 
-// expand replaces each directory with the specs in it and in its spec subdirectory.
+// expand replaces each directory with the specs in it and anywhere below its spec
+// subdirectory.
 func expand(paths []string) (out []string, err error) {
 	for _, path := range paths {
-		info, err := os.Stat(path)
-		if err != nil || !info.IsDir() {
+		if !isDir(path) {
 			out = append(out, path)
 			continue
 		}
-		n := len(out)
-		for _, ending := range endings {
-			for _, dir := range []string{path, filepath.Join(path, "spec")} {
-				found, err := filepath.Glob(filepath.Join(dir, "*"+ending))
-				if err != nil {
-					return nil, &shell.UsageError{Text: err.Error()}
-				}
-				out = append(out, found...)
+		found, err := specsIn(path, false, map[string]bool{})
+		if err != nil {
+			return nil, &shell.UsageError{Text: err.Error()}
+		}
+		if len(found) == 0 {
+			text := fmt.Sprintf("%s: no specs in this directory; spec file names end in %s", path, strings.Join(endings, " or "))
+			if others := NotRun([]string{path}, nil); len(others) > 0 {
+				text += fmt.Sprintf("; did you mean '%s'?", filepath.Dir(others[0]))
 			}
+			return nil, &shell.UsageError{Text: text}
 		}
-		if len(out) == n {
-			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no specs in this directory; spec file names end in %s", path, strings.Join(endings, " or "))}
-		}
-		slices.Sort(out[n:])
+		slices.Sort(found)
+		out = append(out, found...)
 	}
 	return out, nil
 }
 
-// isSpec reports whether a file is a spec rather than a script.
-func isSpec(path, source string) (bool, error) {
-	named := slices.ContainsFunc(endings, func(e string) bool { return strings.HasSuffix(path, e) })
-	if _, err := shell.CompileScript(path, source); err != nil {
-		if named {
-			return true, err
-		}
-		return false, nil // the error is reported when the scripts are checked
-	}
-	words, err := deploy.WordsOf(source)
-	if err != nil {
-		return false, err
-	}
-	if named && !words.Calls["test"] {
-		return true, &shell.UsageError{Text: fmt.Sprintf(`%s: no tests found; define one with test("it counts", function(t) ... end)`, path)}
-	}
-	return words.Calls["test"], nil
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
-// companions returns the specs that are named after the given scripts.
+// specsIn returns the specs in dir and below its spec subdirectory, or below any
+// subdirectory if deep is set. seen stops a loop of symbolic links.
+func specsIn(dir string, deep bool, seen map[string]bool) (found []string, err error) {
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	resolved, err := filepath.EvalSymlinks(abs)
+	if err != nil || seen[resolved] {
+		return nil, err
+	}
+	seen[resolved] = true
+	deep = deep || filepath.Base(abs) == specDir
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name()); {
+		case strings.HasPrefix(e.Name(), "."):
+		case !isDir(path):
+			if holdsTests(path) {
+				found = append(found, path)
+			}
+		case deep || e.Name() == specDir:
+			below, err := specsIn(path, deep, seen)
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, below...)
+		}
+	}
+	return found, nil
+}
+
+// NotRun returns the specs below the directories in paths that are not among files.
+func NotRun(paths []string, files []*File) (left []string) {
+	known := map[string]bool{}
+	isNew := func(path string) bool {
+		abs, _ := filepath.Abs(path) // Load has used the same directory
+		was := known[abs]
+		known[abs] = true
+		return !was
+	}
+	for _, f := range files {
+		isNew(f.Path)
+	}
+	searched := 0
+	for _, dir := range paths {
+		if !isDir(dir) {
+			continue
+		}
+		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error { // the function returns no errors
+			searched++
+			switch path := filepath.Join(dir, name); {
+			case searched > searchedMax:
+				return fs.SkipAll
+			case err != nil || name == ".":
+			case strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules":
+				if e.IsDir() {
+					return fs.SkipDir
+				}
+			case e.Type().IsRegular() && holdsTests(path) && isNew(path):
+				left = append(left, path)
+			}
+			return nil
+		})
+	}
+	return left
+}
+
+func namedAsSpec(path string) bool {
+	return slices.ContainsFunc(endings, func(e string) bool { return strings.HasSuffix(path, e) })
+}
+
+// testCall finds a test at the top level of a file, even if the file doesn't compile.
+var testCall = regexp.MustCompile(`(?m)^test\s*\(`)
+
+// holdsTests reports whether a file that was found in a directory is meant as a spec. A module
+// whose functions call test is not: it defines tests for the specs that require it.
+func holdsTests(path string) bool {
+	if namedAsSpec(path) {
+		return true
+	}
+	if !strings.HasSuffix(path, ".lua") {
+		return false
+	}
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	is, err := isSpec(path, string(source))
+	return err != nil || is && (testCall.Match(source) || !lint.IsModule(command.Script{Name: "spec.lua", Source: string(source)}))
+}
+
+// isSpec reports whether a file is a spec rather than a script.
+func isSpec(path, source string) (bool, error) {
+	read, assigned, err := shell.Globals(path, source)
+	switch {
+	case err != nil && (namedAsSpec(path) || testCall.MatchString(source)):
+		return true, err
+	case err != nil:
+		return false, nil // the error is reported when the scripts are checked
+	case !namedAsSpec(path):
+		return read["test"] && !assigned["test"] && !deploy.DefinesObjects(source), nil
+	case !read["test"]:
+		return true, &shell.UsageError{Text: fmt.Sprintf(`%s: no tests found; define one with test("it counts", function(t) ... end)`, path)}
+	}
+	return true, nil
+}
+
+// companions returns the specs that are named after the given scripts. A built-in script
+// needs none, since it may be given for the sake of another.
 func companions(paths []string) (files []*File, err error) {
+	missing := func(path string) error {
+		name := strings.TrimSuffix(filepath.Base(path), ".lua") + endings[0]
+		return &shell.UsageError{Text: fmt.Sprintf("%s: no tests found, and there is no %s in the same directory or in spec/", path, name)}
+	}
 	for _, path := range paths {
-		stem, found := strings.TrimSuffix(path, ".lua"), false
+		stem, before := strings.TrimSuffix(path, ".lua"), len(files)
 		dir, base := filepath.Split(stem)
 		for _, ending := range endings {
-			for _, at := range []string{stem + ending, filepath.Join(dir, "spec", base+ending)} {
+			for _, at := range []string{stem + ending, filepath.Join(dir, specDir, base+ending)} {
 				source, err := os.ReadFile(at)
-				if err != nil || found {
+				if os.IsNotExist(err) || err != nil && !isDir(filepath.Dir(at)) {
 					continue
+				}
+				if err != nil {
+					return nil, &shell.UsageError{Text: err.Error()}
 				}
 				if _, err := isSpec(at, string(source)); err != nil {
 					return nil, err
 				}
-				files, found = append(files, &File{Path: at, Source: string(source)}), true
+				files = append(files, &File{Path: at, Source: string(source)})
 			}
 		}
-		if !found {
-			return nil, &shell.UsageError{Text: fmt.Sprintf("%s: no tests found, and there is no %s in the same directory or in spec/", path, base+endings[0])}
+		if _, err := os.Stat(path); err == nil && len(files) == before {
+			return nil, missing(path)
 		}
+	}
+	if len(files) == 0 && len(paths) > 0 {
+		return nil, missing(paths[0])
 	}
 	return files, nil
-}
-
-// choose selects the scripts that a spec runs with.
-func (f *File) choose(given []command.Script, names []string) error {
-	f.Given = append(slices.Clone(names), f.Path)
-	f.Scripts = slices.Clone(given)
-	has := func(name string) bool {
-		return slices.ContainsFunc(f.Scripts, func(s command.Script) bool { return s.Name == name })
-	}
-	dir, base := filepath.Split(f.Path)
-	for _, ending := range endings {
-		stem, ok := strings.CutSuffix(base, ending)
-		for _, at := range []string{filepath.Join(dir, stem+".lua"), filepath.Join(dir, "..", stem+".lua")} {
-			if source, err := os.ReadFile(at); ok && err == nil && !has(stem+".lua") {
-				s := command.Script{Name: stem + ".lua", Source: string(source)}
-				if f.Scripts, err = deploy.WithModules(append(f.Scripts, s), s, filepath.Dir(at)); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	// Ignore parse errors here; lint.Check reports them below.
-	defined := map[string]bool{}
-	for _, s := range f.Scripts {
-		words, _ := deploy.WordsOf(s.Source)
-		maps.Copy(defined, words.Objects)
-	}
-	words, _ := deploy.WordsOf(f.Source)
-	for _, name := range slices.Sorted(maps.Keys(words.Names)) {
-		if s, ok := scripts.Get(name + ".lua"); ok && !defined[name] && !has(s.Name) {
-			f.Scripts = append(f.Scripts, s)
-		}
-	}
-	if len(f.Scripts) == 0 { // a test need not use any object
-		return nil
-	}
-	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {
-		x := findings[0]
-		return &shell.LuaError{Text: fmt.Sprintf("%s:%d:%d: %s", x.File, x.Line, x.Col, x.Text)}
-	}
-	return nil
 }

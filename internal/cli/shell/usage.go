@@ -1,0 +1,104 @@
+package shell
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+)
+
+// warningsMax bounds the different warnings that a session remembers and prints.
+const warningsMax = 100
+
+// pcallLevel is the stack level of the Lua code when pcall runs a Go function: pcall and its
+// guard are in between.
+const pcallLevel = 3
+
+// openUsages makes each function that syncsh adds to Lua warn about input that it ignores.
+func (s *Session) openUsages() {
+	for _, u := range slices.Concat(luastd.CommonUsages, luastd.ClientUsages) {
+		if f, ok := s.builtin(u.Name()).(*lua.LFunction); ok { // builtinModule handles the modules
+			f.GFunction = s.Checked(u, f.GFunction)
+		}
+	}
+}
+
+// Checked returns a function that warns about arguments which u does not accept, and then
+// calls f.
+func (s *Session) Checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		if u.Surplus(l.GetTop()) != "" {
+			s.Warn(l, u.Surplus(written(l)))
+		}
+		if u.OptionsAt > 0 && !u.Checked {
+			s.checkOptions(l, u)
+		}
+		return f(l)
+	}
+}
+
+// written returns how many of the running function's arguments its caller spelled out. The
+// others are no mistake: it is common in Lua to drop the further results of a call, as in
+// json.encode(s:gsub(" ", "")), and the further arguments of a callback.
+func written(l *lua.LState) int {
+	if n, ok := luacode.Written(l, 1); ok {
+		return n
+	}
+	if caller := luacode.Caller(l); caller.Exists() && caller.Function() == untraced {
+		n, _ := luacode.Written(l, pcallLevel)
+		return n - 1
+	}
+	return 0
+}
+
+func (s *Session) checkOptions(l *lua.LState, u luastd.Usage) {
+	options, ok := l.Get(u.OptionsAt).(*lua.LTable)
+	if !ok {
+		if text := u.WrongOptions(typeName(l.Get(u.OptionsAt))); text != "" && written(l) >= u.OptionsAt {
+			s.Warn(l, text)
+		}
+		return
+	}
+	for k, v := options.Next(lua.LNil); k != lua.LNil; k, v = options.Next(k) {
+		s.Warn(l, u.WrongOption(s.Text(k), typeName(v)))
+	}
+}
+
+// Warn reports a likely mistake at the line that called the running Go function, unless
+// text is empty. A warning is reported once, however often the line runs.
+func (s *Session) Warn(l *lua.LState, text string) {
+	if text == "" || len(s.warned) >= warningsMax {
+		return
+	}
+	text = cmp.Or(host{l}.Place(1), host{l}.Place(pcallLevel)) + text
+	if s.warned[text] {
+		return
+	}
+	s.warned[text] = true
+	if len(s.warned) == warningsMax {
+		text += "; further warnings are not shown"
+	}
+	if s.conf.Warn != nil {
+		s.conf.Warn(text)
+		return
+	}
+	s.out.Lock()
+	defer s.out.Unlock()
+	fmt.Fprintln(s.conf.Err, "warning:", text)
+}
+
+// moduleUsage returns the usage of a function in a built-in module. The modules of standard
+// Lua have none.
+func moduleUsage(module, function string) (luastd.Usage, bool) {
+	name := strings.TrimPrefix(module, "syncsh.") + "." + function
+	i := slices.IndexFunc(luastd.CommonUsages, func(u luastd.Usage) bool { return u.Name() == name })
+	if i < 0 {
+		return luastd.Usage{}, false
+	}
+	return luastd.CommonUsages[i], true
+}

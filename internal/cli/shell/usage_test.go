@@ -1,0 +1,96 @@
+package shell_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+)
+
+// stderrOf runs a script and returns its warnings, followed by its error.
+func stderrOf(t *testing.T, script string) string {
+	out := shelltest.NewBuffer()
+	s := shell.New(shell.Config{Cluster: shelltest.New(), Out: shelltest.NewBuffer(), Err: out})
+	defer s.Close()
+	if err := s.Run(t.Context(), "a.lua", script, nil); err != nil {
+		fmt.Fprint(out, err)
+	}
+	return out.Take()
+}
+
+func TestIgnoredInput(t *testing.T) {
+	for script, want := range map[string]string{
+		"for i = 1, 3 do\nsleep(0, i) end":                                      "warning: a.lua:2: sleep: argument #2 is ignored; the usage is sleep(seconds)\n",
+		`return json.encode({}, tostring(2))`:                                   "json.encode: argument #2 is ignored",
+		`pcall(json.encode, {}, 2)`:                                             "a.lua:1: json.encode: argument #2 is ignored",
+		`after(9, print, "text"):stop()`:                                        "after: argument #3 must be a table, not a string",
+		`every(9, print, {renewl = true}):stop()`:                               `every: unknown option "renewl"; expected one of: renewal`,
+		`every(9, print, {renewal = "no"}):stop()`:                              `option "renewal" must be a boolean, not a string`,
+		`every(9, print):stop(true)`:                                            "h:stop: argument #1 is ignored",
+		`counter.async:inc(1):await(5)`:                                         "call:await: argument #1 is ignored",
+		`print(every(9, print).stoped)`:                                         `timer has no field "stoped"; did you mean 'stopped'?`,
+		`local o = {topic = "a", form = 0} pcall(watch, o)`:                     `watch: unknown option "form"`,
+		`watch{topic = "a", from = "0"}`:                                        "'from' must be a number, not a string",
+		`pcall(watch, {topic = "a", object = kv})`:                              `option "object" is ignored`,
+		`pcall(http.get, "nowhere", {timout = 1})`:                              `http.get: unknown option "timout"`,
+		`pcall(http.post, "nowhere", "", {headers = "a: b"})`:                   `option "headers" must be a table`,
+		`pcall(http.get, "nowhere", {headers = {"a: b"}})`:                      `must map names to strings`,
+		`require("syncsh.time").time{year = 1, month = 1, day = 1, minute = 5}`: `unknown option "minute"`,
+
+		// Lua programs drop further results and a callback's further arguments on purpose.
+		`json.encode(("a"):gsub("a", "b"))`:                           "",
+		`local function f(...) return json.encode(...) end f(1, 2)`:   "",
+		`("a=b"):gsub("(.)=(.)", json.encode)`:                        "",
+		`after(9, select(1, print, "more")):stop()`:                   "",
+		`string.len("a", 2)`:                                          "",
+		`local time = require("syncsh.time") time.time(time.date(0))`: "",
+	} {
+		if got := stderrOf(t, script); !strings.Contains(got, want) || want == "" && got != "" || strings.Count(got, "warning") > 1 {
+			t.Errorf("%s\ngot  %s\nwant %s", script, got, want)
+		}
+	}
+}
+
+// standard lists what client code has from standard Lua and gopher-lua, which keeps their rules.
+var standard = strings.Fields(`assert collectgarbage dofile error getfenv getmetatable ipairs load loadfile loadstring module newproxy
+	next pairs pcall print rawequal rawget rawset require select setfenv setmetatable tonumber tostring type unpack xpcall
+	bit32 channel coroutine debug io math os package string utf8
+	table.concat table.getn table.insert table.maxn table.remove table.sort`)
+
+// Every function that syncsh adds to client code warns about surplus arguments.
+func TestEveryFunctionChecksItsArguments(t *testing.T) {
+	callees := map[string]string{}
+	for _, name := range strings.Fields(stderrOf(t, `
+local names = {}
+for name, v in pairs(_G) do
+  if type(v) == "function" and name:match("^%a") then names[#names + 1] = name end
+  if type(v) == "table" and v ~= _G then
+    for field, f in pairs(v) do if type(f) == "function" then names[#names + 1] = name .. "." .. field end end
+  end
+end
+error(table.concat(names, " "), 0)`)) {
+		callees[name] = name
+	}
+	for module, functions := range luastd.Modules(nil) {
+		for name := range functions {
+			callees[strings.TrimPrefix(module, "syncsh.")+"."+name] = fmt.Sprintf("require(%q).%s", module, name)
+		}
+	}
+	for name, callee := range callees {
+		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
+			continue
+		}
+		if got := stderrOf(t, callee+"(nil, nil, nil, nil, nil, nil, nil, nil)"); !strings.Contains(got, "warning: a.lua:1: "+name+": argument #") {
+			t.Errorf("%s needs a luastd.Usage; with eight arguments: %s", name, got)
+		}
+	}
+	for _, u := range slices.Concat(luastd.CommonUsages, luastd.ClientUsages) {
+		if callees[u.Name()] == "" {
+			t.Errorf("%s does not exist", u.Call)
+		}
+	}
+}

@@ -1,0 +1,230 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+)
+
+const (
+	// The default timeout and the polling interval of t:eventually.
+	eventuallyDefault = 60 * time.Second
+	eventuallyEvery   = 100 * time.Millisecond
+	// depthMax is the maximum depth to which tables are compared.
+	depthMax = 100
+	// shownMax is the maximum length of a value in a failure message.
+	shownMax = 500
+)
+
+const (
+	// notMet is the failure of t:eventually.
+	notMet = "condition not met within"
+	// skipping is the error with which t:skip ends a test.
+	skipping = "the test was skipped"
+)
+
+// raise fails the test. If Lua argument n is not nil, it is prepended to the message.
+func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if why := l.Get(n); why != lua.LNil {
+		text = p.session.Text(why) + ": " + text
+	}
+	p.stop(l, text)
+}
+
+// stop raises the error of a failed assertion, and records it, because the error may be
+// caught. The spec's own pcall may do so on purpose, for example to retry. A local method
+// such as queue:run catches every error of its callback, which must not save the test.
+func (p *testRun) stop(l *lua.LState, text string) {
+	text = p.where(l) + " " + text
+	p.asserted = text
+	for f := luacode.Caller(l); f.Exists() && p.hidden == ""; f = f.Parent() {
+		if fn := f.Function(); !fn.IsG && p.file.has(fn.Proto.SourceName) {
+			p.hidden = text
+		}
+	}
+	l.Error(lua.LString(text), 0)
+}
+
+// where returns "file:line:" for the innermost Lua function.
+func (p *testRun) where(l *lua.LState) string {
+	const levelsMax = 8 // Go functions to skip, such as pcall and t:fails
+	for level := 1; level < levelsMax; level++ {
+		if at := l.Where(level); !strings.HasPrefix(at, "[G]") {
+			return at
+		}
+	}
+	return ""
+}
+
+func show(v lua.LValue) string {
+	text := shell.Format(v)
+	if len(text) > shownMax {
+		text = strings.ToValidUTF8(text[:shownMax], "") + "..."
+	}
+	return text
+}
+
+// same reports whether two values are deeply equal.
+func same(a, b lua.LValue, depth int) bool {
+	ta, ok := a.(*lua.LTable)
+	tb, both := b.(*lua.LTable)
+	if !ok || !both || ta == tb || depth > depthMax {
+		return a == b
+	}
+	size := func(t *lua.LTable) (n int) {
+		t.ForEach(func(lua.LValue, lua.LValue) { n++ })
+		return n
+	}
+	equal := size(ta) == size(tb)
+	ta.ForEach(func(k, v lua.LValue) { equal = equal && same(v, tb.RawGet(k), depth+1) })
+	return equal
+}
+
+// equal implements t:equal(got, want [, why]).
+func (p *testRun) equal(l *lua.LState) int {
+	if got, want := l.Get(2), l.Get(3); !same(got, want, 0) {
+		p.raise(l, 4, "got %s, want %s", show(got), show(want))
+	}
+	return 0
+}
+
+// differ implements t:differ(got, other [, why]).
+func (p *testRun) differ(l *lua.LState) int {
+	if got := l.Get(2); same(got, l.Get(3), 0) {
+		p.raise(l, 4, "got %s, want a different value", show(got))
+	}
+	return 0
+}
+
+// truthy implements t:truthy(v [, why]), which returns v.
+func (p *testRun) truthy(l *lua.LState) int {
+	if v := l.Get(2); !lua.LVAsBool(v) {
+		p.raise(l, 3, "got %s, want a truthy value", show(v))
+	}
+	return shell.Return(l, l.Get(2))
+}
+
+// falsy implements t:falsy(v [, why]).
+func (p *testRun) falsy(l *lua.LState) int {
+	if v := l.Get(2); lua.LVAsBool(v) {
+		p.raise(l, 3, "got %s, want nil or false", show(v))
+	}
+	return 0
+}
+
+// near implements t:near(got, want, tolerance [, why]).
+func (p *testRun) near(l *lua.LState) int {
+	got, ok := l.Get(2).(lua.LNumber)
+	want, most := l.CheckNumber(3), l.CheckNumber(4)
+	if !ok || !(math.Abs(float64(got-want)) <= float64(most)) {
+		p.raise(l, 5, "got %s, want %s with a tolerance of %s", show(l.Get(2)), show(want), show(most))
+	}
+	return 0
+}
+
+// fails implements t:fails([code or text,] f, ...), which returns the error.
+func (p *testRun) fails(l *lua.LState) int {
+	want, at := "", 2
+	if s, ok := l.Get(2).(lua.LString); ok {
+		want, at = string(s), 3
+	}
+	fn := l.CheckFunction(at)
+	if !fn.IsG && fn.Proto.IsVarArg == 0 && l.GetTop() > at+int(fn.Proto.NumParameters) {
+		p.session.Warn(l, "t:fails: the function has no parameter for the arguments after it; the expected error goes before the function")
+	}
+	earlier := p.asserted
+	_, err := shell.Call(l, fn, shell.Args(l, at+1)...)
+	var api *lua.ApiError
+	if err == nil {
+		p.raise(l, 0, "no error was raised%s", wanted(want))
+	}
+	if !errors.As(err, &api) {
+		p.session.Raise(l, err)
+	}
+	raised, text := api.Object, p.session.Text(api.Object)
+	switch assertion := p.asserted != "" && strings.HasSuffix(text, p.asserted); {
+	case assertion && want != "" && strings.Contains(notMet, want): // the test asserts that something never happens
+		p.asserted = earlier
+	case assertion || text == skipping:
+		l.Error(raised, 0)
+	case !p.fits(raised, want):
+		p.raise(l, 0, "got error %s%s", text, wanted(want))
+	case want == "" && mistake.MatchString(text):
+		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
+	}
+	return shell.Return(l, raised)
+}
+
+var (
+	// position matches the start of an error message, such as "lock.lua:12: ".
+	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
+	// mistake matches the errors that a misspelt name causes in client code.
+	mistake = regexp.MustCompile(`^not_found: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
+)
+
+// fits reports whether an error has the wanted code or contains the wanted text. A file name
+// counts only if a position is wanted, or "lock" would fit every error from lock.lua.
+func (p *testRun) fits(raised lua.LValue, want string) bool {
+	if _, isCode := command.ParseCode(want); isCode {
+		if c, ok := p.session.CallError(raised); ok {
+			return c.Code.String() == want
+		}
+	}
+	text := p.session.Text(raised)
+	if !strings.Contains(want, ":") && !strings.Contains(want, ".lua") {
+		text = position.ReplaceAllString(text, "")
+	}
+	return strings.Contains(text, want)
+}
+
+func wanted(want string) string {
+	if want == "" {
+		return ""
+	}
+	return ", want " + want
+}
+
+// eventually implements t:eventually(f [, seconds [, why]]), which returns f's results.
+func (p *testRun) eventually(l *lua.LState) int {
+	fn, within := l.CheckFunction(2), eventuallyDefault
+	if l.Get(3) != lua.LNil {
+		within = shell.Seconds(l, 3)
+	}
+	for end := p.world.Elapsed() + within; ; {
+		values, err := shell.Call(l, fn)
+		if api, ok := errors.AsType[*lua.ApiError](err); ok {
+			l.Error(api.Object, 0)
+		}
+		if len(values) > 0 && lua.LVAsBool(values[0]) {
+			return shell.Return(l, values...)
+		}
+		if p.world.Elapsed() >= end {
+			p.raise(l, 4, "%s %v", notMet, within)
+		}
+		p.pause(l, eventuallyEvery)
+	}
+}
+
+// fail implements t:fail([why]).
+func (p *testRun) fail(l *lua.LState) int {
+	p.stop(l, l.OptString(2, "failed"))
+	return 0
+}
+
+// skip implements t:skip([why]).
+func (p *testRun) skip(l *lua.LState) int {
+	p.skipped = cmp.Or(l.OptString(2, ""), "no reason given")
+	l.Error(lua.LString(skipping), 0)
+	return 0
+}

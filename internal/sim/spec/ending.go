@@ -1,0 +1,94 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/sim/lab"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// lateRequestsMax is how many requests background tasks may send after the test function
+// has returned. A worker that loops forever would otherwise keep the test from ending.
+const lateRequestsMax = 100
+
+// An ending is the time after the test function has returned. Calls still complete, so that
+// their errors and the assertions that follow them count. Nothing else wakes a task: if
+// sleeps ended too, a task that checks an invariant would see the locks of the test expire.
+type ending struct {
+	requests int    // sent since the test function returned
+	done     func() // resumes the test's task
+}
+
+// A link is a client's connection, which keeps track of its requests for the ending.
+type link struct {
+	Connection
+	world    *world
+	inFlight int
+}
+
+func (p *testRun) connect(c *lab.Client) *link {
+	l := &link{Connection: Connection{c}, world: p.world}
+	p.world.links = append(p.world.links, l)
+	return l
+}
+
+// Do implements shell.Cluster.
+func (l *link) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
+	if e := l.world.ending; e != nil {
+		if e.requests++; e.requests > lateRequestsMax {
+			return
+		}
+	}
+	l.inFlight++
+	l.Connection.Do(op, mode, timeout, payload, func(r command.Result, err error) {
+		l.inFlight--
+		if l.world.ending == nil || !shell.Unavailable(err) { // a test may end with the cluster down
+			done(r, err)
+		}
+	})
+}
+
+// quiet reports whether no request is in flight.
+func (w *world) quiet() bool {
+	return !slices.ContainsFunc(w.links, func(l *link) bool { return l.inFlight > 0 })
+}
+
+// finish lets the calls in flight complete, and warns about the tasks that remain.
+func (p *testRun) finish() error {
+	if err := p.session.Wait(func(wake func()) { p.world.ending = &ending{done: wake} }); err != nil {
+		return err
+	}
+	var left []string
+	functions := p.session.Unfinished(p.session.Main())
+	for _, c := range p.programs {
+		if c.process.Dead() {
+			continue
+		}
+		for _, place := range c.started {
+			left = append(left, place+" this task had not finished when the test ended; wait for it, or kill its client")
+		}
+		functions = append(functions, p.session.Unfinished(c.process)...)
+	}
+	for _, fn := range functions {
+		if p.isOwn(fn) {
+			left = append(left, fmt.Sprintf("%s:%d: this timer or callback had not finished when the test ended; wait for it, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))
+		}
+	}
+	slices.Sort(left)
+	for _, text := range left {
+		p.warn(text)
+	}
+	return p.session.Unawaited()
+}
+
+// isOwn reports whether fn is the spec's code. Local methods, such as lock:hold, leave timers
+// running by design.
+func (p *testRun) isOwn(fn *lua.LFunction) bool {
+	return !fn.IsG && !p.file.has(fn.Proto.SourceName)
+}

@@ -1,0 +1,169 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// choose selects the scripts that a spec runs with: the given ones, the one that it is named
+// after, and those that define the other objects which the spec or these scripts use. The
+// project's own script for an object takes precedence over a built-in one.
+func (f *File) choose(given []command.Script, names []string, p project) error {
+	f.Given = append(slices.Clone(names), f.Path)
+	f.Scripts = slices.Clone(given)
+	dirs := scriptDirs(f.Path)
+	for _, ending := range endings {
+		stem, ok := strings.CutSuffix(filepath.Base(f.Path), ending)
+		for _, dir := range dirs {
+			path := filepath.Join(dir, stem+".lua")
+			if _, err := os.Stat(path); ok && err == nil && !f.has(stem+".lua") {
+				if err := f.add(path); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	wanted, defined := objectsOf(f.Source)
+	for next := 0; next < len(f.Scripts) || len(wanted) > 0; {
+		for ; next < len(f.Scripts); next++ {
+			uses, defines := objectsOf(f.Scripts[next].Source)
+			wanted = append(wanted, uses...)
+			maps.Copy(defined, defines)
+		}
+		if len(wanted) == 0 {
+			break
+		}
+		name := wanted[0]
+		if wanted = wanted[1:]; !defined[name] {
+			if err := f.supply(name, p.definers(dirs, name)); err != nil {
+				return err
+			}
+		}
+	}
+	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {
+		return &shell.LuaError{Text: findings[0].String()}
+	}
+	return nil
+}
+
+// scriptDirs returns the directories that hold a spec's scripts, nearest first: its own and
+// the parent or, for a spec deep in spec/, all up to the parent of that.
+func scriptDirs(spec string) []string {
+	levels := 1
+	if abs, err := filepath.Abs(filepath.Dir(spec)); err == nil {
+		names := strings.Split(abs, string(filepath.Separator))
+		slices.Reverse(names)
+		levels = max(slices.Index(names, specDir)+1, levels)
+	}
+	dirs := []string{filepath.Dir(spec)}
+	for i := range levels {
+		dirs = append(dirs, filepath.Join(dirs[i], ".."))
+	}
+	return dirs
+}
+
+// objectsOf returns the names that source may use as objects, and the objects that it
+// creates. It ignores a syntax error, which lint.Check reports.
+func objectsOf(source string) (uses []string, defines map[string]bool) {
+	words, _ := deploy.WordsOf(source)
+	read, _, _ := shell.Globals("script", source)
+	maps.Copy(words.Prototypes, read)
+	maps.Copy(words.Objects, words.Instances)
+	return slices.Sorted(maps.Keys(words.Prototypes)), words.Objects
+}
+
+// supply adds the script that defines an object: the one in paths, or else the built-in one.
+// A name that is neither, such as print, needs no script.
+func (f *File) supply(object string, paths []string) error {
+	if len(paths) > 1 {
+		return &shell.UsageError{Text: fmt.Sprintf("%s: both %s and %s define %s; name the one to test, as in 'syncsh test %s %s'",
+			f.Path, paths[0], paths[1], object, quote(paths[0]), quote(f.Path))}
+	}
+	if len(paths) == 1 {
+		if f.has(filepath.Base(paths[0])) {
+			return nil
+		}
+		return f.add(paths[0])
+	}
+	if s, ok := scripts.Get(object + ".lua"); ok && !f.has(s.Name) {
+		f.Scripts = append(f.Scripts, s)
+		f.BuiltIn = append(f.BuiltIn, object)
+	}
+	return nil
+}
+
+func (f *File) has(script string) bool {
+	return slices.ContainsFunc(f.Scripts, func(s command.Script) bool { return s.Name == script })
+}
+
+// add adds a script file and its modules.
+func (f *File) add(path string) error {
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return &shell.UsageError{Text: err.Error()}
+	}
+	s := command.Script{Name: filepath.Base(path), Source: string(source)}
+	f.Scripts, err = deploy.WithModules(append(f.Scripts, s), s, filepath.Dir(path))
+	return err
+}
+
+// A project caches, for each directory, the files that define each object.
+type project map[string]map[string][]string
+
+// definers returns the files that define an object, from the first of dirs that has any.
+func (p project) definers(dirs []string, object string) []string {
+	for _, dir := range dirs {
+		if p[dir] == nil {
+			p[dir] = definitions(dir)
+		}
+		if paths := p[dir][object]; len(paths) > 0 {
+			return paths
+		}
+	}
+	return nil
+}
+
+// definition finds an object in a script that doesn't parse.
+var definition = regexp.MustCompile(`\bobject\s*\(?\s*["'](\w+)["']`)
+
+// definitions returns the scripts in dir by the objects that they define. It includes scripts
+// with syntax errors, so that a built-in object is never tested in their place.
+func definitions(dir string) map[string][]string {
+	found := map[string][]string{}
+	entries, _ := os.ReadDir(dir) // a parent directory need not be readable
+	for _, e := range entries {
+		stem, isLua := strings.CutSuffix(e.Name(), ".lua")
+		if !isLua || e.IsDir() || strings.HasPrefix(stem, ".") || namedAsSpec(e.Name()) {
+			continue
+		}
+		path := filepath.Join(dir, e.Name())
+		source, unreadable := os.ReadFile(path)
+		words, syntax := deploy.WordsOf(string(source))
+		if len(words.Objects) > 0 { // client scripts create instances too
+			maps.Copy(words.Objects, words.Instances)
+		}
+		if syntax != nil {
+			for _, m := range definition.FindAllSubmatch(source, -1) {
+				words.Objects[string(m[1])] = true
+			}
+		}
+		if _, builtIn := scripts.Get(e.Name()); builtIn && (unreadable != nil || syntax != nil) {
+			words.Objects[stem] = true
+		}
+		for object := range words.Objects {
+			found[object] = append(found[object], path)
+		}
+	}
+	return found
+}
