@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ type reloader struct {
 	paths []string // files and directories
 
 	deployed []command.Script // the files' contents at the last successful reload
+	saved    map[string]int64 // their modification times then, by script name
 }
 
 func (r *reloader) add(file string) {
@@ -37,32 +39,38 @@ func (r *reloader) add(file string) {
 	r.paths = append(r.paths, file)
 }
 
-func (r *reloader) read() ([]command.Script, error) {
+// read returns the scripts, and the modification times of the files by script name.
+func (r *reloader) read() (scripts []command.Script, saved map[string]int64, err error) {
 	r.mu.Lock()
 	files, err := deploy.Expand(r.paths)
 	r.mu.Unlock()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	saved = map[string]int64{}
 	// If several files have the same name, the one loaded last wins.
 	byName := map[string]string{}
 	for _, file := range files {
 		byName[strings.TrimSuffix(filepath.Base(file), ".lua")] = file
+		if info, err := os.Stat(file); err == nil {
+			saved[filepath.Base(file)] = info.ModTime().UnixNano()
+		}
 	}
-	return deploy.ReadScripts(slices.Sorted(maps.Values(byName)))
+	scripts, err = deploy.ReadScripts(slices.Sorted(maps.Values(byName)))
+	return scripts, saved, err
 }
 
 func (r *reloader) run(ctx context.Context) {
 	var previous, handled string
 	_ = repeatEvery(ctx, nil, reloadPeriod, func() error {
-		scripts, err := r.read()
-		state := fmt.Sprint(scripts, err)
+		scripts, saved, err := r.read()
+		state := fmt.Sprint(scripts, saved, err)
 		if stable := state == previous; !stable || state == handled {
 			previous = state
 			return nil
 		}
 		if err == nil {
-			err = r.reload(ctx, scripts)
+			err = r.reload(ctx, scripts, saved)
 		}
 		if code := client.CodeOf(err); ctx.Err() != nil || code == client.CodeNoLeader || code == client.CodeTimeout {
 			return nil // the next poll retries the reload
@@ -75,20 +83,36 @@ func (r *reloader) run(ctx context.Context) {
 }
 
 // reload deploys only the scripts whose files have changed, so that it does not overwrite
-// other scripts that the user has edited in the REPL.
-func (r *reloader) reload(ctx context.Context, scripts []command.Script) error {
+// other scripts that the user has edited in the REPL. Saving a file unchanged brings back
+// its objects if they were dropped.
+func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved map[string]int64) error {
 	d, err := r.console.node.Describe(ctx)
 	if err != nil {
 		return err
 	}
 	changed := slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool {
+		if saved[s.Name] != r.saved[s.Name] && lacksObjects(&d, s) {
+			return false
+		}
 		return slices.Contains(r.deployed, s) || slices.Contains(d.Scripts, s)
 	})
 	if len(changed) > 0 {
 		err = r.console.deploy(ctx, r.console.node, changed)
 	}
 	if err == nil {
-		r.deployed = scripts
+		r.deployed, r.saved = scripts, saved
 	}
 	return err
+}
+
+// lacksObjects reports whether the cluster lacks an object that s defines.
+func lacksObjects(d *command.Description, s command.Script) bool {
+	words, _ := deploy.WordsOf(s.Source) // a deployed script has no syntax error
+	maps.Copy(words.Objects, words.Instances)
+	for name := range words.Objects {
+		if _, ok := d.Object(name); !ok {
+			return true
+		}
+	}
+	return false
 }

@@ -79,18 +79,23 @@ type terminal struct {
 	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
 	editing  atomic.Bool            // the line was ended by editKey
 
+	display  *os.File // shows the prompt: standard output, unless only standard error is a terminal
 	screen   screen
 	out, err io.Writer
 }
 
 func runTerminal(ctx context.Context, conf Config) error {
-	t := &terminal{conf: conf, colours: tty.Colours()}
+	t := &terminal{conf: conf, colours: tty.Colours(), display: os.Stdout}
+	redirected := !tty.Is(os.Stdout) && tty.Is(os.Stderr)
+	if redirected {
+		t.display = os.Stderr
+	}
 	t.keys = &typeahead{in: tty.Stdin, cells: &t.cells}
 	t.setPrompt(ctx)
 	rl, err := readline.NewEx(&readline.Config{
 		Prompt: t.promptText(), HistoryLimit: historyLinesMax, HistorySearchFold: true,
 		DisableAutoSaveHistory: true, AutoComplete: t, Painter: t, FuncFilterInputRune: t.filter, Listener: t,
-		InterruptPrompt: "^C", EOFPrompt: "\n", Stdin: t.keys,
+		InterruptPrompt: "^C", EOFPrompt: "\n", Stdin: t.keys, Stdout: t.display,
 		FuncGetWidth: screenWidth, FuncMakeRaw: t.keys.makeRaw, FuncExitRaw: t.keys.exitRaw,
 	})
 	if err != nil {
@@ -101,14 +106,21 @@ func runTerminal(ctx context.Context, conf Config) error {
 	t.screen.redraws = rl.Terminal.IsReading
 	t.out = tty.Guard{Terminal: &screenWriter{&t.screen, rl.Stdout(), rl.Config.Stdout}}
 	t.err = tty.Guard{Terminal: &screenWriter{&t.screen, rl.Stderr(), rl.Config.Stderr}}
+	banner := t.out
+	if redirected {
+		t.out = tty.Stdout
+	}
 	defer t.history.file.Close()
 	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
-		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours}})
+		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours && !redirected}})
 	defer func() { // Close can block on a timer's external command; let a second signal force an exit
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
-	t.console.terminal, t.console.confirm, t.console.history = os.Stdin, t.confirm, t.history
+	t.console.confirm, t.console.history = t.confirm, t.history
+	if !redirected {
+		t.console.terminal = os.Stdin
+	}
 	for _, file := range conf.Files {
 		t.console.CameFrom(file)
 	}
@@ -116,7 +128,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		conf.Prints.redirect(t.err)
 	}
 	if conf.Banner != "" {
-		fmt.Fprintln(t.out, conf.Banner)
+		fmt.Fprintln(banner, conf.Banner)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -210,6 +222,10 @@ func (t *terminal) filter(key rune) (rune, bool) {
 			t.rl.Operation.ExitSearchMode(true)
 		}
 	}
+	if key == readline.CharCtrlZ && t.rl != nil {
+		t.suspend()
+		return key, false // readline redraws the line
+	}
 	if key == editKey {
 		t.editing.Store(true)
 		return readline.CharBell, true
@@ -231,6 +247,24 @@ func (t *terminal) filter(key rune) (rune, bool) {
 		return readline.CharBell, true // OnChange shows the match
 	}
 	return key, true
+}
+
+// suspend handles Ctrl-Z. readline's own handler would wait forever if the process is not
+// stopped.
+func (t *terminal) suspend() {
+	t.rl.Clean()
+	t.bracketPastes(pasteOff)
+	_ = t.keys.exitRaw() // readline will report the error if the terminal is unusable
+	stopJob()
+	_ = t.keys.makeRaw()
+	t.bracketPastes(pasteOn)
+}
+
+// bracketPastes sends pasteOn or pasteOff to a terminal that understands them.
+func (t *terminal) bracketPastes(sequence string) {
+	if os.Getenv("TERM") != "dumb" {
+		io.WriteString(t.display, sequence) // readline will report the error if the terminal is unusable
+	}
 }
 
 func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
@@ -295,12 +329,10 @@ func (t *terminal) readInput(indent int) (string, error) {
 	t.indent.Store(int32(indent))
 	t.editing.Store(false)
 	if t.colours { // the last output may have left a colour set
-		fmt.Fprint(tty.Stdout, tty.Reset)
+		fmt.Fprint(t.display, tty.Reset)
 	}
-	if os.Getenv("TERM") != "dumb" {
-		io.WriteString(os.Stdout, pasteOn) // readline will report the error if the terminal is unusable
-		defer io.WriteString(os.Stdout, pasteOff)
-	}
+	t.bracketPastes(pasteOn)
+	defer t.bracketPastes(pasteOff)
 	_ = t.keys.makeRaw() // readline prints the prompt first, and would miss keys typed in between
 	t.screen.beginLine()
 	line, err := t.rl.ReadlineWithDefault(strings.Repeat(" ", indent))

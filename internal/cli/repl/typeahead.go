@@ -3,6 +3,7 @@ package repl
 import (
 	"bytes"
 	"io"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"unicode"
@@ -147,14 +148,18 @@ func pastedText(text string) string {
 	}, text)
 }
 
-// fold replaces each long run of printable text with a single placeholder key.
+// tabInLine matches a tab with more text after it on a complete line.
+var tabInLine = regexp.MustCompile(`\t[^\r\n]+[\r\n]`)
+
+// fold replaces each long run of printable text with a single placeholder key. In a paste it
+// also replaces each run with a tab, which readline would take for the Tab key.
 func (t *typeahead) fold(keys []byte) []byte {
 	keys = bytes.ReplaceAll(keys, []byte{ctrlO}, []byte(string(editKey)+"\r"))
 	if bytes.IndexByte(keys, readline.CharEsc) >= 0 { // the input contains an escape sequence
 		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter inserts a line break
 		return []byte(otherKeys.Replace(text))
 	}
-	if len(keys) < pasteMin {
+	if len(keys) < pasteMin && !tabInLine.Match(keys) {
 		return keys
 	}
 	var out []byte
@@ -162,20 +167,22 @@ func (t *typeahead) fold(keys []byte) []byte {
 		length, end := 0, 0
 		for end < len(rest) {
 			r, size := utf8.DecodeRune(rest[end:])
-			if r == utf8.RuneError || !unicode.IsPrint(r) && r != '\t' {
+			if r == utf8.RuneError || !isText(r) {
 				break
 			}
 			length, end = length+1, end+size
 		}
-		if length >= pasteMin {
+		if length >= pasteMin || bytes.IndexByte(rest[:end], '\t') >= 0 {
 			out = utf8.AppendRune(out, t.cells.standIn(string(rest[:end])))
 		} else {
 			out = append(out, rest[:end]...)
 		}
 		if rest = rest[end:]; len(rest) > 0 { // copy the control keys up to the next run of text
-			size := max(1, bytes.IndexFunc(rest[1:], unicode.IsPrint)+1)
+			size := max(1, bytes.IndexFunc(rest[1:], isText)+1)
 			out, rest = append(out, rest[:size]...), rest[size:]
 		}
 	}
 	return out
 }
+
+func isText(r rune) bool { return unicode.IsPrint(r) || r == '\t' }

@@ -1,0 +1,25 @@
+package repl
+
+import (
+	"strings"
+	"testing"
+)
+
+// Without bracketed paste, a tab that arrives in the middle of text is not the Tab key.
+func TestPastedTabs(t *testing.T) {
+	for read, keys := range map[string]int{
+		"kv:set('a', {\r\tcount\t= 5,\r\t\tn\t= 2,\r})\r": 0,
+		"a\t= 1\r": 0,
+		"\t}\r":    0,
+		"\t":       1,
+		"cou\t":    1,
+		"cou\t\r":  1,
+		"cou\t:i":  1,
+	} {
+		in := &typeahead{cells: new(cells)}
+		folded := string(in.fold([]byte(read)))
+		if got, text := strings.Count(folded, "\t"), in.cells.text([]rune(folded)); got != keys || text != read {
+			t.Errorf("%q: %d Tab keys, want %d; the text is %q", read, got, keys, text)
+		}
+	}
+}
