@@ -1,0 +1,121 @@
+package spec
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// typoSites match the names in client code: methods, functions, option keys, and the strings
+// that name an error or a permission. Other literals are data, for which any spelling is
+// valid, and reading a missing field gives nil in any Lua. The first group is the name.
+var typoSites = []*regexp.Regexp{
+	regexp.MustCompile(`\w[:.]([a-z_]+)\(`),
+	regexp.MustCompile(`[ (]([a-z]+)[({]`),
+	regexp.MustCompile(`[{,] ?([a-z_]+) = `),
+	regexp.MustCompile(`fails\("([^"]+)"`),
+	regexp.MustCompile(`"(call):`),
+}
+
+// typos returns copies of source with one name misspelt, by a description of the change. A name
+// is misspelt only where it first occurs, and where it occurs inside t:fails.
+func typos(source string) map[string]string {
+	mutants, seen := map[string]string{}, map[string]bool{}
+	for _, site := range typoSites {
+		for _, m := range site.FindAllStringSubmatchIndex(source, -1) {
+			start := strings.LastIndexByte(source[:m[2]], '\n') + 1
+			before, name := source[start:m[2]], source[m[2]:m[3]]
+			key := fmt.Sprint(name, strings.Contains(before, "t:fails"))
+			if !seen[key] && !strings.Contains(before, "--") && name != "function" {
+				seen[key] = true
+				mutants[before+name+"x"] = source[:m[3]] + "x" + source[m[3]:]
+			}
+		}
+	}
+	return mutants
+}
+
+// asSpec wraps a client script in a test. It runs for at most 10 s, like a worker that is
+// then killed.
+func asSpec(setup, script string) string {
+	return "test('script', function(t) " + setup + `
+local c, done = t:client(), false
+c:start(function()
+` + script + `
+done = true end)
+for _ = 1, 10 do if not done then t:sleep(1) end end
+c:kill()
+end)`
+}
+
+// clientExamples has the setup for each client script of the examples.
+var clientExamples = map[string]string{
+	"cron/app.lua":         `args = {"a", "2", "0.1"} cron:begin(0.5)`,
+	"jobs/worker.lua":      `args = {"a", "0.1"} queue:configure({tries = 2}) queue:put("letters") queue:put("broken")`,
+	"ledger/bill.lua":      `args = {"2026-11"} for i = 1, 60 do billing.async:pay(("c%02d"):format(i), 7, "p" .. i) end billing:income()`,
+	"ledger/customers.lua": ``,
+	"ledger/load.lua":      `args = {"stop"} local n = 0 io.open = function() n = n + 1 return n == 3 end`,
+	"tanks/server.lua":     `args = {"eu"} tanks:begin(20)`,
+}
+
+// With any one name misspelt, an example's spec or client script is reported or behaves like
+// the original. A script that catches the error reports it by printing it.
+func TestTyposInExamples(t *testing.T) {
+	const root = "../../../"
+	read := func(path string) string {
+		source, err := os.ReadFile(root + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(source)
+	}
+	specs := map[string]string{}
+	for _, path := range []string{"examples/ledger/billing_spec.lua", "cmd/syncsh/project/votes_spec.lua"} {
+		specs[path] = read(path)
+	}
+	for path, setup := range clientExamples {
+		specs["examples/"+path] = asSpec(setup, read("examples/"+path))
+	}
+	count := 0
+	for path, source := range specs {
+		f := &File{Path: filepath.Join(root, filepath.Dir(path), "typo_spec.lua"), Source: source}
+		if err := f.choose(nil, nil, project{}); err != nil {
+			t.Fatal(err)
+		}
+		c := config(0)
+		c.Verbose = true
+		if !namedAsSpec(path) {
+			c.Nodes = 1 // for speed
+		}
+		behaviour := func(source string) (output string, reported bool) {
+			f.Source = source
+			r, err := c.Run(t.Context(), []*File{f}, nil)
+			if err != nil {
+				return err.Error(), true
+			}
+			for _, test := range r.Tests {
+				output += fmt.Sprintln(test.Output, test.Message, test.Warnings, test.Seconds)
+				reported = reported || !test.Passed || len(test.Warnings) > 0 || mentionsTypo.MatchString(test.Output)
+			}
+			return output, reported
+		}
+		original, reported := behaviour(source)
+		if reported {
+			t.Fatalf("%s: %s", path, original)
+		}
+		for typo, mutant := range typos(source) {
+			count++
+			if got, reported := behaviour(mutant); !reported && got != original {
+				t.Errorf("%s: %s is not reported:\n%s", path, typo, got)
+			}
+		}
+	}
+	if t.Logf("%d mutants", count); count < 100 {
+		t.Error("too few mutants")
+	}
+}
+
+var mentionsTypo = regexp.MustCompile(`'\w+x'`)
