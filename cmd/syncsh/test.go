@@ -30,10 +30,10 @@ func newTest() *cobra.Command {
 		Use:   "test [FILE|DIR...]",
 		Short: "Test objects on a simulated cluster",
 		Long: `Runs specs: Lua files that call test("name", function(t) ... end). Each test gets
-its own simulated cluster of real replicas in virtual time, where a minute takes a
-millisecond, and runs once per seed. Seed 0 injects no faults. Other seeds crash
-nodes, partition the network, and drop messages and responses. The same seed
-always gives the same run.
+its own simulated cluster of real replicas in virtual time, which skips ahead
+while the cluster is idle, and runs once per seed. Seed 0 injects no faults. Other
+seeds crash nodes, partition the network, and drop messages and responses. The same
+seed always gives the same run.
 
 A file is a spec if its name ends in _spec.lua or _test.lua, or if it calls test.
 Any other file is a script to deploy. Given a directory (default: the current
@@ -61,7 +61,7 @@ are listed too. Exits with 1 if a test failed.`,
 	fs.StringVar(&match, "run", "", "run only tests whose name matches this regular expression")
 	fs.BoolVar(&conf.Faults, "faults", true, "inject random faults, except with seed 0")
 	fs.IntVar(&conf.Nodes, "nodes", spec.NodesDefault, "number of nodes in the cluster")
-	fs.DurationVar(&conf.Limit, "limit", spec.LimitDefault, "virtual time limit for each test")
+	fs.DurationVar(&conf.Limit, "limit", spec.LimitDefault, "virtual time limit for each test, not counting skipped idle time")
 	fs.BoolVarP(&conf.Verbose, "verbose", "v", false, "list every test, and show a trace of each failure")
 	fs.BoolVar(&json, "json", false, "print JSON")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {

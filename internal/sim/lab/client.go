@@ -21,6 +21,8 @@ const (
 	// The delay between attempts doubles from retryMin up to retryMax.
 	retryMin = 10 * time.Millisecond
 	retryMax = 300 * time.Millisecond
+	// sessionIdleMax is a little less than the default of the setting session_ttl.
+	sessionIdleMax = 59 * time.Minute
 )
 
 // Client simulates a client.Client, with its own connection and session.
@@ -33,7 +35,8 @@ type Client struct {
 	user       access.User // the name is empty if the client has a cluster member's permissions
 	registered bool        // the user has been added to the cluster
 
-	session uint64 // 0 until the session is open
+	session uint64        // 0 until the session is open
+	usedAt  time.Duration // when the session was last needed
 	opening bool
 	serial  uint64 // last sequence number assigned
 	floor   uint64 // all calls up to this sequence number have completed
@@ -122,6 +125,12 @@ func (c *Client) enter(a *call) {
 		a.begin()
 		return
 	}
+	// A lost response from an expired session leaves the outcome unknown. A spec that sleeps
+	// for a day would then fail with some seeds, whatever its objects do.
+	if c.w.clock.Now-c.usedAt > sessionIdleMax && c.serial == c.floor {
+		c.session = 0
+	}
+	c.usedAt = c.w.clock.Now
 	if c.session == 0 || c.serial-c.floor >= command.SessionWindow {
 		c.waiting = append(c.waiting, a)
 		c.open()

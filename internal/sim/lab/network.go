@@ -40,19 +40,28 @@ func (w *World) send(from *member, to raft.ID, msg wire.PeerMessage) {
 	delay := w.delay()
 	w.sent(from.name, target.name, kind, delay)
 	if msg.Raft == nil {
-		w.After(delay, func() {
+		w.deliver(delay, func() {
 			if target.Process == process {
 				w.arrive(from.id, target, frame)
 			}
 		})
 		return
 	}
-	w.After(delay, func() { w.arrive(from.id, target, frame) })
+	w.deliver(delay, func() { w.arrive(from.id, target, frame) })
 	if w.chance(doubleChance) {
 		w.stats.Doubled++
 		again := slices.Clone(frame)
-		w.After(w.delay(), func() { w.arrive(from.id, target, again) })
+		w.deliver(w.delay(), func() { w.arrive(from.id, target, again) })
 	}
+}
+
+// deliver schedules the arrival of a peer message.
+func (w *World) deliver(delay time.Duration, arrive func()) {
+	w.idle.messages++
+	w.After(delay, func() {
+		w.idle.messages--
+		arrive()
+	})
 }
 
 func (w *World) delay() time.Duration {

@@ -6,8 +6,8 @@
 //
 // The same seed and the same calls produce the same run: nothing depends on the real clock,
 // other sources of randomness or map order. Time advances only in Step, which jumps to the
-// next event. Clients behave like those of package client: a call is retried on another
-// node if its response is lost, and executes exactly once.
+// next event, and in SkipIdle. Clients behave like those of package client: a call is
+// retried on another node if its response is lost, and executes exactly once.
 //
 // # Requirements
 //
@@ -25,7 +25,7 @@
 //
 // world.go defines World, member.go its nodes, network.go their network and client.go the
 // clients. control.go has the operations that a spec performs on nodes, faults.go the
-// random faults, and view.go the hooks for visualisation.
+// random faults, idle.go the skipping of idle time, and view.go the hooks for visualisation.
 package lab
 
 import (
@@ -76,6 +76,7 @@ type World struct {
 	cut     map[link]bool // links cut by random faults
 	apart   map[link]bool // links cut by Cut and Isolate
 	faults  faults
+	idle    idleness
 	stats   Stats
 	querier *luafsm.Querier // used by Ask
 }

@@ -41,7 +41,7 @@ type world struct {
 }
 
 func (w *world) After(d time.Duration, f func()) (stop func()) {
-	return w.World.After(d, func() {
+	return w.Alarm(d, func() {
 		if w.ending == nil {
 			f()
 		}
@@ -56,10 +56,13 @@ func (w *world) Step() bool {
 		w.ending.done()
 		return true
 	}
-	if w.ending == nil && w.Elapsed() > w.limit {
+	if w.ending == nil && w.Elapsed()-w.Skipped() > w.limit {
 		w.over = true
 		w.late()
 		return false
+	}
+	if w.quiet() {
+		w.SkipIdle()
 	}
 	if !w.World.Step() { // World.Err has the reason
 		w.over = true

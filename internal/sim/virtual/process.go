@@ -154,6 +154,9 @@ func (p *Process) tickLater() {
 	})
 }
 
+// Idle reports whether the process has no input, write or work pending.
+func (p *Process) Idle() bool { return len(p.inputs)+len(p.Saves)+len(p.works) == 0 }
+
 // busy reports whether the loop is waiting for the disk.
 func (p *Process) busy() bool { return len(p.Saves) > 0 && !p.overlap }
 

@@ -2,10 +2,12 @@ package virtual
 
 import (
 	"container/heap"
+	"math"
+	"slices"
 	"time"
 )
 
-// Time is a virtual clock with an event queue. It advances only in Step and StepBy.
+// Time is a virtual clock with an event queue. It advances only in Step, StepBy and Skip.
 type Time struct {
 	Now    time.Duration // time since the start
 	Count  int           // number of events run
@@ -15,9 +17,10 @@ type Time struct {
 
 // An Event is a scheduled function call.
 type Event struct {
-	at  time.Duration
-	seq uint64 // orders simultaneous events by creation
-	run func() // nil after Stop
+	at    time.Duration
+	seq   uint64 // orders simultaneous events by creation
+	run   func() // nil after Stop
+	alarm bool   // Skip does not postpone the event
 }
 
 func (e *Event) Stop() { e.run = nil }
@@ -25,9 +28,40 @@ func (e *Event) Stop() { e.run = nil }
 // After schedules a function to run after a delay.
 func (t *Time) After(delay time.Duration, run func()) *Event {
 	t.seq++
-	e := &Event{t.Now + max(delay, 0), t.seq, run}
+	e := &Event{at: t.Now + max(delay, 0), seq: t.seq, run: run}
 	heap.Push(&t.events, e)
 	return e
+}
+
+// Alarm is like After, for an event that keeps its time when the clock skips.
+func (t *Time) Alarm(delay time.Duration, run func()) *Event {
+	e := t.After(delay, run)
+	e.alarm = true
+	return e
+}
+
+// NextAlarm returns the time of the next alarm, or the greatest time if there is none.
+func (t *Time) NextAlarm() time.Duration {
+	next := time.Duration(math.MaxInt64)
+	for _, e := range t.events {
+		if e.alarm && e.run != nil {
+			next = min(next, e.at)
+		}
+	}
+	return next
+}
+
+// Skip advances the clock by d, which must not pass NextAlarm, and postpones all other
+// events by as much.
+func (t *Time) Skip(d time.Duration) {
+	t.Now += d
+	t.events = slices.DeleteFunc(t.events, func(e *Event) bool { return e.run == nil })
+	for _, e := range t.events {
+		if !e.alarm {
+			e.at += d
+		}
+	}
+	heap.Init(&t.events)
 }
 
 // Step advances the clock to the next event and runs it. It returns false if there is none.

@@ -1,0 +1,77 @@
+package lab
+
+import (
+	"time"
+
+	"github.com/syncsh/syncsh/internal/sim/virtual"
+	"github.com/syncsh/syncsh/raft"
+)
+
+const (
+	// idleMargin is how much time is simulated in full after the last activity and before the
+	// next. Faults thus still strike around every call and timer.
+	idleMargin = 10 * time.Second
+	// skipMin is the shortest time worth skipping.
+	skipMin = 2 * time.Minute
+	// horizon is the time beyond which nothing is skipped, so that a wait without a timeout
+	// never ends and the clock can't overflow.
+	horizon = 20 * 365 * 24 * time.Hour
+)
+
+// idleness is what SkipIdle knows about the last activity.
+type idleness struct {
+	checkAt  time.Duration // SkipIdle does nothing before this time
+	applied  raft.Index    // the leader's applied index at the last check
+	messages int           // peer messages in flight
+	skipped  time.Duration
+}
+
+// Alarm is like After, for something that a client waits for. SkipIdle never passes it.
+func (w *World) Alarm(delay time.Duration, run func()) *virtual.Event {
+	return w.clock.Alarm(delay, func() {
+		w.idle.checkAt = w.clock.Now + idleMargin
+		run()
+	})
+}
+
+// Skipped returns the part of Elapsed that SkipIdle has skipped.
+func (w *World) Skipped() time.Duration { return w.idle.skipped }
+
+// SkipIdle advances the clock to shortly before the next Alarm or timer of an object, if a
+// healthy cluster would only exchange heartbeats until then. To the nodes it is as if all of
+// them had been suspended together. No request may be in flight.
+func (w *World) SkipIdle() {
+	if w.clock.Now < w.idle.checkAt || !w.atRest() {
+		return
+	}
+	w.idle.checkAt = w.clock.Now + idleMargin
+	state := w.leader().Applier.State()
+	if state.Index != w.idle.applied {
+		w.idle.applied = state.Index
+		return
+	}
+	next := w.clock.NextAlarm()
+	if ms := state.NextTimer - start; state.NextTimer != 0 && ms < horizon.Milliseconds() {
+		next = min(next, time.Duration(ms)*time.Millisecond)
+	}
+	if d := next - w.clock.Now - idleMargin; next < horizon && d >= skipMin {
+		w.Tell("the cluster is idle; skipping %v", d.Round(time.Second))
+		w.clock.Skip(d)
+		w.idle.skipped += d
+		w.idle.checkAt += d
+	}
+}
+
+// atRest reports whether the cluster is healthy and between two heartbeats. A message that
+// was in flight during a skip would report a clock that is far behind.
+func (w *World) atRest() bool {
+	if w.idle.messages > 0 || w.clock.Now < w.faults.until || len(w.apart) > 0 {
+		return false
+	}
+	for _, m := range w.members {
+		if !m.up || !m.Idle() {
+			return false
+		}
+	}
+	return w.Leader() != ""
+}
