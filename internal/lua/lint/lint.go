@@ -95,6 +95,8 @@ type local struct {
 	holds  statePlace   // set if the variable is self or is derived from the state
 	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
+	// builtin is set if the variable holds a built-in function or library; see builtinName.
+	builtin string
 }
 
 // A checkedFunc is a function in the script, or the top-level chunk.
@@ -157,6 +159,7 @@ type checker struct {
 	methods  []*checkedFunc
 	helpers  []*checkedFunc // local functions, ordered by where they end
 	findings []luafsm.Finding
+	ignored  []luafsm.Finding // the warnings for Arguments
 	requires []Require
 	defined  []defined
 	seen     map[string]int  // occurrences of each identifier per line, for finding columns
@@ -387,12 +390,15 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	}
 	c.exprs(s.Exprs)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
+	builtins := make([]string, len(s.Names))
 	for i := range min(len(s.Names), len(s.Exprs)) {
+		builtins[i] = c.builtinName(s.Exprs[i])
 		held[i] = c.placeOf(s.Exprs[i])
 	}
 	for i, n := range s.Names {
 		l := c.declare(n, 0)
 		l.holds = held[i]
+		l.builtin = builtins[i]
 		if i < len(s.Exprs) {
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
 				dry := c.dry
@@ -778,6 +784,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 			o.made++
 		}
 		c.functionCall(e)
+		c.arguments(e)
 		c.exprs(e.Args)
 		return
 	}

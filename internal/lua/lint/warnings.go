@@ -11,5 +11,5 @@ import (
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts))
+	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts), Arguments(scripts))
 }

@@ -1,0 +1,139 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// Arguments reports surplus arguments and wrong options in calls to the functions that syncsh
+// adds to Lua. The state machine ignores them, and must continue to for the scripts that are
+// already deployed.
+func Arguments(scripts []command.Script) (out []luafsm.Finding) {
+	for _, s := range scripts {
+		src, f := luafsm.Parse(s)
+		if f != nil {
+			continue // Check reports scripts that fail to parse
+		}
+		c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
+		c.collect()
+		c.walk()
+		out = append(out, c.ignored...)
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// builtinName returns the name that e would have as a built-in function or library, such as
+// "json.encode". It follows variables that are never reassigned, and otherwise returns "".
+func (c *checker) builtinName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.IdentExpr:
+		if l := c.find(e.Value); l != nil && !c.assigned[l.n] {
+			return l.builtin
+		} else if l == nil && (luafsm.IsGlobal(e.Value) || isClientGlobal(e.Value)) {
+			return e.Value
+		}
+	case *ast.AttrGetExpr:
+		if k, ok := e.Key.(*ast.StringExpr); ok {
+			if library := c.builtinName(e.Object); library != "" {
+				return library + "." + k.Value
+			}
+		}
+	case *ast.FuncCallExpr:
+		if f, ok := e.Func.(*ast.IdentExpr); ok && f.Value == "require" && c.find(f.Value) == nil && len(e.Args) > 0 {
+			if module, ok := e.Args[0].(*ast.StringExpr); ok && luafsm.IsModule(module.Value) {
+				return strings.TrimPrefix(module.Value, "syncsh.")
+			}
+		}
+	}
+	return ""
+}
+
+func isClientGlobal(name string) bool {
+	return slices.ContainsFunc(luastd.ClientUsages, func(u luastd.Usage) bool {
+		global, _, _ := strings.Cut(u.Name(), ".")
+		return global == name
+	})
+}
+
+// usages returns what a function of this name may be in the current code. A helper may run in
+// either runtime.
+func (c *checker) usages(name string) (out []luastd.Usage) {
+	kind, _ := c.fn.context()
+	lists := [][]luastd.Usage{luastd.CommonUsages}
+	if kind != command.Local || name == "object" { // a local method has the script's own object function
+		lists = append(lists, luastd.ReplicatedUsages)
+	}
+	if !c.fn.chunk && !c.inMachine() && name != "object" {
+		lists = append(lists, luastd.ClientUsages)
+	}
+	for _, list := range lists {
+		if i := slices.IndexFunc(list, func(u luastd.Usage) bool { return u.Name() == name }); i >= 0 {
+			out = append(out, list[i])
+		}
+	}
+	return out
+}
+
+// arguments checks a call to a built-in function. It reports the call only if it is wrong in
+// every runtime in which it may run.
+func (c *checker) arguments(e *ast.FuncCallExpr) {
+	if c.dry {
+		return
+	}
+	name := c.builtinName(e.Func)
+	var texts []string
+	for _, u := range c.usages(name) {
+		if texts = ignoredInput(u, e.Args); len(texts) == 0 {
+			return
+		}
+	}
+	for _, text := range texts {
+		f := c.spot(name[strings.LastIndexByte(name, '.')+1:], e.Line())
+		f.Text = text
+		c.ignored = append(c.ignored, f)
+	}
+}
+
+func ignoredInput(u luastd.Usage, args []ast.Expr) []string {
+	texts := []string{u.Surplus(len(args))}
+	if u.OptionsAt > 0 && u.OptionsAt <= len(args) {
+		options := args[u.OptionsAt-1]
+		if table, ok := options.(*ast.TableExpr); ok {
+			for _, f := range table.Fields {
+				if k, ok := f.Key.(*ast.StringExpr); ok {
+					texts = append(texts, u.WrongOption(k.Value, literalType(f.Value)))
+				} else if f.Key == nil {
+					texts = append(texts, u.Name()+": options must be named")
+				}
+			}
+		} else if typeName := literalType(options); typeName != "" {
+			texts = append(texts, u.WrongOptions(typeName))
+		}
+	}
+	return slices.DeleteFunc(slices.Compact(texts), func(text string) bool { return text == "" })
+}
+
+// literalType returns the Lua type of a literal, or "" for any other expression.
+func literalType(e ast.Expr) string {
+	switch e.(type) {
+	case *ast.NilExpr:
+		return "nil"
+	case *ast.TrueExpr, *ast.FalseExpr:
+		return "boolean"
+	case *ast.NumberExpr:
+		return "number"
+	case *ast.StringExpr:
+		return "string"
+	case *ast.TableExpr:
+		return "table"
+	case *ast.FunctionExpr:
+		return "function"
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+func warningsOf(source string) string {
+	return fmt.Sprint(Warnings([]command.Script{{Name: "a.lua", Source: source}}))
+}
+
+func inMethod(body string) string {
+	return "local A = object 'a'\nfunction A.replicated:m(x)\n" + body + "\nend"
+}
+
+func TestIgnoredArguments(t *testing.T) {
+	for source, want := range map[string]string{
+		inMethod(`return json.encode(x, {indent = 2})`):                        `[a.lua:3:13: json.encode: argument #2 is ignored; the usage is json.encode(v)]`,
+		inMethod(`local encode = json.encode return encode(x, 1)`):             `json.encode: argument #2 is ignored`,
+		inMethod(`return table.range(x, {revers = true})`):                     `table.range: unknown option "revers"`,
+		inMethod(`return table.range(x, "a")`):                                 `argument #2 must be a table, not a string`,
+		`object("a", {strict = "false"})`:                                      `option "strict" must be a boolean, not a string`,
+		`object("a", "counter", {version = 2})`:                                `object: argument #3 is ignored`,
+		`local t = require("syncsh.time") t.time{year = 1, minute = 2}`:        `unknown option "minute"`,
+		`local A = object "a" function A:m() after(1, print, {renew = 1}) end`: `after: unknown option "renew"`,
+		`local function f() watch{topic = "a", form = 0} end`:                  `watch: unknown option "form"`,
+
+		// These are fine.
+		inMethod(`return json.encode(x:gsub("a", "b"))`):          `[]`,
+		inMethod(`after(1, "m", {any = 1}, 2)`):                   `[]`,
+		inMethod(`local now = x return now(1)`):                   `[]`,
+		inMethod(`local f = now f = x return f(1)`):               `[]`,
+		inMethod(`return string.len("a", 2), tostring(1, 2)`):     `[]`,
+		`local function helper() after(1, "m", {any = 1}, 2) end`: `[]`,
+		`local time = require("my.time") time.format(1, "%d")`:    `[]`,
+	} {
+		if got := warningsOf(source); !strings.Contains(got, want) {
+			t.Errorf("%s\ngot  %s\nwant %s", source, got, want)
+		}
+	}
+	if got := Arguments(scripts.All()); len(got) > 0 {
+		t.Errorf("the built-in objects have warnings: %v", got)
+	}
+}
+
+// standard lists what replicated code has from standard Lua, which keeps Lua's rules.
+var standard = strings.Fields(`assert error getmetatable ipairs next pairs pcall print rawequal rawget rawset require select
+	setmetatable tonumber tostring type unpack xpcall math string utf8 bit32
+	table.concat table.getn table.insert table.maxn table.remove table.sort`)
+
+// Every function that syncsh adds to replicated code has a usage, and gets a warning for
+// surplus arguments unless it uses all of them.
+func TestEveryFunctionChecksItsArguments(t *testing.T) {
+	callees := map[string]string{"object": "object"}
+	for _, name := range luafsm.Functions() {
+		callees[name] = name
+	}
+	for module, functions := range luastd.Modules(nil) {
+		for name := range functions {
+			callees[strings.TrimPrefix(module, "syncsh.")+"."+name] = fmt.Sprintf("require(%q).%s", module, name)
+		}
+	}
+	usages := slices.Concat(luastd.CommonUsages, luastd.ReplicatedUsages)
+	for name, callee := range callees {
+		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
+			continue
+		}
+		i := slices.IndexFunc(usages, func(u luastd.Usage) bool { return u.Name() == name })
+		if i < 0 {
+			t.Errorf("%s has no luastd.Usage", name)
+			continue
+		}
+		got := warningsOf(inMethod(callee + "(x, x, x, x, x, x, x, x)"))
+		if strings.Contains(got, name+": argument #") == strings.Contains(usages[i].Call, "...") {
+			t.Errorf("%s with eight arguments: got %s", usages[i].Call, got)
+		}
+	}
+	for _, u := range usages {
+		if callees[u.Name()] == "" {
+			t.Errorf("%s does not exist", u.Call)
+		}
+	}
+}
