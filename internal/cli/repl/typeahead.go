@@ -148,8 +148,9 @@ func pastedText(text string) string {
 	}, text)
 }
 
-// tabInLine matches a tab with more text after it on a complete line.
-var tabInLine = regexp.MustCompile(`\t[^\r\n]+[\r\n]`)
+// layoutTab matches a tab that indents or aligns code. It identifies a paste that is shorter
+// than pasteMin; other short input may be keys that a slow connection delivered together.
+var layoutTab = regexp.MustCompile(`[\r\n]\t+[^\t]|\t(=|--)`)
 
 // fold replaces each long run of printable text with a single placeholder key. In a paste it
 // also replaces each run with a tab, which readline would take for the Tab key.
@@ -159,7 +160,7 @@ func (t *typeahead) fold(keys []byte) []byte {
 		text := strings.ReplaceAll(string(keys), "\x1b\r", string(t.cells.standIn("\n"))) // Alt-Enter inserts a line break
 		return []byte(otherKeys.Replace(text))
 	}
-	if len(keys) < pasteMin && !tabInLine.Match(keys) {
+	if len(keys) < pasteMin && !layoutTab.Match(keys) {
 		return keys
 	}
 	var out []byte

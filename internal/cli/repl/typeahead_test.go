@@ -9,12 +9,13 @@ import (
 func TestPastedTabs(t *testing.T) {
 	for read, keys := range map[string]int{
 		"kv:set('a', {\r\tcount\t= 5,\r\t\tn\t= 2,\r})\r": 0,
-		"a\t= 1\r": 0,
-		"\t}\r":    0,
-		"\t":       1,
-		"cou\t":    1,
-		"cou\t\r":  1,
-		"cou\t:i":  1,
+		"a\t= 1\r":  0,
+		"{\r\t1}\r": 0,
+		"\t":        1,
+		"cou\t":     1,
+		"cou\t\r":   1,
+		"\t2)\r":    1,
+		"cou\t:i":   1,
 	} {
 		in := &typeahead{cells: new(cells)}
 		folded := string(in.fold([]byte(read)))
