@@ -22,7 +22,7 @@ const rawReadBytes = 1 << 20
 // SnapshotReader reads a snapshot's content. It verifies each block before returning data
 // from that block. When it returns io.EOF, the whole file has been verified.
 type SnapshotReader struct {
-	f      File
+	f      snapshotSource
 	name   string
 	meta   raft.SnapshotMeta
 	dec    *zstd.Decoder
@@ -33,6 +33,13 @@ type SnapshotReader struct {
 	blocks uint64
 	total  uint64
 	err    error
+}
+
+// A snapshotSource is a File or a stream. A SnapshotReader reads it in order, each byte once.
+type snapshotSource interface {
+	io.ReaderAt
+	io.Closer
+	Size() (int64, error)
 }
 
 // OpenSnapshot opens a snapshot that was loaded, written or received. The reader keeps
@@ -58,6 +65,11 @@ func (d *Dir) openSnapshot(name string) (*SnapshotReader, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newSnapshotReader(f, name)
+}
+
+// newSnapshotReader reads the header. It closes f on error.
+func newSnapshotReader(f snapshotSource, name string) (*SnapshotReader, error) {
 	meta, offset, err := readSnapshotHead(f, name)
 	if err != nil {
 		f.Close()
@@ -190,7 +202,7 @@ func (d *Dir) readMeta(name string, whole bool) (raft.SnapshotMeta, error) {
 	return r.meta, nil
 }
 
-func sumFile(f File, size int64) ([16]byte, error) {
+func sumFile(f io.ReaderAt, size int64) ([16]byte, error) {
 	var h xxh3.Hasher
 	n, err := io.CopyBuffer(&h, io.NewSectionReader(f, 0, size), make([]byte, min(rawReadBytes, size)))
 	if err == nil && n < size {

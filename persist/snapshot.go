@@ -68,7 +68,7 @@ func appendSnapshotHead(b []byte, m raft.SnapshotMeta) []byte {
 
 // readSnapshotHead reads the header of a snapshot file and returns the offset of the first
 // block. name is used in errors.
-func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err error) {
+func readSnapshotHead(f snapshotSource, name string) (m raft.SnapshotMeta, end int64, err error) {
 	var fixed [16]byte
 	if err := readFull(f, fixed[:], 0); err != nil {
 		return m, 0, cutShort(name, 0, err)
@@ -87,8 +87,8 @@ func readSnapshotHead(f File, name string) (m raft.SnapshotMeta, end int64, err 
 	if n > snapshotHeadMax || n > size-int64(len(fixed))-4 {
 		return m, 0, damage(name, 12, "invalid header length %d", n)
 	}
-	b := make([]byte, int64(len(fixed))+n+4)
-	if err := readFull(f, b, 0); err != nil {
+	b := append(fixed[:], make([]byte, n+4)...)
+	if err := readFull(f, b[len(fixed):], int64(len(fixed))); err != nil {
 		return m, 0, err
 	}
 	body := b[:len(b)-4]
