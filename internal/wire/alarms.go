@@ -1,5 +1,7 @@
 package wire
 
+import "slices"
+
 // AlarmRemedies maps the name of each alarm below to the advice that "syncsh doctor"
 // prints. Alarms that raft raises about a peer's messages (raft.AlarmKind) have no entry.
 var AlarmRemedies = map[string]string{}
@@ -12,21 +14,40 @@ func alarm(name, remedy string) string {
 // These are the alarms that a node can raise. Their names appear in the status and in
 // metrics, so they must never change. A new alarm also needs a row in docs/MONITORING.md.
 var (
-	AlarmApplyLag        = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
-	AlarmBackupFailed    = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete files there; the node keeps retrying")
-	AlarmCertificate     = alarm("certificate", "install a valid certificate; the node reloads it automatically")
-	AlarmClockSkew       = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")
-	AlarmDiskFull        = alarm("disk_full", "free up space on the full disks; a node with the log_missing alarm counts as full")
-	AlarmDiverged        = alarm("diverged", "the node repairs itself from a snapshot; if it does not, keep its data directory and report a bug")
-	AlarmKeyFile         = alarm("key_file", "restore the key file; the node cannot restart without it")
-	AlarmLogMissing      = alarm("log_missing", "if a majority of the voters still have their data, restart this node with an empty directory; otherwise run 'syncsh backup' before any node stops")
-	AlarmMigrationHalted = alarm("migration_halted", "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration")
-	AlarmOldProtocol     = alarm("old_protocol", "upgrade the older nodes, one at a time")
-	AlarmRemoved         = alarm("removed", "stop the node; to rejoin, start it with an empty data directory")
-	AlarmSecondRun       = alarm("second_run", "stop one of the two processes; each node needs its own name and data directory")
-	AlarmSnapshotFailed  = alarm("snapshot_failed", "check the free space and permissions of the node's data directory; the log grows until a snapshot succeeds")
-	AlarmStartupFailed   = alarm("startup_failed", "correct the file, then run 'syncsh deploy' on it or restart the node")
-	AlarmStateQuota      = alarm("state_quota", "delete data, raise the quota (the state_bytes setting), or give all voters more memory; 'syncsh status' names the largest objects")
-	AlarmUndecided       = alarm("undecided", "start the voters that are down; if there is still no majority, remove one of the voters that disagree")
-	AlarmUnknownKey      = alarm("unknown_key", "copy the key file to all nodes and administrators; if the connection was not from one of them, check who can reach the port")
+	AlarmApplyLag          = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
+	AlarmBackupFailed      = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete files there; the node keeps retrying")
+	AlarmBackupCorrupt     = alarm("backup_corrupt", "the node takes a new backup; check the storage behind --backup-to, and run 'syncsh verify' on each older backup")
+	AlarmCertificate       = alarm("certificate", "install a valid certificate; the node reloads it automatically")
+	AlarmClockSkew         = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")
+	AlarmDiskFull          = alarm("disk_full", "free up space on the full disks; a node with the log_missing alarm counts as full")
+	AlarmDiverged          = alarm("diverged", "the node repairs itself from a snapshot; if it does not, keep its data directory and report a bug")
+	AlarmKeyFile           = alarm("key_file", "restore the key file; the node cannot restart without it")
+	AlarmLogMissing        = alarm("log_missing", "if a majority of the voters still have their data, restart this node with an empty directory; otherwise run 'syncsh backup' before any node stops")
+	AlarmMemberUnreachable = alarm("member_unreachable", "open the member's TCP port in the firewall, and check its --advertise address")
+	AlarmMigrationHalted   = alarm("migration_halted", "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration")
+	AlarmOldProtocol       = alarm("old_protocol", "upgrade the older nodes, one at a time")
+	AlarmRemoved           = alarm("removed", "stop the node; to rejoin, start it with an empty data directory")
+	AlarmSecondRun         = alarm("second_run", "stop one of the two processes; each node needs its own name and data directory")
+	AlarmSnapshotFailed    = alarm("snapshot_failed", "check the free space and permissions of the node's data directory; the log grows until a snapshot succeeds")
+	AlarmStartupFailed     = alarm("startup_failed", "correct the file, then run 'syncsh deploy' on it or restart the node")
+	AlarmStateQuota        = alarm("state_quota", "delete data, raise the quota (the state_bytes setting), or give all voters more memory; 'syncsh status' names the largest objects")
+	AlarmUndecided         = alarm("undecided", "start the voters that are down; if there is still no majority, remove one of the voters that disagree")
+	AlarmUnknownKey        = alarm("unknown_key", "copy the key file to all nodes and administrators; if the connection was not from one of them, check who can reach the port")
 )
+
+// publicAlarms are the alarms whose text every user may see. The text of any other alarm may
+// quote a script, an object's data or the location of the backups.
+var publicAlarms = []string{
+	AlarmClockSkew, AlarmDiskFull, AlarmDiverged, AlarmMemberUnreachable, AlarmMigrationHalted, AlarmRemoved, AlarmStateQuota, AlarmUndecided,
+}
+
+// RedactAlarms returns a copy of alarms for a user who may not read all objects.
+func RedactAlarms(alarms []Alarm) []Alarm {
+	alarms = slices.Clone(alarms)
+	for i, a := range alarms {
+		if !slices.Contains(publicAlarms, a.Name) {
+			alarms[i].Text = "the details require permission to read all objects"
+		}
+	}
+	return alarms
+}

@@ -60,6 +60,8 @@ type Calls struct {
 	Dropped []uint64     `msgpack:"dropped,omitempty" json:"dropped,omitempty"`
 	Slowest []CallSample `msgpack:"slowest" json:"slowest"` // slowest calls of the last minute, slowest first
 	Failed  []CallSample `msgpack:"failed" json:"failed"`   // most recent failures, newest first
+	// Interrupted counts the client connections that ended while a call was in flight.
+	Interrupted uint64 `msgpack:"interrupted,omitempty" json:"interrupted,omitempty"`
 }
 
 // CallCount counts the calls to one method. If Method is empty, it counts reads of the

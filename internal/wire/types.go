@@ -224,6 +224,9 @@ type NodeStatus struct {
 
 	ElectionTimeoutMs int64 `msgpack:"election_timeout_ms,omitempty" json:"election_timeout_ms,omitempty"` // election timeout in effect
 
+	LogWrites       uint64  `msgpack:"log_writes,omitempty" json:"log_writes,omitempty"`               // writes to the log since the node started
+	LogWriteSeconds float64 `msgpack:"log_write_seconds,omitempty" json:"log_write_seconds,omitempty"` // their total duration, including fsync
+
 	MachineMax   int    `msgpack:"machine_version_max,omitempty" json:"machine_version_max,omitempty"` // highest machine version that the binary supports; 0 means 1
 	UpgradeError string `msgpack:"upgrade_error,omitempty" json:"upgrade_error,omitempty"`             // why this leader's state machine refuses the upgrade
 	FailedTimers int    `msgpack:"failed_timers,omitempty" json:"failed_timers,omitempty"`

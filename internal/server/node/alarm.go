@@ -26,6 +26,7 @@ var conditions = []struct {
 }{
 	{wire.AlarmApplyLag, (*loop).lagging},
 	{wire.AlarmClockSkew, func(l *loop) string { return l.replica.ClockSkew() }},
+	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
 }

@@ -66,6 +66,9 @@ func (n *Node) BackupFailed(err error) {
 	n.setAlarm(wire.AlarmBackupFailed, err.Error())
 }
 
+// BackupCorrupt raises the alarm backup_corrupt, which remains for an hour.
+func (n *Node) BackupCorrupt(err error) { n.alarm(wire.AlarmBackupCorrupt, err.Error()) }
+
 // backupStatus returns the status of scheduled backups, or nil if there is no schedule.
 func (n *Node) backupStatus() *wire.BackupStatus {
 	newest := n.backups.newest.Load()

@@ -47,6 +47,8 @@ type calls struct {
 	// A call qualifies as slow if it takes longer than slowLeast. Any call qualifies after
 	// slowUntil, when the oldest sample expires. Both are in nanoseconds.
 	slowLeast, slowUntil atomic.Int64
+	// interrupted counts the connections that ended while a call was in flight.
+	interrupted atomic.Uint64
 
 	mu       sync.Mutex // guards the fields below, and replacement of counts
 	sweptAt  time.Duration
@@ -107,6 +109,10 @@ func (o openCalls) take(id uint64) (call openCall, ok bool) {
 		call, o[i] = o[i], call
 	}
 	return call, call.used()
+}
+
+func (o openCalls) inFlight() bool {
+	return slices.ContainsFunc(o, func(call openCall) bool { return call.used() })
 }
 
 func (c *openCall) used() bool { return c.count != nil || c.names != nil }
@@ -305,7 +311,7 @@ func (c *calls) keepFailed(s callSample, result []byte) {
 }
 
 func (c *calls) report(now time.Duration) *wire.Calls {
-	r := &wire.Calls{Counts: []wire.CallCount{}, Slowest: []wire.CallSample{}, Failed: []wire.CallSample{}}
+	r := &wire.Calls{Counts: []wire.CallCount{}, Slowest: []wire.CallSample{}, Failed: []wire.CallSample{}, Interrupted: c.interrupted.Load()}
 	c.mu.Lock() // read counts and dropped together, so that each method appears in exactly one
 	counts, dropped := *c.counts.Load(), c.dropped
 	c.mu.Unlock()

@@ -321,8 +321,11 @@ func (n *Node) serveClient(conn *caller) error {
 	defer n.readers.cursors.closeAll(c)
 	defer func() {
 		c.out.mu.Lock()
+		defer c.out.mu.Unlock()
 		c.leave()
-		c.out.mu.Unlock()
+		if c.open.inFlight() {
+			n.calls.interrupted.Add(1)
+		}
 	}()
 	r.SetMax(wire.FrameBytesMax)
 	defer countArriving(r, conn, &n.arriving)()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -15,6 +16,9 @@ const (
 	// lagAlarmAfter is the lag that raises an alarm. It exceeds the lag caused by a burst
 	// of calls or a normal snapshot transfer.
 	lagAlarmAfter = 30 * time.Second
+	// unreachableAfter is how long a running member may fail to accept a connection before
+	// that raises an alarm. It exceeds the time that gossip needs to notice a dead member.
+	unreachableAfter = 20 * time.Second
 	// barrierTimeoutMs is the timeout of the barrier read; see the type progress.
 	barrierTimeoutMs = 2000
 )
@@ -78,6 +82,34 @@ func (l *loop) lagging() string {
 		text += fmt.Sprintf("; the leader's snapshot was not installed: %v", p.transferErr)
 	}
 	return text
+}
+
+// unreachableMembers returns the text of the member_unreachable alarm, or "" if this node
+// can connect to every running member. Gossip uses UDP, and also hears of a member through
+// other nodes, so it keeps reporting a member as alive whose TCP port is blocked.
+func (l *loop) unreachableMembers() string {
+	config, now := l.replica.Configuration(), monotonic()
+	self, _ := config.Member(l.id)
+	var blocked []string
+	for _, m := range config.Members {
+		p := l.peers[m.ID]
+		if p == nil {
+			continue
+		}
+		needed := !l.removed && (self.Role == raft.Voter || m.Role == raft.Voter) // any voter may become the leader
+		switch {
+		case !needed || p.control.isOpen() || !l.book.member(m.ID).Alive:
+			p.blockedSince = 0
+		case p.blockedSince == 0:
+			p.blockedSince = now
+		case now-p.blockedSince >= unreachableAfter:
+			blocked = append(blocked, l.nameOf(m.ID)+" at "+l.book.addr(m.ID))
+		}
+	}
+	if len(blocked) == 0 {
+		return ""
+	}
+	return "no TCP connection to a member that gossip reports as running: " + strings.Join(blocked, ", ")
 }
 
 // notReady returns the reason why clients should use another node, or "" if there is none.

@@ -75,6 +75,12 @@ func (l *lane) open(version int) {
 	l.version = version
 }
 
+func (l *lane) isOpen() bool {
+	l.out.mu.Lock()
+	defer l.out.mu.Unlock()
+	return l.version != 0
+}
+
 // close discards the queued messages, and drops new ones until the next open.
 func (l *lane) close() {
 	l.out.mu.Lock()

@@ -38,6 +38,7 @@ type peer struct {
 	trips         roundTrips
 	cancel        context.CancelFunc
 	chunk         chan struct{} // closed when the latest snapshot chunk is sent; nil at first; owned by the loop
+	blockedSince  time.Duration // see unreachableMembers; 0 if the link is not blocked; owned by the loop
 
 	refused atomic.Pointer[wire.Refusal] // the peer's latest rejection of this node
 }

@@ -113,7 +113,7 @@ func (n *Node) statusFor(login string, s wire.NodeStatus) *wire.NodeStatus {
 	u, known := n.users().Of(login)
 	if login != "" && !(known && u.Rights.Reads("")) {
 		s.State = wire.VisibleUsage(s.State, func(object string) bool { return known && u.Rights.Reads(object) })
-		s.UpgradeError = ""
+		s.UpgradeError, s.Alarms = "", wire.RedactAlarms(s.Alarms)
 	}
 	return &s
 }

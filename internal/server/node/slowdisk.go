@@ -40,11 +40,16 @@ type pace struct {
 	slow    int                        // consecutive checks that found the disk too slow
 	looked  time.Duration              // time of the last check, on the monotonic clock
 	offered time.Duration              // time of the last transfer attempt, or 0
+
+	saves uint64        // all samples since the node started
+	total time.Duration // their sum
 }
 
 func (p *pace) add(d time.Duration) {
 	p.took[p.n%paceSamples] = d
 	p.n++
+	p.saves++
+	p.total += d
 }
 
 // look updates and returns the typical latency. It stays the same if nothing was saved

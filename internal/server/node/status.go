@@ -143,6 +143,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	s.SnapshotIndex = uint64(l.replica.Snapshot().Index)
 	s.LogFirst = uint64(st.FirstIndex)
 	s.LogBytes = st.LogBytes
+	s.LogWrites, s.LogWriteSeconds = l.pace.saves, l.pace.total.Seconds()
 	s.State, s.Memory = l.usage(), l.memory(st.LogBytes)
 	s.ElectionTimeoutMs = l.replica.ElectionTimeoutMs()
 	addConsistency(&s, l.replica.Consistency())

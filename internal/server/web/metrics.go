@@ -74,6 +74,11 @@ func (m *metrics) gauge(name, help string, v float64) {
 	m.value(name, "", v)
 }
 
+func (m *metrics) counter(name, help string, v float64) {
+	m.begin(name, "counter", help)
+	m.value(name, "", v)
+}
+
 // values writes a metric with one sample per label set. Prometheus rejects duplicates.
 func (m *metrics) values(name, kind, help string, values map[string]float64) {
 	m.begin(name, kind, help)
@@ -104,6 +109,8 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.gauge("syncsh_applied_index", "Highest applied log index.", float64(s.Applied))
 	m.gauge("syncsh_snapshot_index", "Log index of the newest snapshot.", float64(s.SnapshotIndex))
 	m.gauge("syncsh_log_bytes", "Approximate size of the retained log.", float64(s.LogBytes))
+	m.counter("syncsh_log_writes_total", "Number of writes to the log.", float64(s.LogWrites))
+	m.counter("syncsh_log_write_seconds_total", "Time spent writing to the log, including fsync.", s.LogWriteSeconds)
 	if s.State != nil {
 		m.usage(s.State)
 	}
@@ -112,14 +119,18 @@ func (m *metrics) node(s *client.NodeStatus) {
 		m.gauge("syncsh_backup_age_seconds", "Age of the cluster's newest scheduled backup.", b.AgeSeconds)
 		m.gauge("syncsh_backup_checked_age_seconds", "Time since the newest scheduled backup was last known to be up to date.", b.CheckedAgeSeconds)
 	}
-	up := map[string]float64{}
+	up, roundTrips := map[string]float64{}, map[string]float64{}
 	for _, member := range s.Members {
 		of := labels("member", member.Name, "role", member.Role)
 		if other, twice := up[of]; !twice || other == 1 { // a replaced member counts as down until it is removed
 			up[of] = truth(member.Alive)
 		}
+		if member.Alive && member.RoundTripMs > 0 {
+			roundTrips[labels("member", member.Name)] = member.RoundTripMs / 1000
+		}
 	}
 	m.values("syncsh_member_up", "gauge", "1 if the member is reachable, as far as this node knows.", up)
+	m.values("syncsh_member_round_trip_seconds", "gauge", "Network round-trip time from this node to the member.", roundTrips)
 	alarms := map[string]float64{}
 	for _, a := range s.Alarms {
 		alarms[labels("alarm", a.Name)] = float64(a.Count)
@@ -169,6 +180,7 @@ func (m *metrics) calls(c *wire.Calls) error {
 	}
 	m.values("syncsh_calls_total", "counter", "Client calls and reads completed by this node.", calls)
 	m.values("syncsh_calls_failed_total", "counter", "Client calls and reads that returned an error.", failed)
+	m.counter("syncsh_connections_interrupted_total", "Client connections that ended while a call was in flight.", float64(c.Interrupted))
 
 	const name = "syncsh_call_duration_seconds"
 	m.begin(name, "histogram", "Call latency, from arrival at the node until the response. The sum is accurate to within 6.3%.")

@@ -174,6 +174,9 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request, a *account, o
 	}
 	if rights := a.user.Rights; a.user.Name != "" && !rights.Reads("") { // the status was fetched with member credentials, so filter it for the user
 		status.State, status.UpgradeHeldBy = wire.VisibleUsage(status.State, rights.Reads), nil
+		for i, n := range status.Nodes {
+			status.Nodes[i].Alarms = wire.RedactAlarms(n.Alarms)
+		}
 	}
 	return s.writeJSON(w, http.StatusOK, status)
 }
