@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -330,6 +331,15 @@ const stateVersion = 1
 func (s BootstrapState) Encode() []byte {
 	b := codec.AppendUints(codec.AppendArrayLen(nil, 4), stateVersion, uint64(s.Generation))
 	return appendConfig(codec.AppendString(b, s.Promise), s.Config)
+}
+
+// Check returns an error if the fields of s contradict each other, which means that the
+// stored state is corrupt. The promise serves as the checksum of the other fields.
+func (s BootstrapState) Check() error {
+	if (s.Promise != "" || len(s.Config.Members) > 0) && s.Promise != setHash(s.Generation, s.Config) {
+		return errors.New("the promise does not match the initial voters")
+	}
+	return nil
 }
 
 // DecodeState decodes the output of BootstrapState.Encode.

@@ -124,7 +124,7 @@ func Inspect(path string, o InspectOptions) (*Contents, error) {
 		defer lock.Close()
 	}
 	for pass := 1; ; pass++ {
-		c := &Contents{Path: path, InUse: inUse, dir: &Dir{path: path, fs: ro}}
+		c := &Contents{Path: path, InUse: inUse, dir: &Dir{path: path, fs: ro, opt: Options{FS: ro}}}
 		err := c.read(o.Deep)
 		if inUse && pass < livePasses && (errors.Is(err, fs.ErrNotExist) || len(c.Damage) > 0) {
 			continue

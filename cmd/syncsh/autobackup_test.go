@@ -49,7 +49,6 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 	expect(at+`/syncsh-.*-manual\.snap: the state after`, "backup", to)
 	expect(at+`/named\.snap: the state after`, "backup", to+"/named.snap")
 	expect(`named\.snap already exists`, "backup", to+"/named.snap")
-	time.Sleep(time.Second) // names have whole seconds, and the next backup must be newer than named.snap
 	expect(`^42\n`, "call", "counter", "inc", "42")
 	first.AwaitLine(t, "expired backup deleted")
 	var status client.Status

@@ -89,6 +89,7 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 		if err := os.MkdirAll(string(dir), 0o750); err != nil {
 			return info, "", usage("%v", err)
 		}
+		removeAbandoned(ctx, dir)
 	}
 	file, err := createScratch(dirs...)
 	if err != nil {
@@ -115,7 +116,8 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 
 // backupTo writes a backup to a temporary file, verifies it and moves it to path.
 func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) (client.BackupInfo, error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	removeAbandoned(ctx, backup.Dir(filepath.Dir(path)))
+	f, err := os.CreateTemp(filepath.Dir(path), persist.ScratchPattern)
 	if err != nil {
 		return client.BackupInfo{}, usage("%v", err)
 	}
@@ -128,6 +130,15 @@ func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) 
 		return info, err
 	}
 	return info, persist.OSFS().SyncDir(filepath.Dir(path))
+}
+
+// removeAbandoned deletes the temporary files that killed backups left in dir. This is best
+// effort: the files may belong to another user, and the backup may fit anyway.
+func removeAbandoned(ctx context.Context, dir backup.Dir) {
+	files, _ := dir.List(ctx)
+	for _, name := range backup.Abandoned(files, "", time.Now()) {
+		dir.Delete(ctx, name)
+	}
 }
 
 // receiveBackup streams a backup into f, then syncs and verifies the file.

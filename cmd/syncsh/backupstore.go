@@ -55,19 +55,17 @@ type foundBackup struct {
 	location string // the path or URL to show in messages
 	path     string // local path
 	remove   func() // deletes the file if it was downloaded
+	others   int    // number of backups that it was chosen over
 }
-
-// A backupChooser selects a backup among a store's files. It returns "" if there is none.
-type backupChooser func(store backup.Store, files []backup.File) (name string, err error)
 
 // findBackup selects one backup if arg is a directory of backups or an S3 prefix. A backup
 // in S3 is downloaded to one of tempDirs. Any other path is returned unchanged.
-func findBackup(ctx context.Context, arg string, tempDirs []string, choose backupChooser, bar *tty.Bar) (found foundBackup, err error) {
-	found = foundBackup{arg, arg, func() {}}
+func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar) (found foundBackup, err error) {
+	found = foundBackup{location: arg, path: arg, remove: func() {}}
 	if !isURL(arg) {
 		if files, _ := backup.Dir(arg).List(ctx); !slices.ContainsFunc(files, ofDataDirectory) {
 			var name string
-			if name, err = choose(backup.Dir(arg), files); name != "" {
+			if name, found.others, err = chooseBackup(ctx, backup.Dir(arg), files); name != "" {
 				found.path = filepath.Join(arg, name)
 				found.location = found.path
 			}
@@ -84,7 +82,7 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, choose backu
 			if err != nil {
 				return storeError(ctx, fmt.Errorf("list %s: %w", arg, err))
 			}
-			if name, err = choose(store, files); err != nil {
+			if name, found.others, err = chooseBackup(ctx, store, files); err != nil {
 				return err
 			}
 			if name == "" {
@@ -105,28 +103,26 @@ func ofDataDirectory(f backup.File) bool {
 	return f.Name == persist.IdentityFile || f.Name == "lock" || strings.HasSuffix(f.Name, ".wal")
 }
 
-func newestBackup(store backup.Store, files []backup.File) (string, error) {
-	name, clusters := backup.Newest(files)
-	if clusters > 1 {
-		fmt.Fprintf(tty.Stderr, "%s has backups of %d clusters; using the newest, %s\n", store.Location(""), clusters, name)
+// chooseBackup returns the name of the newest backup among a store's files, or "" if there is
+// none, and the number of other backups. It fails if the choice of cluster is ambiguous.
+func chooseBackup(ctx context.Context, store backup.Store, files []backup.File) (name string, others int, err error) {
+	choice := backup.Choose(ctx, store, files)
+	for _, err := range choice.Ignored {
+		fmt.Fprintf(tty.Stderr, "warning: ignoring an older backup that can't be read: %v\n", err)
 	}
-	return name, nil
-}
-
-// backupToRestore is like newestBackup, but fails if the choice of cluster is ambiguous.
-func backupToRestore(store backup.Store, files []backup.File) (string, error) {
-	newest, _ := backup.Newest(files)
-	rivals := backup.Rivals(files, newest)
-	if rivals == nil {
-		return newestBackup(store, files)
+	if choice.Ambiguous {
+		w := newTable(tty.Stderr)
+		fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
+		for _, b := range choice.Latest {
+			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", b.ClusterID(), b.Time.UTC().Format(time.RFC3339), b.Index, store.Location(b.File))
+		}
+		w.Flush()
+		return "", 0, usage("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
 	}
-	w := newTable(tty.Stderr)
-	fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
-	for _, n := range rivals {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", n.Cluster, n.Time.Format(time.RFC3339), n.Index, store.Location(n.String()))
+	if len(choice.Latest) > 1 {
+		fmt.Fprintf(tty.Stderr, "%s has backups of %d clusters; using the newest, %s\n", store.Location(""), len(choice.Latest), choice.File)
 	}
-	w.Flush()
-	return "", usage("%s has backups of %d clusters; name the backup to restore", store.Location(""), len(rivals))
+	return choice.File, choice.Others, nil
 }
 
 // createScratch creates a temporary file in the first of dirs that is writable. In the

@@ -26,9 +26,10 @@ func newRestore() *cobra.Command {
 missing. The result is a new cluster with a new id, and this node is its only
 voter. Start it with 'syncsh node', then let other nodes join it with empty
 directories. Given a directory of backups or s3://BUCKET/PREFIX, it restores the
-newest backup there. If the backups come from several clusters and the choice is
-ambiguous, it lists each cluster's latest backup instead. Under sudo, the new files
-belong to the owner of DIR, or of its parent if DIR does not exist.
+backup with the highest log index, whatever the files are named. If the backups come
+from several clusters and the choice is ambiguous, it lists each cluster's latest
+backup instead. Under sudo, the new files belong to the owner of DIR, or of its
+parent if DIR does not exist.
 
 Changes made after the backup are lost. Log indexes, and therefore fencing tokens,
 jump past any that the old cluster could have issued. Sessions end, and event
@@ -57,7 +58,7 @@ stored are not changed.`,
 			defer bar.Clear()
 			// Prefer the data directory's file system: the temp directory may be too small.
 			tempDirs := []string{filepath.Dir(filepath.Clean(data)), data, os.TempDir()}
-			found, err := findBackup(cmd.Context(), args[0], tempDirs, backupToRestore, bar)
+			found, err := findBackup(cmd.Context(), args[0], tempDirs, bar)
 			if err != nil {
 				return err
 			}

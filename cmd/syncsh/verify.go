@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -20,11 +21,15 @@ func newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify PATH|URL",
 		Short: "Check a data directory, snapshot or backup for corruption",
-		Long: `Checks everything in a data directory: its identity, each log record and their
-order, every entry and command, and every snapshot, which it loads into memory as
-a node would. PATH may also be a snapshot or backup file, or an s3:// URL; for a
-directory of backups or an S3 prefix, the newest backup is checked. Nothing is
-changed or repaired. The data directory must not be in use by a node.
+		Long: `Checks a data directory: its identity and bootstrap state, each log record and
+their order, every entry and command, every snapshot, which it loads into memory
+as a node would, and the checksums of the history. Any other file is listed as
+'not checked'. Nothing is changed or repaired. The data directory must not be in
+use by a node.
+
+PATH may also be a snapshot or backup file, or an s3:// URL. For a directory of
+backups or an S3 prefix, it checks only the backup that 'syncsh restore' would
+choose, and exits with 2 if that choice is ambiguous.
 
 Exits with 0 if there is no corruption. Otherwise it prints a line 'damaged:
 FILE@OFFSET: why' for each problem and exits with 1. A torn write that a crash left
@@ -37,7 +42,7 @@ You can compare the printed digest with a running node's in 'syncsh status'.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bar := newBar(json)
 			defer bar.Clear()
-			found, err := findBackup(cmd.Context(), args[0], scratchDirs(), newestBackup, bar)
+			found, err := findBackup(cmd.Context(), args[0], scratchDirs(), bar)
 			if err != nil {
 				return err
 			}
@@ -46,6 +51,9 @@ You can compare the printed digest with a running node's in 'syncsh status'.`,
 			bar.Clear()
 			if err != nil {
 				return err
+			}
+			if found.others > 0 {
+				v.Notes = append(v.Notes, fmt.Sprintf("only the newest backup was checked; %s has %d more", args[0], found.others))
 			}
 			if json {
 				return failUnless(v.OK, printJSON(v))
@@ -82,7 +90,7 @@ func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	} else if c, lookErr := lookInto(path, persist.InspectOptions{Deep: true, FS: fs}); lookErr != nil {
 		return nil, lookErr
 	} else {
-		v, err = restore.VerifyDir(path, c, checkEntry)
+		v, err = restore.VerifyDir(path, c, restore.Checks{Entry: checkEntry, Notes: node.NoteChecks})
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, usage("%v", err)
@@ -108,6 +116,12 @@ func printReport(v *restore.Report) {
 	}
 	for _, n := range v.Notes {
 		fmt.Fprintf(tty.Stdout, "note: %s\n", n)
+	}
+	for _, name := range v.NotChecked {
+		fmt.Fprintf(tty.Stdout, "not checked: %s\n", name)
+	}
+	if h := v.History; h != nil {
+		fmt.Fprintf(tty.Stdout, "history: checked %s and %s\n", tty.Count(h.Segments, "segment"), tty.Count(h.Snapshots, "snapshot"))
 	}
 	for _, s := range v.Snapshots {
 		fmt.Fprintf(tty.Stdout, "%s: state after index %d, digest %s\n", s.File, s.Index, s.Digest)

@@ -24,7 +24,7 @@ func (d Dir) List(context.Context) (files []File, err error) {
 	}
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && !info.IsDir() { // Info fails if another node has just deleted the file
-			files = append(files, File{e.Name(), info.ModTime()})
+			files = append(files, File{e.Name(), info.ModTime(), info.Size()})
 		}
 	}
 	return files, err

@@ -3,12 +3,14 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/persist"
 )
 
 // Suffix ends the name of every backup.
@@ -61,76 +63,31 @@ func scheduled(files []File, cluster string) (names []Name) {
 }
 
 // expired returns the files to delete once the verified backup has been stored: the
-// cluster's interrupted uploads, and its oldest scheduled backups beyond the keep limit.
+// cluster's oldest scheduled backups beyond the keep limit.
 func expired(files []File, verified Name, keep int) (doomed []string) {
 	older := slices.DeleteFunc(scheduled(files, verified.Cluster), func(n Name) bool { return n.String() == verified.String() || n.Index > verified.Index })
 	for _, n := range older[:max(len(older)-(keep-1), 0)] {
 		doomed = append(doomed, n.String())
 	}
+	return doomed
+}
+
+// abandonedAfter is how long a temporary file must have been unchanged before it is assumed
+// that its writer is gone.
+const abandonedAfter = 2 * time.Hour
+
+// Abandoned returns the temporary files that interrupted backups left behind. If the caller
+// is about to take a cluster's scheduled backup, it passes that cluster's id. Only one node
+// takes those at a time, so their files are abandoned however recent they are.
+func Abandoned(files []File, cluster string, now time.Time) (doomed []string) {
 	for _, f := range files {
 		stem, partial := strings.CutSuffix(f.Name, partialSuffix)
-		if n, ok := parseName(stem); partial && ok && n.Cluster == verified.Cluster && !n.Manual && compare(n, verified) < 0 {
+		n, generated := parseName(stem)
+		scratch, _ := path.Match(persist.ScratchPattern, f.Name)
+		temporary := scratch || partial && generated
+		if temporary && (generated && n.Cluster == cluster && !n.Manual || now.Sub(f.Modified) > abandonedAfter) {
 			doomed = append(doomed, f.Name)
 		}
 	}
 	return doomed
-}
-
-// Newest returns the name of the newest backup in files, or "" if there is none. It also
-// returns the number of clusters that have backups. Backups of different clusters are
-// compared by time. For a .snap file with a custom name, the modification time is used.
-func Newest(files []File) (name string, clusters int) {
-	var candidates []File
-	for _, f := range files {
-		if _, ok := parseName(f.Name); !ok && strings.HasSuffix(f.Name, Suffix) && !strings.HasPrefix(f.Name, ".") {
-			candidates = append(candidates, f)
-		}
-	}
-	latest := lastOfEachCluster(files)
-	for _, n := range latest {
-		candidates = append(candidates, File{n.String(), n.Time})
-	}
-	if len(candidates) == 0 {
-		return "", 0
-	}
-	newest := slices.MaxFunc(candidates, func(a, b File) int { return cmp.Or(a.Modified.Compare(b.Modified), cmp.Compare(a.Name, b.Name)) })
-	return newest.Name, len(latest)
-}
-
-// Rivals returns each cluster's last backup, newest first. It returns nil if the backup
-// named by newest is clearly the right one to restore.
-//
-// The choice is clear if that backup's cluster could have been restored from each of the
-// other clusters: its backups begin after theirs end, and at a higher index. This rules out
-// a cluster that was bootstrapped empty by mistake, or that ran alongside production as a
-// drill.
-func Rivals(files []File, newest string) []Name {
-	chosen, ok := parseName(newest)
-	if !ok {
-		return nil
-	}
-	began := chosen.Time
-	for _, f := range files {
-		if n, ok := parseName(f.Name); ok && n.Cluster == chosen.Cluster && n.Time.Before(began) {
-			began = n.Time
-		}
-	}
-	last := lastOfEachCluster(files)
-	if !slices.ContainsFunc(last, func(n Name) bool {
-		return n.Cluster != chosen.Cluster && (n.Index > chosen.Index || n.Time.After(began))
-	}) {
-		return nil
-	}
-	return last
-}
-
-// lastOfEachCluster returns each cluster's backup with the highest index, newest first.
-func lastOfEachCluster(files []File) []Name {
-	last := map[string]Name{}
-	for _, f := range files {
-		if n, ok := parseName(f.Name); ok && compare(n, last[n.Cluster]) > 0 {
-			last[n.Cluster] = n
-		}
-	}
-	return slices.SortedFunc(maps.Values(last), func(a, b Name) int { return cmp.Compare(b.String(), a.String()) })
 }

@@ -28,7 +28,7 @@ func TestExpired(t *testing.T) {
 	manual.Manual = true
 	wrongClock, second, third, verified := named(ours, 9000, 9), named(ours, 1, 10), named(ours, 2, 11), named(ours, 3, 100)
 	files := filesOf(
-		third.String(), wrongClock.String(), verified.String(), second.String(), second.String()+partialSuffix,
+		third.String(), wrongClock.String(), verified.String(), second.String(),
 		// None of these may ever go.
 		manual.String(), named(theirs, -9, 1).String(), named(theirs, -9, 1).String()+partialSuffix, "backup.snap", "copy of "+second.String(),
 		second.String()+".gpg", named(ours, 4, 101).String(), named(ours, 4, 102).String()+partialSuffix, "syncsh-20261399T000000Z-"+ours+"-1.snap",
@@ -38,45 +38,25 @@ func TestExpired(t *testing.T) {
 		3:  {wrongClock.String()},
 		24: nil,
 	} {
-		if got, want := expired(files, verified, keep), append(want, second.String()+partialSuffix); !slices.Equal(got, want) {
+		if got := expired(files, verified, keep); !slices.Equal(got, want) {
 			t.Errorf("keep %d: %q, want %q", keep, got, want)
 		}
 	}
 }
 
-func TestNewest(t *testing.T) {
-	for name, c := range map[string]struct {
-		files    []string // the first is the newest
-		clusters int
-	}{
-		"by index, whatever the clock said": {[]string{named(ours, 1, 10).String(), named(ours, 9000, 9).String()}, 1},
-		"between clusters by time":          {[]string{named(theirs, 2, 5).String(), named(ours, 1, 10).String()}, 2},
-		"named by the user":                 {[]string{"monday.snap", named(ours, -1, 10).String(), "notes.txt"}, 1},
-		"never an unfinished one":           {[]string{"", named(ours, 1, 10).String() + partialSuffix, ".hidden.snap"}, 0},
-	} {
-		if got, clusters := Newest(filesOf(c.files...)); got != c.files[0] || clusters != c.clusters {
-			t.Errorf("%s: %q of %d clusters", name, got, clusters)
-		}
+func TestAbandoned(t *testing.T) {
+	manual := named(ours, 0, 1)
+	manual.Manual = true
+	own := named(ours, 0, 10).String() + partialSuffix
+	others := []string{manual.String() + partialSuffix, named(theirs, 0, 1).String() + partialSuffix, ".syncsh-123.tmp"}
+	files := filesOf(slices.Concat([]string{own}, others, []string{named(ours, 0, 9).String(), "download.partial", "notes.tmp"})...)
+	if got := Abandoned(files, ours, noon); !slices.Equal(got, []string{own}) {
+		t.Errorf("while others may be writing: %q", got)
 	}
-}
-
-func TestRivals(t *testing.T) {
-	for name, c := range map[string]struct {
-		backups []Name // the first is the newest
-		rivals  int
-	}{
-		"one cluster":         {[]Name{named(ours, 2, 20), named(ours, 1, 10)}, 0},
-		"restored":            {[]Name{named(theirs, 3, 9001), named(theirs, 2, 9000), named(ours, 1, 10)}, 0},
-		"bootstrapped empty":  {[]Name{named(theirs, 2, 3), named(ours, 1, 10)}, 2},
-		"after a drill":       {[]Name{named(ours, 3, 20), named(theirs, 2, 9000), named(ours, 1, 10)}, 2},
-		"a drill that lasted": {[]Name{named(theirs, 4, 9001), named(ours, 3, 20), named(theirs, 2, 9000)}, 2},
-	} {
-		var files []File
-		for _, n := range c.backups {
-			files = append(files, File{Name: n.String()})
-		}
-		if got := Rivals(files, files[0].Name); len(got) != c.rivals || got != nil && got[0] != c.backups[0] {
-			t.Errorf("%s: %v", name, got)
-		}
+	if got := Abandoned(files, "", noon); got != nil {
+		t.Errorf("for a manual backup, while others may be writing: %q", got)
+	}
+	if got := Abandoned(files, "", noon.Add(3*time.Hour)); !slices.Equal(got, append([]string{own}, others...)) {
+		t.Errorf("hours later: %q", got)
 	}
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/persist"
 )
 
 // Defaults and limits of a Schedule.
@@ -44,6 +46,7 @@ type Schedule struct {
 
 	node    *node.Node
 	last    client.BackupStatus // the newest backup known
+	intact  File                // the store's entry for the backup that this node last read in full
 	backoff time.Duration       // 0 unless the last attempt failed
 	retryAt time.Time
 }
@@ -82,7 +85,7 @@ func clusterStatus(ctx context.Context, n *node.Node) (*client.Status, error) {
 
 func (s *Schedule) pollInterval() time.Duration { return min(s.Every/4, pollMax) }
 
-// step takes a backup if it is this node's turn and one is due.
+// step makes an attempt if this node is responsible for the backups.
 func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Time) {
 	defer func() { s.node.ReportBackup(s.last) }()
 	for _, n := range status.Nodes {
@@ -97,7 +100,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	case self.ID != s.node.ID().String():
 		s.succeeded() // only the responsible node raises the alarm
 		return
-	case s.backoff == 0 && s.checkedThisInterval(now), now.Before(s.retryAt):
+	case now.Before(s.retryAt):
 		return
 	}
 	attempt, cancel := context.WithTimeout(ctx, max(s.Every, attemptTimeout))
@@ -151,37 +154,107 @@ func responsible(status *client.Status) (chosen *client.StatusNode) {
 	return chosen
 }
 
-// attempt takes a backup, unless the store shows that none is needed.
+// attempt checks the last backup, and takes a new one if that is due or the last one is
+// unusable.
 func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.StatusNode, now time.Time) error {
-	files, err := s.Store.List(ctx)
+	files, err := s.list(ctx)
 	if err != nil {
-		return fmt.Errorf("list %s: %w", s.Store.Location(""), err)
+		return err
 	}
 	stored := scheduled(files, cluster)
-	if len(stored) > 0 && s.backoff == 0 {
+	if len(stored) > 0 && s.backoff == 0 && !s.checkedThisInterval(now) {
 		// The store may hold a newer backup than s.last, taken by a node that has since
 		// stopped or by this node before a restart.
 		if newest := stored[len(stored)-1]; s.Store.Location(newest.String()) != s.last.Location && newest.Index >= s.last.Index {
 			s.last = s.statusOf(newest)
-			if s.checkedThisInterval(now) {
-				return nil
-			}
 		}
 	}
+	due := !s.checkedThisInterval(now)
 	at := slices.IndexFunc(stored, func(n Name) bool { return s.Store.Location(n.String()) == s.last.Location })
-	if at >= 0 && s.backoff > 0 && s.checkedThisInterval(now) { // only pruning failed last time
-		return s.prune(ctx, files, stored[at])
+	if at < 0 { // it was moved away, or is on another node's disk
+		if !due {
+			return nil
+		}
+		return s.renew(ctx, files, cluster, now, "")
 	}
-	if at >= 0 && s.last.Verified && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp {
+	last := stored[at]
+	current := s.last.Verified && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp
+	if due && current { // it has to serve for another interval, and may have decayed without a trace in the listing
+		s.intact = File{}
+	}
+	switch err := s.check(ctx, fileOf(files, last)); {
+	case errors.Is(err, persist.ErrDamage):
+		s.node.BackupCorrupt(err)
+		return s.renew(ctx, files, cluster, now, last.String())
+	case err != nil:
+		s.Log.Warn("failed to read the last backup; taking a new one", "err", err)
+		return s.renew(ctx, files, cluster, now, "")
+	}
+	// If the node that took the last backup was killed before it could prune, there may be
+	// no room for another one.
+	err = s.delete(ctx, expired(files, last, s.Keep))
+	switch {
+	case !due:
+		return err
+	case current:
 		s.last.CheckedMs = now.UnixMilli()
 		s.Log.Debug("backup skipped: nothing has changed", "location", s.last.Location)
-		return s.prune(ctx, files, stored[at])
+		return err
+	}
+	return s.renew(ctx, files, cluster, now, "") // it prunes again, and reports a failure to do so
+}
+
+func (s *Schedule) list(ctx context.Context) ([]File, error) {
+	files, err := s.Store.List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", s.Store.Location(""), err)
+	}
+	return files, nil
+}
+
+// fileOf returns a backup's entry in a listing, or the zero File.
+func fileOf(files []File, n Name) File {
+	name := n.String()
+	if i := slices.IndexFunc(files, func(f File) bool { return f.Name == name }); i >= 0 {
+		return files[i]
+	}
+	return File{}
+}
+
+// check reads a backup, unless its entry in the listing is the same as when it was last read.
+func (s *Schedule) check(ctx context.Context, f File) error {
+	if f.Name == s.intact.Name && f.Size == s.intact.Size && f.Modified.Equal(s.intact.Modified) {
+		return nil
+	}
+	if err := checkStored(ctx, s.Store, f.Name); err != nil {
+		return err
+	}
+	s.intact = f
+	return nil
+}
+
+// renew takes a backup. Once that is verified, it deletes the expired backups, and the
+// corrupt one if the caller names one.
+func (s *Schedule) renew(ctx context.Context, files []File, cluster string, now time.Time, corrupt string) error {
+	for _, name := range Abandoned(files, cluster, now) { // first, because they may occupy the space for this backup
+		if err := s.Store.Delete(ctx, name); err != nil {
+			s.Log.Warn("failed to delete the remains of an interrupted backup", "location", s.Store.Location(name), "err", err)
+		}
 	}
 	name, err := s.take(ctx, cluster, now)
 	if err != nil {
 		return err
 	}
-	return s.prune(ctx, files, name)
+	if corrupt != "" && corrupt != name.String() { // it must not displace an intact backup in the retention
+		if err := s.Store.Delete(ctx, corrupt); err != nil {
+			return fmt.Errorf("delete corrupt backup %s: %w", s.Store.Location(corrupt), err)
+		}
+	}
+	if files, err = s.list(ctx); err != nil {
+		return err
+	}
+	s.intact = fileOf(files, name)
+	return s.delete(ctx, expired(files, name, s.Keep))
 }
 
 // take uploads a new snapshot and verifies it.
@@ -201,9 +274,9 @@ func (s *Schedule) take(ctx context.Context, cluster string, now time.Time) (Nam
 	return name, nil
 }
 
-// prune deletes expired backups. The verified backup must already be in the store.
-func (s *Schedule) prune(ctx context.Context, files []File, verified Name) error {
-	for _, name := range expired(files, verified, s.Keep) {
+// delete deletes expired backups.
+func (s *Schedule) delete(ctx context.Context, expired []string) error {
+	for _, name := range expired {
 		if err := s.Store.Delete(ctx, name); err != nil {
 			return fmt.Errorf("delete expired backup %s: %w", s.Store.Location(name), err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,13 +19,17 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// faultyStore is a directory that can corrupt what it stores, or refuse to delete.
+// faultyStore is a directory that can corrupt what it stores, fill up, or refuse to delete.
 type faultyStore struct {
 	Dir
 	corrupt, undeletable bool
+	filesMax             int // 0 means no limit
 }
 
 func (f *faultyStore) Put(ctx context.Context, name string, content *io.SectionReader) error {
+	if files, _ := f.List(ctx); f.filesMax > 0 && len(files) >= f.filesMax {
+		return errors.New("no space left on device")
+	}
 	if f.corrupt {
 		content = io.NewSectionReader(strings.NewReader(strings.Repeat("x", int(content.Size()))), 0, content.Size())
 	}
@@ -174,6 +179,65 @@ func TestFailedBackupDeletesNothing(t *testing.T) {
 
 	r.check(r.store.Delete(t.Context(), strings.TrimPrefix(r.settled().Backup.Location, string(r.store.Dir))))
 	r.after(time.Hour, "", 121, 261) // nothing has changed, but the backup is gone
+}
+
+// The volume has room for the backups to keep and the next one. A node that is killed during
+// a backup leaves a file there, which must not block later backups.
+func TestBackupsResumeAfterKill(t *testing.T) {
+	for name, suffix := range map[string]string{"while writing": partialSuffix, "before pruning": ""} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1)
+			r.store.filesMax = 3
+			r.after(0, "", 0)
+			r.write()
+			r.after(time.Hour, "", 0, 60)
+			status := r.settled()
+			content, err := os.ReadFile(status.Backup.Location)
+			r.check(err)
+			left := Name{Time: r.now.Add(time.Hour), Cluster: status.Cluster, Index: status.Backup.Index}
+			r.check(os.WriteFile(r.store.Location(left.String()+suffix), content, 0o600))
+			r.schedules[0] = r.newSchedule(r.schedules[0].node)
+			r.write()
+			if suffix == partialSuffix {
+				r.after(2*time.Hour, "", 60, 180)
+			} else {
+				r.after(2*time.Hour, "", 120, 180)
+			}
+		})
+	}
+}
+
+// If the newest backup becomes corrupt, the node raises an alarm and replaces it, without
+// losing an intact backup to the retention.
+func TestCorruptBackupIsReplaced(t *testing.T) {
+	truncate := func(r *rig, file string) { r.check(os.Truncate(file, 100)) }
+	for name, c := range map[string]struct {
+		corrupt func(r *rig, file string)
+		within  time.Duration
+	}{
+		"truncated": {truncate, time.Minute},
+		"truncated while the node was down": {func(r *rig, file string) {
+			truncate(r, file)
+			r.schedules[0] = r.newSchedule(r.schedules[0].node)
+		}, time.Minute},
+		"a flipped bit that the listing does not show": {func(r *rig, file string) {
+			info, err := os.Stat(file)
+			r.check(err)
+			content, err := os.ReadFile(file)
+			r.check(err)
+			content[len(content)/2] ^= 1
+			r.check(errors.Join(os.WriteFile(file, content, 0o600), os.Chtimes(file, info.ModTime(), info.ModTime())))
+		}, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1)
+			r.after(0, "", 0)
+			r.write()
+			r.after(time.Hour, "", 0, 60)
+			c.corrupt(r, r.settled().Backup.Location)
+			r.after(c.within, "backup_corrupt: ", 0, 60+int(c.within.Minutes()))
+		})
+	}
 }
 
 func TestResponsible(t *testing.T) {

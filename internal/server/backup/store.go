@@ -17,6 +17,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -54,6 +55,7 @@ func Open(location string) (Store, error) {
 type File struct {
 	Name     string
 	Modified time.Time
+	Size     int64
 }
 
 // cleanupTimeout bounds the removal of an upload that could not be verified.
@@ -88,4 +90,32 @@ func readBack(ctx context.Context, s Store, name string, meta raft.SnapshotMeta)
 		return fmt.Errorf("the stored copy has %d bytes and checksum %x, but the original has %d bytes and checksum %x", size, sum, meta.Bytes, meta.Sum)
 	}
 	return nil
+}
+
+func openSnapshot(ctx context.Context, s Store, name string) (*persist.SnapshotReader, error) {
+	r, size, err := s.Open(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", s.Location(name), err)
+	}
+	return persist.OpenSnapshotStream(r, size, s.Location(name))
+}
+
+func readHeader(ctx context.Context, s Store, name string) (raft.SnapshotMeta, error) {
+	r, err := openSnapshot(ctx, s, name)
+	if err != nil {
+		return raft.SnapshotMeta{}, err
+	}
+	defer r.Close()
+	return r.Meta(), nil
+}
+
+// checkStored reads a stored backup in full. It returns persist.ErrDamage if it is corrupt.
+func checkStored(ctx context.Context, s Store, name string) error {
+	r, err := openSnapshot(ctx, s, name)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	_, err = io.Copy(io.Discard, r)
+	return err
 }

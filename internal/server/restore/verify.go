@@ -3,6 +3,7 @@ package restore
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/syncsh/syncsh/luafsm"
@@ -20,6 +21,21 @@ type Report struct {
 	Torn      *Torn    `json:"torn,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
 	Damage    []Damage `json:"damage"`
+
+	History    *History `json:"history,omitempty"`
+	NotChecked []string `json:"not_checked,omitempty"` // files and subdirectories that OK does not cover
+}
+
+// History counts the files in a data directory's history that were checked.
+type History struct {
+	Segments  int `json:"segments"`
+	Snapshots int `json:"snapshots"`
+}
+
+// Checks are the checks of a data directory that depend on other packages.
+type Checks struct {
+	Entry func(raft.Entry) error
+	Notes map[string]func(content []byte) error // by file name
 }
 
 // State describes a snapshot that was loaded successfully.
@@ -69,8 +85,8 @@ func VerifyFile(path string, fs persist.FS) (*Report, error) {
 }
 
 // VerifyDir checks a data directory, which must have been inspected with the Deep option.
-// It loads every snapshot and calls decode for every log entry.
-func VerifyDir(path string, c *persist.Contents, decode func(raft.Entry) error) (*Report, error) {
+// Every file that holds data is either checked or listed in Report.NotChecked.
+func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error) {
 	r := &Report{Path: path, Segments: len(c.Segments), Entries: len(c.Entries), Notes: c.Notes, Snapshots: []State{}, Damage: []Damage{}}
 	if t := c.Torn; t != nil {
 		r.Torn = &Torn{t.File, t.Offset, t.Bytes}
@@ -88,17 +104,72 @@ func VerifyDir(path string, c *persist.Contents, decode func(raft.Entry) error) 
 		}
 	}
 	for _, e := range c.Entries {
-		if err := decode(e); err != nil {
+		if err := checks.Entry(e); err != nil {
 			r.Damage = append(r.Damage, Damage{Text: fmt.Sprintf("log entry %d of term %d can't be read: %v", e.Index, e.Term, err)})
 		}
+	}
+	if err := r.note(c.Unfinished()); err != nil {
+		return nil, err
+	}
+	if err := r.note(c.CheckSeals()); err != nil {
+		return nil, err
+	}
+	if err := r.checkOtherFiles(c, checks); err != nil {
+		return nil, err
+	}
+	if err := r.checkHistory(c); err != nil {
+		return nil, err
 	}
 	r.OK = len(r.Damage) == 0
 	return r, nil
 }
 
+func (r *Report) checkOtherFiles(c *persist.Contents, checks Checks) error {
+	names, err := c.OtherFiles()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		check := checks.Notes[name]
+		if check == nil {
+			r.NotChecked = append(r.NotChecked, name)
+			continue
+		}
+		content, err := c.ReadNote(name)
+		if err == nil {
+			if err = check(content); err != nil {
+				err = &persist.DamageError{File: name, Reason: err.Error()}
+			}
+		}
+		if err := r.note(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Report) checkHistory(c *persist.Contents) error {
+	h, err := c.CheckHistory()
+	if err != nil {
+		return err
+	}
+	if h.Segments+h.Snapshots > 0 {
+		r.History = &History{h.Segments, h.Snapshots}
+	}
+	for _, d := range h.Damage {
+		r.Damage = append(r.Damage, DamageOf(d))
+	}
+	r.Notes = append(r.Notes, h.Gaps...)
+	if len(h.Damage) > 0 {
+		r.Notes = append(r.Notes, "only 'syncsh at', 'diff', 'blame' and 'rehearse' read the history; the node runs without it, and its corrupt files may be deleted")
+	}
+	r.NotChecked = append(r.NotChecked, h.Unchecked...)
+	return nil
+}
+
 // note adds err to the report if it indicates bad data, and otherwise returns it.
 func (r *Report) note(err error) error {
-	if errors.Is(err, persist.ErrDamage) || errors.Is(err, persist.ErrFormat) || errors.Is(err, luafsm.ErrBadDump) {
+	if errors.Is(err, persist.ErrDamage) || errors.Is(err, persist.ErrFormat) || errors.Is(err, persist.ErrUnfinished) || errors.Is(err, luafsm.ErrBadDump) {
 		r.Damage = append(r.Damage, DamageOf(err))
 		return nil
 	}
@@ -113,6 +184,9 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 	}
 	defer snapshot.Close()
 	m, err := luafsm.Restore(snapshot, luafsm.Options{})
+	if err == nil {
+		_, err = io.Copy(io.Discard, snapshot) // only the end of the file shows that it is complete
+	}
 	switch {
 	case errors.Is(err, persist.ErrDamage):
 		return err

@@ -66,7 +66,7 @@ func (s *Store) list(ctx context.Context) (files []backup.File, err error) {
 			return nil, o.Err
 		}
 		if name := strings.TrimPrefix(o.Key, s.prefix); name != "" && !strings.Contains(name, "/") {
-			files = append(files, backup.File{Name: name, Modified: o.LastModified})
+			files = append(files, backup.File{Name: name, Modified: o.LastModified, Size: o.Size})
 		}
 	}
 	return files, ctx.Err() // the iterator ends silently on cancellation

@@ -1,0 +1,307 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// These tests plant the faults that verify, restore, status and doctor exist to catch. Each
+// command must report each fault, in its output and its exit code, with and without --json.
+
+// reports runs a command with and without --json. It returns an error unless both runs exit
+// with the given code and print something that matches the pattern.
+func reports(code int, pattern string, args ...string) error {
+	for _, args := range [][]string{args, append(slices.Clone(args), "--json")} {
+		var stdout, stderr bytes.Buffer
+		cmd := exec.Command("syncsh", args...)
+		cmd.Stdout, cmd.Stderr = &stdout, &stderr
+		cmd.Run() // the exit code is -1 if the command did not start
+		output := stdout.String() + stderr.String()
+		if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile(pattern).MatchString(output) {
+			return fmt.Errorf("syncsh %s: exit code %d, want %d and a match for %s in\n%s", strings.Join(args, " "), got, code, pattern, output)
+		}
+		if slices.Contains(args, "--json") && stdout.Len() > 0 {
+			var verdict struct{ OK, Healthy bool }
+			if err := json.Unmarshal(stdout.Bytes(), &verdict); err != nil || (verdict.OK || verdict.Healthy) != (code == 0) {
+				return fmt.Errorf("syncsh %s: exit code %d with %s", strings.Join(args, " "), code, output)
+			}
+		}
+	}
+	return nil
+}
+
+// plantedCluster is a cluster of in-process nodes that runs the default scripts.
+type plantedCluster struct {
+	*testing.T
+	dir    string
+	addrs  []string
+	confs  []node.Config
+	nodes  []*node.Node
+	client *client.Client
+	skew   atomic.Int64 // how far the last node's clock is ahead
+}
+
+func newPlantedCluster(t *testing.T, size int, conf node.Config) *plantedCluster {
+	c := &plantedCluster{T: t, dir: t.TempDir(), addrs: wiretest.Addrs(t, size)}
+	for i, addr := range c.addrs {
+		conf.Name, conf.Addr, conf.Expect, conf.Join = fmt.Sprint("n", i+1), addr, size, c.addrs
+		conf.Data = filepath.Join(c.dir, conf.Name)
+		if i == size-1 {
+			conf.Now = func() time.Time { return time.Now().Add(time.Duration(c.skew.Load())) }
+		}
+		n, err := node.Start(conf)
+		c.check(err)
+		t.Cleanup(n.Kill)
+		c.confs, c.nodes = append(c.confs, conf), append(c.nodes, n)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	c.check(deployWhenReady(ctx, c.nodes[0], scripts.Default()))
+	var err error
+	c.client, err = client.Dial(ctx, client.Config{Addrs: c.addrs, Timeout: patience})
+	c.check(err)
+	t.Cleanup(func() { c.client.Close() })
+	return c
+}
+
+func (c *plantedCluster) check(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+// eventually retries until the attempt succeeds.
+func (c *plantedCluster) eventually(attempt func() error) {
+	c.Helper()
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	for deadline := time.Now().Add(patience); ; <-poll.C {
+		if err := attempt(); err == nil || time.Now().After(deadline) {
+			c.check(err)
+			return
+		}
+	}
+}
+
+// restart starts a killed node again. A command that another test is starting may hold the
+// node's lock and port for a moment.
+func (c *plantedCluster) restart(i int) {
+	c.eventually(func() (err error) {
+		c.nodes[i], err = node.Start(c.confs[i])
+		return err
+	})
+	c.Cleanup(c.nodes[i].Kill)
+}
+
+func (c *plantedCluster) run(args ...string) {
+	c.Helper()
+	if out, err := exec.Command("syncsh", append(args, "-c", c.addrs[0], "--timeout", patience.String())...).CombinedOutput(); err != nil {
+		c.Fatalf("syncsh %v: %v\n%s", args, err, out)
+	}
+}
+
+// set stores a value of the given size under one key.
+func (c *plantedCluster) set(size int) {
+	c.Helper()
+	_, err := c.client.Call(c.Context(), "kv", "set", "k", strings.Repeat("x", size))
+	c.check(err)
+}
+
+func (c *plantedCluster) scheduleBackups(to string) {
+	ctx, cancel := context.WithCancel(c.Context())
+	var running sync.WaitGroup
+	s := &backup.Schedule{Store: backup.Dir(to), Every: time.Second, Keep: 1, Log: slog.New(slog.DiscardHandler)}
+	running.Go(func() { s.Run(ctx, c.nodes[0]) })
+	c.Cleanup(func() { cancel(); running.Wait() })
+}
+
+// corruptions are the ways in which a file is corrupted. Each gets a copy of the content.
+var corruptions = map[string]func([]byte) []byte{
+	"first byte":  func(b []byte) []byte { return flip(b, 0) },
+	"middle byte": func(b []byte) []byte { return flip(b, usedBytes(b)/2) },
+	"last byte":   func(b []byte) []byte { return flip(b, usedBytes(b)-1) },
+	"truncated":   func(b []byte) []byte { return b[:len(b)-1] },
+	"extended":    func(b []byte) []byte { return append(b, 'x') },
+	"emptied":     func([]byte) []byte { return nil },
+}
+
+func flip(b []byte, at int) []byte {
+	b[at] ^= 0x04
+	return b
+}
+
+// usedBytes excludes the zeros that fill the rest of a log segment.
+func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
+
+// corruptInTurn applies each corruption to a file, calls check, and restores the file.
+func (c *plantedCluster) corruptInTurn(file string, check func() error) {
+	c.Helper()
+	content, err := os.ReadFile(file)
+	c.check(err)
+	for how, corrupt := range corruptions {
+		c.check(os.WriteFile(file, corrupt(slices.Clone(content)), 0o600))
+		if err := check(); err != nil {
+			c.Errorf("%s, %s: %v", file, how, err)
+		}
+	}
+	c.check(os.WriteFile(file, content, 0o600))
+}
+
+// verify reports the corruption of any file in a data directory, or says that it did not check
+// the file. The files are found by listing the directory, so a new kind can't be overlooked.
+func TestPlantedFaultsVerify(t *testing.T) {
+	t.Parallel()
+	c := newPlantedCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
+	for range 3 { // fill the first segment
+		c.set(400 << 10)
+	}
+	c.run("snapshot")
+	dir, sealed := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "sealed")
+	c.nodes[0].Kill()
+	c.check(os.CopyFS(sealed, os.DirFS(dir))) // in this copy, the first segment is still part of the log
+	c.restart(0)
+	for range 5 { // with so little memory, these push the first segment and snapshot into the history
+		c.set(400 << 10)
+		c.run("snapshot")
+	}
+	c.set(1)
+	c.nodes[0].Kill()
+	for _, stray := range []string{"notes.txt", "history/notes.txt"} {
+		c.check(os.WriteFile(filepath.Join(dir, stray), []byte("not ours"), 0o600))
+	}
+	c.eventually(func() error { return reports(0, "", "verify", dir) }) // a command that is starting may still hold the lock
+
+	notChecked := []string{"async", "notes.txt", "history/notes.txt"}
+	var kinds []string
+	c.check(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		kind := regexp.MustCompile(`\d+`).ReplaceAllString(name, "N")
+		if err != nil || entry.IsDir() || slices.Contains(kinds, kind) {
+			return err
+		}
+		kinds = append(kinds, kind)
+		file, quoted := filepath.Join(dir, name), regexp.QuoteMeta(name)
+		switch {
+		case name == "lock" || kind == "N.free": // a node never reads them
+		case slices.Contains(notChecked, name):
+			return reports(0, `not checked: `+quoted+`|"not_checked":\[[^]]*"`+quoted, "verify", dir)
+		default:
+			c.corruptInTurn(file, func() error { return reports(1, `(damaged: |"text":")(wal )?`+quoted, "verify", dir) })
+		}
+		return nil
+	}))
+	for _, kind := range []string{"identity", "bootstrap", "async", "N.wal", "snapshot-N-N.snap", "history/N.wal", "history/snapshot-N-N.snap"} {
+		if !slices.Contains(kinds, kind) {
+			t.Errorf("the directory has no %s, only %v", kind, kinds)
+		}
+	}
+
+	c.check(reports(0, `2 segments|"segments":2`, "verify", sealed))
+	c.corruptInTurn(filepath.Join(sealed, "000001.wal"), func() error { return reports(1, `000001\.wal`, "verify", sealed) })
+
+	c.check(os.Mkdir(filepath.Join(dir, "built"), 0o700))
+	c.check(os.Link(filepath.Join(dir, persist.IdentityFile), filepath.Join(dir, "built", persist.IdentityFile)))
+	c.check(reports(1, `was interrupted here`, "verify", dir))
+}
+
+// restore creates nothing from a corrupt backup, and never falls back to an older one. Given the
+// same argument, verify agrees with it.
+func TestPlantedFaultsRestore(t *testing.T) {
+	t.Parallel()
+	c := newPlantedCluster(t, 1, node.Config{})
+	backups, target := filepath.Join(c.dir, "backups"), filepath.Join(c.dir, "restored")
+	refused := func(code int, pattern, source string) error {
+		err := errors.Join(reports(code, pattern, "restore", source, "--data", target, "--name", "n1"), reports(code, pattern, "verify", source))
+		if _, statErr := os.Stat(target); statErr == nil {
+			err = errors.Join(err, errors.New("the data directory was created"), os.RemoveAll(target))
+		}
+		return err
+	}
+	c.check(os.Mkdir(backups, 0o700))
+	c.check(refused(2, `has no backups|is not a data directory`, backups))
+	c.check(refused(2, `no such file`, filepath.Join(backups, "absent.snap")))
+
+	c.run("backup", backups)
+	c.set(10)
+	newest := filepath.Join(backups, "newest.snap")
+	c.run("backup", newest)
+	c.check(reports(0, `newest\.snap`, "verify", backups))
+	c.corruptInTurn(newest, func() error { return refused(1, `newest\.snap`, backups) })
+
+	c.check(reports(2, `not empty`, "restore", newest, "--data", backups, "--name", "n1"))
+
+	c.set(20)
+	c.run("backup", backups)
+	bootstrappedByMistake := newPlantedCluster(t, 1, node.Config{})
+	bootstrappedByMistake.run("backup", filepath.Join(backups, "other.snap"))
+	c.check(refused(2, `backups of 2 clusters`, backups))
+}
+
+func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
+	t.Parallel()
+	for name, f := range map[string]struct {
+		nodes int
+		plant func(c *plantedCluster)
+		want  string
+	}{
+		"a member is down":   {3, func(c *plantedCluster) { c.nodes[2].Kill() }, `degraded.*n3 does not respond`},
+		"the quorum is lost": {2, func(c *plantedCluster) { c.nodes[1].Kill() }, `unhealthy.*(no leader|no quorum)`},
+		"a clock is wrong":   {3, func(c *plantedCluster) { c.skew.Store(int64(time.Hour)) }, `clock_skew`},
+		"the log was deleted": {1, func(c *plantedCluster) {
+			c.check(os.Remove(filepath.Join(c.dir, "n1", "000001.wal")))
+		}, `log_missing`},
+		"the state is near its quota": {1, func(c *plantedCluster) {
+			c.run("settings", "state_bytes", fmt.Sprint(1<<20))
+			c.set(900 << 10)
+		}, `state_quota`},
+		"backups can't be written": {1, func(c *plantedCluster) {
+			c.scheduleBackups(filepath.Join(c.dir, "n1", persist.IdentityFile, "backups"))
+		}, `backup_failed`},
+		"the newest backup is truncated": {1, func(c *plantedCluster) {
+			c.scheduleBackups(filepath.Join(c.dir, "backups"))
+			c.eventually(func() error {
+				s, err := c.client.Status(c.Context())
+				if err != nil || s.Backup == nil || s.Backup.CheckedMs == s.Backup.TakenMs {
+					return errors.Join(err, errors.New("no backup has been skipped yet"))
+				}
+				return os.Truncate(s.Backup.Location, 100)
+			})
+		}, `backup_corrupt`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newPlantedCluster(t, f.nodes, node.Config{})
+			for _, command := range []string{"status", "doctor"} {
+				c.eventually(func() error { return reports(0, "", command, "-c", c.addrs[0]) })
+			}
+			f.plant(c)
+			for _, command := range []string{"status", "doctor"} {
+				c.eventually(func() error { return reports(1, f.want, command, "-c", c.addrs[0]) })
+			}
+		})
+	}
+}

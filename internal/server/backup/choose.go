@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A Backup is a file that could be restored. If the user named it, Index comes from its
+// header, and Time is its modification time, which copying may have changed.
+type Backup struct {
+	Name
+	File string
+}
+
+// unknownCluster starts the Cluster of a backup that the user named, unless a backup with a
+// generated name shows which cluster it belongs to.
+const unknownCluster = "unknown "
+
+// ClusterID returns the id of the backup's cluster, or "unknown".
+func (b Backup) ClusterID() string {
+	id, _, _ := strings.Cut(b.Cluster, " ")
+	return id
+}
+
+// A Choice is the result of Choose.
+type Choice struct {
+	File      string   // the newest backup; empty if there is none
+	Ambiguous bool     // another cluster's backup may be the right one
+	Latest    []Backup // each cluster's backup with the highest index, newest first
+	Others    int      // number of backups besides File
+	Ignored   []error  // why older files could not be ranked
+}
+
+// Choose finds the backup to restore among a store's files. A cluster's backups are ranked by
+// log index, and clusters by the time of their latest backup.
+func Choose(ctx context.Context, s Store, files []File) Choice {
+	var backups []Backup
+	var custom []File
+	for _, f := range files {
+		if n, ok := parseName(f.Name); ok {
+			backups = append(backups, Backup{n, f.Name})
+		} else if strings.HasSuffix(f.Name, Suffix) && !strings.HasPrefix(f.Name, ".") {
+			custom = append(custom, f)
+		}
+	}
+	c := Choice{Others: max(len(backups)+len(custom)-1, 0)}
+	identified, unreadable := identify(ctx, s, custom, latestOfEachCluster(backups))
+	backups = append(backups, identified...)
+	var newest Backup
+	if c.Latest = latestOfEachCluster(backups); len(c.Latest) > 0 {
+		newest = c.Latest[0]
+		c.File, c.Ambiguous = newest.File, !succeedsAll(backups, c.Latest)
+	}
+	for _, f := range custom {
+		switch err := unreadable[f.Name]; {
+		case err == nil:
+		case f.Modified.Before(newest.Time):
+			c.Ignored = append(c.Ignored, err)
+		default: // it may be the newest backup, so the caller must run into the error rather than use an older one
+			c.File = f.Name
+		}
+	}
+	return c
+}
+
+// identify reads the headers of backups that the user named. A header has no cluster id, but
+// it lists the current and the removed members, and no two clusters share a member id. The
+// known argument holds a backup of each cluster whose id is known.
+func identify(ctx context.Context, s Store, custom []File, known []Backup) (backups []Backup, unreadable map[string]error) {
+	if len(custom) == 0 {
+		return nil, nil
+	}
+	clusterOf := map[raft.ID]string{}
+	for _, b := range known {
+		meta, _ := readHeader(ctx, s, b.File) // if this backup is chosen, its caller gets the error
+		for _, id := range memberIDs(meta.Config) {
+			clusterOf[id] = b.Cluster
+		}
+	}
+	members, unreadable := map[string][]raft.ID{}, map[string]error{}
+	for _, f := range custom {
+		meta, err := readHeader(ctx, s, f.Name)
+		if err != nil {
+			unreadable[f.Name] = err
+			continue
+		}
+		members[f.Name] = memberIDs(meta.Config)
+		backups = append(backups, Backup{Name{Time: f.Modified, Index: uint64(meta.Index), Manual: true}, f.Name})
+	}
+	// Start with the highest index: that backup also lists the members of the earlier ones.
+	slices.SortFunc(backups, func(a, b Backup) int { return compare(b.Name, a.Name) })
+	for i, b := range backups {
+		cluster := unknownCluster + b.File
+		for _, id := range members[b.File] {
+			cluster = cmp.Or(clusterOf[id], cluster)
+		}
+		for _, id := range members[b.File] {
+			clusterOf[id] = cluster
+		}
+		backups[i].Cluster = cluster
+	}
+	return backups, unreadable
+}
+
+func memberIDs(c raft.Configuration) []raft.ID {
+	ids := slices.Clone(c.Removed)
+	for _, m := range c.Members {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+// latestOfEachCluster returns each cluster's backup with the highest index, newest first.
+func latestOfEachCluster(backups []Backup) []Backup {
+	latest := map[string]Backup{}
+	for _, b := range backups {
+		if other, ok := latest[b.Cluster]; !ok || compare(b.Name, other.Name) > 0 {
+			latest[b.Cluster] = b
+		}
+	}
+	return slices.SortedFunc(maps.Values(latest), func(a, b Backup) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.File, a.File)) })
+}
+
+// succeedsAll reports whether the cluster of latest[0] could have been restored from each of
+// the other clusters: its backups begin after theirs end, and end at a higher index. This rules
+// out a cluster that was bootstrapped empty by mistake, or that ran alongside production as a
+// drill.
+func succeedsAll(backups, latest []Backup) bool {
+	newest := latest[0]
+	began := newest.Time
+	for _, b := range backups {
+		if b.Cluster == newest.Cluster && b.Time.Before(began) {
+			began = b.Time
+		}
+	}
+	return !slices.ContainsFunc(latest[1:], func(b Backup) bool { return b.Index > newest.Index || b.Time.After(began) })
+}

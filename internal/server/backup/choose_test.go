@@ -1,0 +1,83 @@
+package backup
+
+import (
+	"io"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// sample describes a file in a directory of backups.
+type sample struct {
+	file    string
+	hour    int // of the modification time
+	index   uint64
+	member  raft.ID // 0 makes the file empty
+	removed []raft.ID
+}
+
+// generated returns a backup with a generated name. The member of our cluster is 1, and that
+// of the other cluster is 2.
+func generated(cluster string, hour int, index uint64) sample {
+	return sample{file: named(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
+}
+
+func (s sample) write(t *testing.T, dir Dir) {
+	path := dir.Location(s.file)
+	err := os.WriteFile(path, nil, 0o600)
+	if s.member != 0 {
+		config := raft.Configuration{Members: []raft.Member{{ID: s.member, Role: raft.Voter, Name: "n1"}}, Removed: s.removed}
+		_, err = persist.WriteSnapshotFile(path, raft.SnapshotMeta{Index: raft.Index(s.index), Term: 1, Config: config}, func(io.Writer) error { return nil })
+	}
+	if err == nil {
+		err = os.Chtimes(path, noon, noon.Add(time.Duration(s.hour)*time.Hour))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestChoose(t *testing.T) {
+	for name, c := range map[string]struct {
+		files     []sample // the first is the expected choice
+		clusters  int
+		ambiguous bool
+		ignored   int
+	}{
+		"by index, whatever the clock said": {files: []sample{generated(ours, 1, 10), generated(ours, 9000, 9)}, clusters: 1},
+		"a restored cluster":                {files: []sample{generated(theirs, 3, 9001), generated(theirs, 2, 9000), generated(ours, 1, 10)}, clusters: 2},
+		"a cluster bootstrapped empty":      {files: []sample{generated(theirs, 2, 3), generated(ours, 1, 10)}, clusters: 2, ambiguous: true},
+		"after a drill":                     {files: []sample{generated(ours, 3, 20), generated(theirs, 2, 9000), generated(ours, 1, 10)}, clusters: 2, ambiguous: true},
+		"a drill that lasted":               {files: []sample{generated(theirs, 4, 9001), generated(ours, 3, 20), generated(theirs, 2, 9000)}, clusters: 2, ambiguous: true},
+
+		"an old custom name, copied later":    {files: []sample{generated(ours, 1, 10), {"old.snap", 5, 9, 1, nil}}, clusters: 1},
+		"a new custom name with an old time":  {files: []sample{{"new.snap", -5, 11, 1, nil}, generated(ours, 1, 10)}, clusters: 1},
+		"only custom names":                   {files: []sample{{"a.snap", 1, 11, 1, nil}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
+		"custom names, all members replaced":  {files: []sample{{"a.snap", 1, 11, 3, []raft.ID{1}}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
+		"a custom name of an earlier cluster": {files: []sample{generated(ours, 1, 9000), {"old.snap", -5, 9, 2, nil}}, clusters: 2},
+		"the same, copied later":              {files: []sample{{"old.snap", 5, 9, 2, nil}, generated(ours, 1, 9000)}, clusters: 2, ambiguous: true},
+		"a custom name from a drill":          {files: []sample{generated(ours, 3, 20), {"drill.snap", 2, 9000, 2, nil}}, clusters: 2, ambiguous: true},
+
+		"an unreadable file that is older":      {files: []sample{generated(ours, 1, 10), {file: "empty.snap"}}, clusters: 1, ignored: 1},
+		"an unreadable file that may be newest": {files: []sample{{file: "empty.snap", hour: 2}, generated(ours, 1, 10)}, clusters: 1},
+		"files that are not backups": {clusters: 1, files: []sample{
+			generated(ours, 1, 10), {named(ours, 2, 11).String() + partialSuffix, 2, 11, 1, nil}, {".hidden.snap", 2, 11, 1, nil}, {file: "notes.txt", hour: 2},
+		}},
+	} {
+		dir := Dir(t.TempDir())
+		for _, f := range c.files {
+			f.write(t, dir)
+		}
+		files, err := dir.List(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := Choose(t.Context(), dir, files)
+		if got.File != c.files[0].file || len(got.Latest) != c.clusters || got.Ambiguous != c.ambiguous || len(got.Ignored) != c.ignored {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

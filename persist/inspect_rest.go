@@ -1,0 +1,122 @@
+package persist
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+)
+
+// This file covers the parts of a data directory that Inspect does not read, because Load
+// does not depend on them.
+
+// OtherFiles returns the names of the files and subdirectories that neither Inspect nor
+// CheckHistory reads, such as notes. It omits the lock and the spare segment, which hold no
+// data.
+func (c *Contents) OtherFiles() ([]string, error) {
+	names, err := c.dir.fs.List(c.Path)
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, segment := parseNumber(name, segmentSuffix)
+		_, snapshot := parseSnapshotName(name)
+		return segment || snapshot || slices.Contains([]string{IdentityFile, lockName, spareName, HistoryDir}, name)
+	}), err
+}
+
+// ReadNote returns the content that Dir.WriteNote stored, or fs.ErrNotExist.
+func (c *Contents) ReadNote(name string) ([]byte, error) { return c.dir.ReadNote(name) }
+
+// Unfinished returns ErrUnfinished if a Recover or Restore was interrupted in the directory,
+// as Open would.
+func (c *Contents) Unfinished() error { return c.dir.finished() }
+
+// CheckSeals checks the record that closes each segment of the log, except the last segment.
+// Load reads that record only if the next segment is missing.
+func (c *Contents) CheckSeals() error {
+	if len(c.Damage) > 0 { // the records may not reach the seal
+		return nil
+	}
+	for _, s := range c.Segments[:max(len(c.Segments)-1, 0)] {
+		if err := c.dir.checkSealed(s.head.number, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HistoryCheck is the result of CheckHistory. Its file names are relative to the data
+// directory.
+type HistoryCheck struct {
+	Segments, Snapshots int      // number of files checked
+	Damage              []error  // at most one per file
+	Gaps                []string // descriptions of missing segments
+	Unchecked           []string // other files
+}
+
+// CheckHistory verifies the checksums of all segments and snapshots in HistoryDir. Corruption
+// is reported in the result; an error means that a file could not be read.
+func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
+	names, err := c.dir.fs.List(c.dir.file(HistoryDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return h, nil
+	}
+	if err != nil {
+		return h, err
+	}
+	history := &Dir{path: c.dir.file(HistoryDir), fs: c.dir.fs, identity: c.Identity}
+	both := &Dir{path: c.Path, fs: pastFS{c.dir.fs}, identity: c.Identity}
+	for _, name := range names {
+		var problem error
+		if info, ok := history.lookAt(name, true); ok {
+			h.Snapshots++
+			problem = info.Err
+		} else if number, ok := parseNumber(name, segmentSuffix); ok && c.Identity.NodeID != 0 { // a segment's checksums include the node ID
+			h.Segments++
+			successor := &replay{d: both}
+			if err := successor.readHead(number + 1); errors.Is(err, fs.ErrNotExist) {
+				h.Gaps = append(h.Gaps, fmt.Sprintf("the history has a gap: %s is missing", segmentName(number+1)))
+			} // any other problem is reported when the successor itself is checked
+			problem = history.checkSealed(number, successor.heads)
+		} else {
+			h.Unchecked = append(h.Unchecked, filepath.Join(HistoryDir, name))
+		}
+		if err := h.add(name, problem); err != nil {
+			return h, err
+		}
+	}
+	return h, nil
+}
+
+// add records the problem of a file if it indicates bad data. Otherwise it returns it.
+func (h *HistoryCheck) add(name string, problem error) error {
+	name = filepath.Join(HistoryDir, name)
+	if d, ok := errors.AsType[*DamageError](problem); ok {
+		h.Damage = append(h.Damage, damage(name, d.Offset, "%s", d.Reason))
+	} else if errors.Is(problem, ErrFormat) || errors.Is(problem, ErrIdentity) {
+		h.Damage = append(h.Damage, damage(name, 0, "%v", problem))
+	} else {
+		return problem
+	}
+	return nil
+}
+
+// checkSealed checks a segment that is no longer written to. The successor argument
+// holds the header of the next segment, or is empty if that is unavailable.
+func (d *Dir) checkSealed(number uint64, successor []segmentHead) (err error) {
+	r := &replay{d: d}
+	if err := r.readHead(number); err != nil {
+		return err
+	}
+	s := SegmentInfo{Name: segmentName(number), head: r.heads[0], sum: r.sums[0]}
+	if r.buf, err = d.readFile(s.Name, s.head.size); err != nil {
+		return err
+	}
+	if r.offset, err = s.scan(r.buf, func(*Record) error { return nil }); err != nil {
+		return err
+	}
+	if len(successor) > 0 && r.offset < successor[0].prevEnd {
+		return damage(s.Name, r.offset, "corrupt record")
+	}
+	_, err = r.endOf(0, r.offset+recordAlign) // a crash may have torn the seal
+	return err
+}

@@ -1,0 +1,91 @@
+package persist
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/iotest"
+
+	"github.com/syncsh/syncsh/raft"
+)
+
+// CheckHistory finds a flipped bit anywhere in the data of a retired segment or snapshot,
+// even if the next segment is missing.
+func TestCheckHistoryFindsEveryFlip(t *testing.T) {
+	fs := NewMemFS()
+	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	for range 5 {
+		k.entries(30)
+		k.snapshot(64)
+	}
+	history := filepath.Join("n", HistoryDir)
+	if err := errors.Join(k.d.Close(), fs.Remove(filepath.Join(history, segmentName(2)))); err != nil {
+		t.Fatal(err)
+	}
+	c, err := Inspect("n", InspectOptions{FS: fs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h, err := c.CheckHistory()
+	if err != nil || h.Segments < 2 || h.Snapshots == 0 || len(h.Damage) > 0 || len(h.Gaps) != 1 {
+		t.Fatalf("an intact history with one gap: %+v, %v", h, err)
+	}
+	names, err := fs.List(history)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		name = filepath.Join(HistoryDir, name)
+		content, err := c.ReadNote(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := fs.Open(filepath.Join("n", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for at := len(bytes.TrimRight(content, "\x00")) - 1; at >= 0; at -= 7 {
+			f.WriteAt([]byte{content[at] ^ 0x10}, int64(at))
+			if h, err := c.CheckHistory(); err != nil || len(h.Damage) != 1 || h.Damage[0].(*DamageError).File != name {
+				t.Fatalf("%s@%d: %v, %v", name, at, h.Damage, err)
+			}
+			f.WriteAt(content[at:at+1], int64(at))
+		}
+		f.Close()
+	}
+}
+
+// A truncated file is corrupt, but a download that breaks off says nothing about the file.
+func TestSnapshotStream(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "b.snap")
+	_, err := WriteSnapshotFile(file, raft.SnapshotMeta{Index: 5, Term: 1}, func(w io.Writer) error {
+		_, err := io.WriteString(w, "the state")
+		return err
+	})
+	content, readErr := os.ReadFile(file)
+	if err := errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	read := func(received, size int) ([]byte, error) {
+		r, err := OpenSnapshotStream(io.NopCloser(iotest.OneByteReader(bytes.NewReader(content[:received]))), int64(size), "b.snap")
+		if err != nil {
+			return nil, err
+		}
+		defer r.Close()
+		return io.ReadAll(r)
+	}
+	if state, err := read(len(content), len(content)); err != nil || string(state) != "the state" {
+		t.Errorf("the whole file: %q, %v", state, err)
+	}
+	for n := range len(content) {
+		if _, err := read(n, n); !errors.Is(err, ErrDamage) {
+			t.Errorf("a file truncated to %d bytes: %v", n, err)
+		}
+		if _, err := read(n, len(content)); err == nil || errors.Is(err, ErrDamage) {
+			t.Errorf("a download that ends after %d bytes: %v", n, err)
+		}
+	}
+}
