@@ -2,7 +2,10 @@ package main
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -24,6 +27,43 @@ func TestContrib(t *testing.T) {
 		}
 		if len(found) < 2 {
 			t.Errorf("%s sets %d variables", file, len(found))
+		}
+	}
+}
+
+// rolloutWithFakes runs rollout.sh with a kubectl that reports the budget in $BUDGET, and one
+// pod that is outdated until the file $EVICTED exists.
+const rolloutWithFakes = `
+kubectl() {
+	case "$*" in
+	*poddisruptionbudget*) printf %s "$BUDGET" ;;
+	*statefulset*) echo 1,1,new,1,default ;;
+	*eviction*) : >"$EVICTED" ;;
+	*) if [ -e "$EVICTED" ]; then echo syncsh-0 2 new True; else echo syncsh-0 1 old True; fi ;;
+	esac
+}
+sleep() { :; }
+. ../../contrib/kubernetes/rollout.sh
+`
+
+// rollout.sh evicts no pod unless the disruption budget protects the quorum.
+func TestRolloutRequiresBudget(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("rollout.sh is a shell script")
+	}
+	for budget, safe := range map[string]bool{
+		`1,{"app.kubernetes.io/name":"syncsh"},`: true,
+		``:                                       false,
+		`2,{"app.kubernetes.io/name":"syncsh"},`: false,
+		`1,{"app.kubernetes.io/name":"other"},`:  false,
+	} {
+		evicted := filepath.Join(t.TempDir(), "evicted")
+		cmd := exec.Command("/bin/sh", "-c", rolloutWithFakes)
+		cmd.Env = []string{"PATH=/nonexistent", "BUDGET=" + budget, "EVICTED=" + evicted} // the real kubectl must be out of reach
+		out, err := cmd.CombinedOutput()
+		_, notEvicted := os.Stat(evicted)
+		if (err == nil) != safe || (notEvicted == nil) != safe || strings.Contains(string(out), "PodDisruptionBudget") == safe {
+			t.Errorf("budget %q: %v, evicted: %v\n%s", budget, err, notEvicted == nil, out)
 		}
 	}
 }

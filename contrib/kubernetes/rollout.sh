@@ -1,13 +1,24 @@
 #!/bin/sh
 # Replaces the outdated pods of the StatefulSet syncsh, and waits until all pods are ready.
 # It only requests evictions, which the disruption budget refuses while another pod is unready,
-# so it is safe to interrupt or run twice. Arguments, such as --namespace, go to kubectl.
+# so it is safe to interrupt or run twice. Without that budget, it refuses to run. Arguments,
+# such as --namespace, go to kubectl.
 set -eu
 
 state='{.metadata.generation},{.status.observedGeneration},{.status.updateRevision},{.spec.replicas},{.metadata.namespace}'
 pods='{range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.labels.controller-revision-hash} {.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}'
+budget='{.spec.maxUnavailable},{.spec.selector.matchLabels},{.spec.selector.matchExpressions}'
+expected='1,{"app.kubernetes.io/name":"syncsh"},'
 last=
 while :; do
+	# Without the budget, Kubernetes would grant every eviction at once. It is checked in each
+	# round, because it may be deleted during the rollout.
+	found=$(kubectl "$@" get poddisruptionbudget syncsh --ignore-not-found -o jsonpath="$budget")
+	if [ "$found" != "$expected" ]; then
+		echo "rollout.sh: refusing to evict pods: the PodDisruptionBudget syncsh must exist, select app.kubernetes.io/name=syncsh" \
+			"and set maxUnavailable to 1. Apply it from syncsh.yaml." >&2
+		exit 1
+	fi
 	current=$(kubectl "$@" get statefulset syncsh -o jsonpath="$state")
 	IFS=, read -r generation observed wanted replicas namespace <<-END
 		$current
