@@ -45,6 +45,49 @@ groups:
         annotations:
           summary: "{{ $labels.member }}, a {{ $labels.role }}, does not answer"
           description: "Start it again, or take it out with: syncsh member remove {{ $labels.member }}"
+      - alert: SyncshNodeDown # also a node that gossip still reaches, because only its disk has stalled
+        expr: up == 0 and on (job, namespace, cluster, instance) last_over_time(syncsh_has_leader[1d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't be scraped"
+          description: "The node is down, its port is blocked, or its disk has stalled. See syncsh doctor."
+      - alert: SyncshNodeNotReady # if no node has a leader, SyncshNoLeader fires instead
+        expr: syncsh_ready == 0 and on (job, namespace, cluster) syncsh_has_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready for clients"
+          description: "syncsh status --ready, connected to that node, shows why."
+      - alert: SyncshLeaderChanges
+        expr: max by (job, namespace, cluster) (changes(syncsh_term[15m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: The leader keeps changing
+          description: "Calls wait during each election. Look for an overloaded host, a slow disk or packet loss."
+      - alert: SyncshSlowDisk
+        expr: rate(syncsh_log_write_seconds_total[5m]) / rate(syncsh_log_writes_total[5m]) > 0.03
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+          description: "A write to the log takes over 30 ms on average. syncsh doctor --data measures the disk."
+      - alert: SyncshSlowNetwork # relative to the link's best time, since members may be far apart
+        expr: |
+          avg_over_time(syncsh_member_round_trip_seconds[5m])
+            > 2 * min_over_time(syncsh_member_round_trip_seconds[1d]) + 0.025
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The network from {{ $labels.instance }} to {{ $labels.member }} has slowed down"
+          description: "syncsh status shows each node's round-trip time to the leader."
+      - alert: SyncshConnectionsInterrupted
+        expr: sum by (job, namespace, cluster) (rate(syncsh_connections_interrupted_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients keep losing their connections during calls
+          description: "Look for clients that crash or time out, and for a proxy or firewall that resets connections."
       - alert: SyncshTimersFailed
         expr: max by (job, namespace, cluster) (syncsh_failed_timers) > 0
         for: 1m

@@ -155,3 +155,43 @@ tests:
             exp_annotations:
               summary: "Failed timers: 2"
               description: "syncsh timers lists them, and retries or discards them."
+  - name: a node without a leader is not ready, which is reported only while others have one
+    interval: 15s
+    input_series:
+      - {series: 'syncsh_ready{job="shop",instance="n1"}', values: '0x50'}
+      - {series: 'syncsh_has_leader{job="shop",instance="n1"}', values: '0x50'}
+      - {series: 'syncsh_has_leader{job="shop",instance="n2"}', values: '1x50'}
+      - {series: 'syncsh_ready{job="games",instance="n3"}', values: '0x50'}
+      - {series: 'syncsh_has_leader{job="games",instance="n3"}', values: '0x50'}
+    alert_rule_test:
+      - {alertname: SyncshNodeNotReady, eval_time: 4m, exp_alerts: []}
+      - alertname: SyncshNodeNotReady
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: n1 is not ready for clients
+              description: "syncsh status --ready, connected to that node, shows why."
+  - name: a node can't be scraped, and neither can a target that is not a node
+    interval: 15s
+    input_series:
+      - {series: 'up{job="shop",instance="n1"}', values: '1x3 0x47'}
+      - {series: 'syncsh_has_leader{job="shop",instance="n1"}', values: '1x3 stale'}
+      - {series: 'up{job="shop",instance="proxy"}', values: '0x50'}
+    alert_rule_test:
+      - alertname: SyncshNodeDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: n1 can't be scraped
+              description: "The node is down, its port is blocked, or its disk has stalled. See syncsh doctor."
+  - name: a distant member, a rolling restart and one interrupted call are normal
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_has_leader{job="shop",instance="n1"}', values: '1x40'}
+      - {series: 'syncsh_member_round_trip_seconds{job="shop",instance="n1",member="n2"}', values: '0.3x10 0.35x30'}
+      - {series: 'syncsh_term{job="shop",instance="n1"}', values: '1x15 2 3 4 5 6x20'}
+      - {series: 'syncsh_connections_interrupted_total{job="shop",instance="n1"}', values: '0x5 1x35'}
+    promql_expr_test:
+      - {expr: 'last_over_time(ALERTS{alertstate="firing"}[40m])', eval_time: 40m, exp_samples: []}

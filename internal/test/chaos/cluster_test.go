@@ -73,6 +73,9 @@ type site struct {
 	geography
 	key      bool
 	binaries map[int]string // of nodes that run another build
+	// anonymous treats every connection as a client's. No link can then be cut, but the costly
+	// search for a connection's owner is avoided.
+	anonymous bool
 }
 
 // cluster is a set of nodes behind links.
@@ -121,6 +124,9 @@ func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cl
 		}
 	}
 	c.links.owner = func(from, to netip.AddrPort) int {
+		if s.anonymous {
+			return outside
+		}
 		pids := make([]int, len(c.nodes))
 		for i, n := range c.nodes {
 			pids[i] = n.Pid()

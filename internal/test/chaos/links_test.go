@@ -23,9 +23,10 @@ type link struct{ from, to int }
 
 // state of a link. The zero value lets all pass at once.
 type state struct {
-	cut    bool
-	reject bool          // of a cut link: connections are closed, else their bytes wait
-	lag    time.Duration // up to so long for each piece of a stream, and each packet
+	cut     bool
+	reject  bool          // of a cut link: connections are closed, else their bytes wait
+	tcpOnly bool          // of a cut link: packets still pass, so gossip keeps working
+	lag     time.Duration // up to so long for each piece of a stream, and each packet
 }
 
 // links is the network between the nodes. Each node advertises the address of a
@@ -241,7 +242,7 @@ func (l *links) packets(f *front) {
 		l.mu.Lock()
 		s := l.states[k]
 		l.mu.Unlock()
-		if s.cut {
+		if s.cut && !s.tcpOnly {
 			continue
 		}
 		packet := append([]byte(nil), buf[:n]...)

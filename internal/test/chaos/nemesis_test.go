@@ -216,7 +216,7 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 				struck = k == link{at, other} || k == link{other, at}
 			case "isolate", "halves":
 				struck = half[from] != half[to]
-			case "deaf":
+			case "deaf", "block tcp":
 				struck = from != at && to == at
 			case "lag":
 				struck = from != to && (from == at || to == at)
@@ -226,7 +226,7 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 			}
 		}
 	}
-	set := state{cut: true, reject: s.reject}
+	set := state{cut: true, reject: s.reject, tcpOnly: s.class == "block tcp"}
 	if s.class == "lag" {
 		set = state{lag: s.amount}
 	}

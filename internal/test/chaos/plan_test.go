@@ -31,14 +31,16 @@ func (s step) String() string {
 	return fmt.Sprintf("%s %s (other n%d, reject %v, amount %v) for %v", s.class, target, s.other+1, s.reject, s.amount, s.hold)
 }
 
-// lanes are the faults by what they strike; one of each lane is there at a time.
-var lanes = []struct {
+type lane struct {
 	name    string
 	classes []string
-}{
+}
+
+// lanes are the faults by what they strike; one of each lane is there at a time.
+var lanes = []lane{
 	{"process", []string{"kill", "pause", "power", "stop", "pause", "transfer", "blackout"}},
 	{"disk", []string{"disk slow", "disk fail", "disk full", "disk stall"}},
-	{"net", []string{"cut one way", "cut both ways", "isolate", "deaf", "halves", "lag", "reset clients"}},
+	{"net", []string{"cut one way", "cut both ways", "block tcp", "isolate", "deaf", "halves", "lag", "reset clients"}},
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
@@ -90,8 +92,11 @@ func draw(rng *rand.Rand, nodes int) step {
 	return s
 }
 
+// amountMax bounds step.amount, for the faults that have one.
+var amountMax = map[string]time.Duration{"disk slow": slowMax, "lag": lagMax, "clock ahead": clockMax, "clock behind": clockMax}
+
 func amount(rng *rand.Rand, class string) time.Duration {
-	limit := map[string]time.Duration{"disk slow": slowMax, "lag": lagMax, "clock ahead": clockMax, "clock behind": clockMax}[class]
+	limit := amountMax[class]
 	if limit == 0 {
 		return 0
 	}

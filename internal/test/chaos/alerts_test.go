@@ -1,0 +1,272 @@
+//go:build linux
+
+package chaos
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+var testAlerts = flag.Bool("alerts", false, "check that each fault raises one of the alerts in contrib/monitoring")
+
+const (
+	rulesFile = "../../../contrib/monitoring/alerts.yml"
+
+	// The nodes are scraped once per scrapeEvery, but the rules see one scrape per minute. An
+	// alert that waits for ten minutes thus fires once its condition has held for ten scrapes.
+	scrapeEvery   = time.Second
+	scrapeTimeout = 2 * time.Second
+	// evaluateEvery is the number of scrapes between two runs of promtool.
+	evaluateEvery = 5
+	// scrapesMax is how long a fault may last before its alert counts as missing.
+	scrapesMax = 120
+	// quietScrapes exceeds the longest time that an alert waits.
+	quietScrapes = 25
+)
+
+// alertOf lists, for each fault, the labels of an alert that must fire while the fault lasts.
+var alertOf = map[string]string{
+	"kill":     `alertname="SyncshMemberDown"`,
+	"pause":    `alertname="SyncshMemberDown"`,
+	"power":    `alertname="SyncshMemberDown"`,
+	"stop":     `alertname="SyncshMemberDown"`,
+	"transfer": `alertname="SyncshLeaderChanges"`,
+	"blackout": `alertname="SyncshNoLeader"`,
+
+	"disk slow":  `alertname="SyncshSlowDisk"`,
+	"disk fail":  `alertname="SyncshNodeDown"`,
+	"disk full":  `alertname="SyncshAlarm",alarm="snapshot_failed"`,
+	"disk stall": `alertname="SyncshNodeDown"`,
+
+	"cut one way":   `alertname="SyncshAlarm",alarm="member_unreachable"`,
+	"cut both ways": `alertname="SyncshAlarm",alarm="member_unreachable"`,
+	"block tcp":     `alertname="SyncshAlarm",alarm="member_unreachable"`,
+	"isolate":       `alertname="SyncshMemberDown"`,
+	"deaf":          `alertname="SyncshNodeNotReady"`,
+	"halves":        `alertname="SyncshMemberDown"`,
+	"lag":           `alertname="SyncshSlowNetwork"`,
+	"reset clients": `alertname="SyncshConnectionsInterrupted"`,
+
+	"clock ahead":  `alertname="SyncshAlarm",alarm="clock_skew"`,
+	"clock behind": `alertname="SyncshAlarm",alarm="clock_skew"`,
+}
+
+// momentary are the faults that are over at once, and harmless unless they recur.
+var momentary = []string{"transfer", "reset clients"}
+
+func faultClasses() (classes []string) {
+	for _, lane := range lanes {
+		classes = append(classes, lane.classes...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(classes)))
+}
+
+func TestEveryFaultHasAnAlert(t *testing.T) {
+	if listed := slices.Sorted(maps.Keys(alertOf)); !slices.Equal(listed, faultClasses()) {
+		t.Errorf("alertOf lists\n%q, but the faults are\n%q", listed, faultClasses())
+	}
+}
+
+// TestAlerts injects each fault into a cluster of its own, and evaluates the shipped rules
+// against the metrics of its nodes. Without a fault, no alert may fire.
+func TestAlerts(t *testing.T) {
+	if !*testAlerts {
+		t.Skip("takes minutes: make alerts")
+	}
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("promtool is not installed: Debian has it in the package prometheus")
+	}
+	t.Run("no fault", func(t *testing.T) {
+		t.Parallel()
+		p := newPrometheus(t, "")
+		for p.scrapes < quietScrapes {
+			p.scrape(nil)
+		}
+		p.await(`absent(ALERTS{alertstate="firing"})`, nil) // an overloaded host may slow the disk down for a while
+	})
+	for _, class := range faultClasses() {
+		t.Run(class, func(t *testing.T) {
+			t.Parallel()
+			alertFires(t, class)
+		})
+	}
+}
+
+func alertFires(t *testing.T, class string) {
+	p := newPrometheus(t, class)
+	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
+	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
+
+	// The fault strikes a follower, and a cut link joins the two followers: the cluster
+	// keeps serving, so this is the case that is easiest to miss.
+	m, leader := newNemesis(p.c), -1
+	p.c.await("a leader", func() bool { leader = p.c.leader(); return leader >= 0 })
+	at := (leader + 1) % 3
+	s := step{class: class, other: (leader + 2) % 3, hold: time.Hour, amount: amountMax[class]}
+	if slices.Contains(momentary, class) {
+		p.await(alert, func() {
+			m.inject(s, at)
+			at = (at + 1) % 3
+		})
+		return
+	}
+	if _, ok := m.inject(s, at); !ok {
+		t.Fatal("the fault could not be injected")
+	}
+	p.await(alert, nil)
+}
+
+// prometheus collects the metrics of a cluster, as a Prometheus server would.
+type prometheus struct {
+	t     *testing.T
+	c     *cluster
+	rules string
+	http  *http.Client
+
+	scrapes int
+	series  map[string]map[int]string // values by scrape
+}
+
+// newPrometheus starts a cluster of three nodes, and clients that keep calling it.
+func newPrometheus(t *testing.T, class string) *prometheus {
+	rules, err := os.ReadFile(rulesFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofNetwork := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, class) })
+	c := newClusterAt(t, site{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
+	c.deploy()
+	clients, pause := 1, 250*time.Millisecond
+	if class == "reset clients" { // most connections must have a call in flight
+		clients, pause = 3, 0
+	}
+	var calling sync.WaitGroup
+	t.Cleanup(calling.Wait)
+	for i := range clients {
+		cl := c.dial(i, client.Config{Timeout: callTimeout})
+		calling.Go(func() {
+			defer cl.Close()
+			for ctx := t.Context(); ctx.Err() == nil; time.Sleep(pause) {
+				cl.Call(ctx, "kv", "set", "k", i) // a fault may make the call fail
+			}
+		})
+	}
+	direct := &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	return &prometheus{t: t, c: c, rules: string(rules), http: direct, series: map[string]map[int]string{}}
+}
+
+// await scrapes the nodes until a PromQL expression has a result. If there is a function to
+// repeat, it runs alongside each scrape.
+func (p *prometheus) await(expr string, repeat func()) {
+	p.t.Helper()
+	for began := p.scrapes; ; {
+		for range evaluateEvery {
+			p.scrape(repeat)
+		}
+		output, err := p.evaluate(expr)
+		if err == nil {
+			p.t.Logf("after %d scrapes: %s", p.scrapes-began, expr)
+			return
+		}
+		if p.scrapes-began >= scrapesMax {
+			p.t.Fatalf("no %s after %d scrapes: %v\n%s", expr, scrapesMax, err, output)
+		}
+	}
+}
+
+// scrape records one sample of each metric that the rules use.
+func (p *prometheus) scrape(alongside func()) {
+	texts := make([]string, len(p.c.nodes))
+	var all sync.WaitGroup
+	all.Go(func() { time.Sleep(scrapeEvery) })
+	if alongside != nil {
+		all.Go(alongside)
+	}
+	for i, f := range p.c.links.fronts {
+		all.Go(func() { texts[i] = p.fetch(p.t.Context(), f.real.String()) })
+	}
+	all.Wait()
+	for i, text := range texts {
+		for line := range strings.Lines(text) {
+			series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+			name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
+			if name == "#" || !strings.Contains(p.rules, name) {
+				continue
+			}
+			series = fmt.Sprintf(`%s{job="chaos",instance=%q,%s}`, name, p.c.nodes[i].Name, labels)
+			if p.series[series] == nil {
+				p.series[series] = map[int]string{}
+			}
+			p.series[series][p.scrapes] = value
+		}
+	}
+	p.scrapes++
+}
+
+// fetch returns a node's metrics, with the metric "up" that Prometheus adds.
+func (p *prometheus) fetch(ctx context.Context, addr string) string {
+	const down = "up 0\n"
+	request, err := http.NewRequestWithContext(ctx, "GET", "http://"+addr+"/metrics", nil)
+	if err != nil {
+		return down
+	}
+	response, err := p.http.Do(request)
+	if err != nil {
+		return down
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		return down
+	}
+	return "up 1\n" + string(text)
+}
+
+// evaluate has promtool check that an expression has a result at the last scrape. If it has
+// none, the output shows the alerts at that time.
+func (p *prometheus) evaluate(expr string) (output []byte, err error) {
+	type object = map[string]any
+	var input []object
+	for series, samples := range p.series {
+		values := slices.Repeat([]string{"stale"}, p.scrapes)
+		for scrape, value := range samples {
+			values[scrape] = value
+		}
+		input = append(input, object{"series": series, "values": strings.Join(values, " ")})
+	}
+	rules, err := filepath.Abs(rulesFile)
+	if err != nil {
+		return nil, err
+	}
+	test, err := json.Marshal(object{ // JSON is also YAML
+		"rule_files": []string{rules}, "evaluation_interval": "1m",
+		"tests": []object{{"interval": "1m", "input_series": input, "promql_expr_test": []object{{
+			"expr":        fmt.Sprintf("group(%s) or (ALERTS unless on () %[1]s)", expr),
+			"eval_time":   fmt.Sprintf("%dm", p.scrapes-1),
+			"exp_samples": []object{{"labels": "{}", "value": 1}},
+		}}}},
+	})
+	file := filepath.Join(p.t.TempDir(), "test.yml")
+	if err == nil {
+		err = os.WriteFile(file, test, 0o600)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return exec.Command("promtool", "test", "rules", file).CombinedOutput()
+}
