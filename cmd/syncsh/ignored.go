@@ -65,6 +65,9 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		}
 	}
 	clusterFlags := []string{"connect", "key-file", "read", "stale"} // not --timeout, which SYNCSH_TIMEOUT sets too
+	if cmd.Flags().Changed("key-file") && strings.Contains(flagValue(cmd, "connect"), "@") {
+		warnings = append(warnings, "the user in --connect has no effect with --key-file, which connects as an administrator")
+	}
 	name := strings.TrimPrefix(cmd.CommandPath(), "syncsh ")
 	switch {
 	case slices.Contains(withoutReads, name):
