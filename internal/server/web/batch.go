@@ -38,7 +38,7 @@ type line struct {
 }
 
 // postCalls handles POST /v1/calls. The request has one call per line. The response has one
-// result per line, by default in the same order.
+// result per line. By default, lines run and are returned in order; see turns.go.
 func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	body, release, err := s.bodies.read(w, r)
 	defer release()
@@ -63,12 +63,13 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o
 		return err
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	b := batch{request: r.Context(), ctx: ctx, a: a, o: o, rest: body, n: n, lines: make([]line, min(n, linesMax)), ended: make(chan *line, min(n, linesMax))}
+	b := batch{request: r.Context(), ctx: ctx, cancel: cancel, a: a, o: o, rest: body, n: n, lines: make([]line, min(n, linesMax)), ended: make(chan *line, min(n, linesMax))}
 	b.by, _ = ctx.Deadline()
 	if n >= bulkLines {
 		b.via = a.bulkClient()
 	}
 	b.run(w, r)
+	b.cancel()
 	if b.open == 0 {
 		leave()
 		return nil
@@ -85,7 +86,9 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o
 
 type batch struct {
 	request context.Context // cancelled when the client disconnects
-	ctx     context.Context // the request context, with the request's timeout added
+	ctx     context.Context // the request context, with the timeout of the turn added
+	cancel  context.CancelFunc
+	turn    turn
 
 	a     *account
 	via   *client.Client // nil means the account's shared client
@@ -101,8 +104,10 @@ type batch struct {
 	open           int
 	waiting        int // response bytes not yet written
 
-	refreshed   map[string]*description // descriptions fetched for this batch, by object
-	refreshErr  error
+	refreshed      map[string]*description // descriptions fetched for this batch, by object
+	refreshErr     error
+	objectsChanged bool // a line has created or dropped an object, so the account's cache is outdated
+
 	served      bool  // at least one line has reached the cluster
 	unavailable error // set while every line has failed to reach the cluster
 }
@@ -116,16 +121,18 @@ func (b *batch) run(w http.ResponseWriter, r *http.Request) {
 		late = time.After(flushAfter)
 	}
 	for b.written < b.n {
-		for b.begun < b.n && b.begun-b.written < len(b.lines) && b.waiting < aheadBytesMax {
+		for b.begun < b.n && b.begun-b.written < len(b.lines) && b.waiting < aheadBytesMax && !b.waitsForTurn() {
 			b.begin()
 		}
 		select {
 		case l := <-b.ended:
 			if b.open--; l.job != nil && l.job.d != nil && maybeOutdated(l.err) && b.replaced(l.job) {
-				b.start(l)
+				j, err := b.prepare(l.text)
+				b.start(l, j, err)
 				break
 			}
 			l.done = true
+			b.turn.stalled = b.turn.stalled || client.CodeOf(l.err).Retry() == command.Elsewhere
 			b.waiting += len(l.res.Values)
 			if anyOrder {
 				out = b.write(out, l)
@@ -190,9 +197,9 @@ func (b *batch) note(l *line) {
 	}
 }
 
-// refresh fetches an object's description, at most once per batch. Only the batch's first
-// fetch uses the requested read mode. That fetch brings the node up to date, so later
-// fetches can use stale reads.
+// refresh fetches an object's description, at most once until the batch creates or drops
+// an object. Only the first fetch uses the requested read mode. That fetch brings the node up
+// to date, so later fetches can use stale reads.
 func (b *batch) refresh(object string) (*description, error) {
 	if d := b.refreshed[object]; d != nil || b.refreshErr != nil {
 		return d, b.refreshErr
@@ -211,25 +218,37 @@ func (b *batch) replaced(j *job) bool {
 	return err == nil && d != j.d
 }
 
+// begin starts the next line, unless it belongs to the next turn.
 func (b *batch) begin() {
+	text, rest, _ := bytes.Cut(b.rest, []byte("\n"))
+	j, ok, err := b.prepareInTurn(text)
+	if !ok {
+		return
+	}
 	l := b.line(b.begun)
-	l.n = b.begun
-	l.text, b.rest, _ = bytes.Cut(b.rest, []byte("\n"))
+	l.n, l.text, b.rest = b.begun, text, rest
 	b.begun++
-	b.start(l)
+	b.start(l, j, err)
 }
 
-func (b *batch) start(l *line) {
+// prepare parses a line and returns its job.
+func (b *batch) prepare(text []byte) (*job, error) {
+	v, release, err := b.a.server.bodies.parse(text, b.o)
+	defer release()
+	if err != nil {
+		return nil, err
+	}
+	return b.jobOf(v)
+}
+
+// start runs a line's job, or ends the line with the error of its preparation.
+func (b *batch) start(l *line, j *job, err error) {
 	b.open++
 	end := func(res client.Result, err error) {
 		l.res, l.err = res, err
 		b.ended <- l // never blocks: there is capacity for every line in flight
 	}
-	v, release, err := b.a.server.bodies.parse(l.text, b.o)
-	defer release()
-	if l.job = nil; err == nil {
-		l.job, err = b.jobOf(v)
-	}
+	l.job = j
 	if err != nil {
 		end(client.Result{}, err)
 		return
@@ -249,7 +268,7 @@ func (b *batch) jobOf(line any) (*job, error) {
 		if err != nil {
 			return nil, err
 		}
-		if b.refreshed[c.object] == nil {
+		if b.refreshed[c.object] == nil && !b.objectsChanged {
 			if d, err := b.a.describe(b.ctx, b.o, c.object, false); err == nil {
 				if j, err := c.prepare(d, b.o); err == nil {
 					return j, nil

@@ -27,7 +27,7 @@ type options struct {
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the client's integers are 64-bit floats
 	heartbeat time.Duration // keepalive interval of a watch
-	anyOrder  bool          // the lines of a batch may be returned as they finish
+	anyOrder  bool          // the lines of a batch may run and be returned in any order
 }
 
 // timeoutMax is the longest timeout that a request may set. No proxy waits longer.
