@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"math"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -27,7 +28,7 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 		}
 		moved[name] = map[float64]float64{}
 		for _, path := range times[d.script] {
-			moveTimes(o.table, strings.Split(path, "."), float64(byMs)/1000, moved[name])
+			moveTimes(o.table, strings.Split(path, "."), byMs, moved[name])
 		}
 	}
 	m.moveTimers(byMs, moved)
@@ -38,22 +39,34 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	m.commit()
 }
 
-// moveTimes adds the given seconds to the numbers at a path below t. It records their old
-// and new values in the moved map.
-func moveTimes(t *state.Table, path []string, seconds float64, moved map[float64]float64) {
+// moveTimes shifts the times at a path below t. It records their old and new values in the
+// moved map.
+func moveTimes(t *state.Table, path []string, byMs int64, moved map[float64]float64) {
 	if len(path) == 1 {
 		if at, ok := t.GetString(nil, path[0]).(lua.LNumber); ok {
-			moved[float64(at)] = float64(at) + seconds
-			sure(t.SetString(path[0], at+lua.LNumber(seconds)))
+			to := shiftedTime(float64(at), byMs)
+			moved[float64(at)] = to
+			sure(t.SetString(path[0], lua.LNumber(to)))
 		}
 		return
 	}
 	t.Each(nil, func(k, v lua.LValue) bool {
 		if inner, ok := state.TableOf(v); ok && (path[0] == "*" || k == lua.LString(path[0])) {
-			moveTimes(inner, path[1:], seconds, moved)
+			moveTimes(inner, path[1:], byMs, moved)
 		}
 		return true
 	})
+}
+
+// shiftedTime shifts a time in seconds. The result is the value of now() in the millisecond in
+// which the shifted clock reaches that time. Adding seconds in floating point could round
+// up instead, and a timer would then find that its deadline has not come yet.
+func shiftedTime(seconds float64, byMs int64) float64 {
+	ms := math.Round(seconds * 1000)
+	if ms/1000 < seconds {
+		ms++
+	}
+	return (ms + float64(byMs)) / 1000
 }
 
 // moveClock shifts a log clock field of an internal table, if the field is present.

@@ -111,7 +111,7 @@ func TestLock(t *testing.T) {
 		{0, false, "try_acquire", []any{"l", "bob", 1}, "8"},
 		{0, false, "release", []any{"l", "bob"}, "true"},
 		{0, false, "release", []any{"l", "bob"}, "false"},
-		{0, false, "try_acquire", []any{1, "bob", 1}, "script: lock:try_acquire(name, ...): name must be a text"},
+		{0, false, "try_acquire", []any{1, "bob", 1}, "script: lock:try_acquire(name, ...): name must be a string of 1 to 256 bytes"},
 		{0, false, "try_acquire", []any{"l", "bob", -1}, "script: lock:try_acquire(name, owner, ttl): ttl must be a number of seconds, above 0 and at most 86400"},
 	})
 }

@@ -27,7 +27,7 @@ end
 
 local function check(method, what, v)
   if type(v) ~= "string" or v == "" or #v > 256 then
-    error("barrier:" .. method .. ": " .. what .. " must be a text of 1 to 256 bytes", 0)
+    error("barrier:" .. method .. ": " .. what .. " must be a string of 1 to 256 bytes", 0)
   end
 end
 
@@ -71,7 +71,7 @@ function Barrier.replicated:arrive(name, party, parties, ttl)
   check("arrive(name, party, parties, ttl)", "name", name)
   check("arrive(name, party, parties, ttl)", "party", party)
   if type(parties) ~= "number" or parties % 1 ~= 0 or parties < 1 or parties > parties_most then
-    error("barrier:arrive(name, party, parties, ttl): parties must be a whole number from 1 to " .. parties_most, 0)
+    error("barrier:arrive(name, party, parties, ttl): parties must be an integer from 1 to " .. parties_most, 0)
   end
   if type(ttl) ~= "number" or not (ttl > 0 and ttl <= 86400) then
     error("barrier:arrive(name, party, parties, ttl): ttl must be a number of seconds, above 0 and at most 86400", 0)
@@ -123,8 +123,14 @@ end
 ---@return nil
 function Barrier.replicated:expire(name, generation)
   local b = self.gathering[name]
-  if b and b.generation == generation and b.expires <= now() then
+  if not b or b.generation ~= generation then
+    return
+  end
+  if b.expires <= now() then
     finish(self, name, "broken")
+  else                                       -- too early: without a timer the round would never break
+    cancel(b.timer)
+    b.timer = after(b.expires - now(), "expire", name, generation)
   end
 end
 

@@ -20,10 +20,10 @@ local guards = require("lib.guard")
 
 local function check(method, name, candidate)
   if type(name) ~= "string" or name == "" or #name > 256 then
-    error("election:" .. method .. ": name must be a text of 1 to 256 bytes", 0)
+    error("election:" .. method .. ": name must be a string of 1 to 256 bytes", 0)
   end
   if type(candidate) ~= "string" or candidate == "" or #candidate > 256 then
-    error("election:" .. method .. ": candidate must be a text of 1 to 256 bytes", 0)
+    error("election:" .. method .. ": candidate must be a string of 1 to 256 bytes", 0)
   end
 end
 

@@ -22,7 +22,7 @@ end
 
 local function check_player(method, player)
   if type(player) ~= "string" or player == "" or #player > 256 then
-    error("leaderboard:" .. method .. ": player must be a text of 1 to 256 bytes", 0)
+    error("leaderboard:" .. method .. ": player must be a string of 1 to 256 bytes", 0)
   end
 end
 
@@ -32,7 +32,7 @@ local function check_score(method, what, score)
   end
 end
 
--- A score as a text that sorts with the highest first: sign, exponent, mantissa, all
+-- A score as a string that sorts with the highest first: sign, exponent, mantissa, all
 -- of the same length.
 local function sortable(score)
   if score == 0 then

@@ -32,7 +32,7 @@ end
 
 local function check_key(method, key)
   if type(key) ~= "string" or key == "" or #key > 256 then
-    error("lease:" .. method .. ": key must be a text of 1 to 256 bytes", 0)
+    error("lease:" .. method .. ": key must be a string of 1 to 256 bytes", 0)
   end
 end
 

@@ -35,13 +35,13 @@ end
 
 local function check_text(method, what, v)
   if type(v) ~= "string" or v == "" or #v > text_most then
-    error("ledger:" .. method .. ": " .. what .. " must be a text of 1 to " .. text_most .. " bytes", 0)
+    error("ledger:" .. method .. ": " .. what .. " must be a string of 1 to " .. text_most .. " bytes", 0)
   end
 end
 
 local function check(method, amount, key)
   if type(amount) ~= "number" or amount % 1 ~= 0 or amount < 1 or amount > total_most then
-    error("ledger:" .. method .. ": amount must be a whole number above 0", 0)
+    error("ledger:" .. method .. ": amount must be an integer from 1 to 2^53", 0)
   end
   check_text(method, "key", key)
 end
@@ -182,7 +182,7 @@ function Ledger.replicated:transfer(from, to, amount, key)
   check_text(method, "from", from)
   check_text(method, "to", to)
   if from == to then
-    error("ledger:" .. method .. ": from and to must be two accounts", 0)
+    error("ledger:" .. method .. ": from and to must be different accounts", 0)
   end
   local what = describe("transfer", amount, from, to)
   local before = done(self, method, key, what)
@@ -208,7 +208,7 @@ function Ledger.replicated:configure(options)
   local changed = copy(self.options)
   for name, n in pairs(options) do
     if not options_most[name] then
-      error("ledger:configure(options): no option " .. tostring(name) .. "; there are key_ttl and keys", 0)
+      error("ledger:configure(options): unknown option " .. tostring(name) .. "; expected key_ttl or keys", 0)
     end
     if type(n) ~= "number" or n % 1 ~= 0 or n < 1 or n > options_most[name] then
       error("ledger:configure(options): " .. name .. " must be an integer from 1 to " .. options_most[name], 0)

@@ -83,7 +83,7 @@ end
 -- A position counted from 1, which must be one of 1 to last.
 local function place(self, method, position, last)
   if type(position) ~= "number" or position % 1 ~= 0 then
-    error("list:" .. method .. "(position, ...): position must be a whole number", 0)
+    error("list:" .. method .. "(position, ...): position must be an integer", 0)
   end
   local at = position
   if at < 0 then
@@ -253,7 +253,7 @@ end
 ---@return any value
 function List.query:get(position)
   if type(position) ~= "number" or position % 1 ~= 0 then
-    error("list:get(position): position must be a whole number", 0)
+    error("list:get(position): position must be an integer", 0)
   end
   if position < 0 then
     position = length(self) + 1 + position

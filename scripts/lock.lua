@@ -26,14 +26,11 @@ local hold = require("lib.hold")
 local text_most = 256
 
 local function check(method, name, owner)
-  if type(name) ~= "string" or name == "" then
-    error("lock:" .. method .. "(name, ...): name must be a text", 0)
+  if type(name) ~= "string" or name == "" or #name > text_most then
+    error("lock:" .. method .. "(name, ...): name must be a string of 1 to " .. text_most .. " bytes", 0)
   end
-  if type(owner) ~= "string" or owner == "" then
-    error("lock:" .. method .. "(name, owner, ...): owner must be a text", 0)
-  end
-  if #name > text_most or #owner > text_most then
-    error("lock:" .. method .. "(name, owner, ...): name and owner must have at most " .. text_most .. " bytes", 0)
+  if type(owner) ~= "string" or owner == "" or #owner > text_most then
+    error("lock:" .. method .. "(name, owner, ...): owner must be a string of 1 to " .. text_most .. " bytes", 0)
   end
 end
 
@@ -139,7 +136,7 @@ function Lock.replicated:acquire(name, owner, ttl, patience)
   end
   local waiter, position = line.join(self.held[name], owner)
   if not waiter then
-    error("lock:acquire(name, owner, ttl, patience): " .. line.most .. " wait for " .. name .. " already", 0)
+    error("lock:acquire(name, owner, ttl, patience): " .. line.most .. " owners are already waiting for " .. name, 0)
   end
   waiter.ttl, waiter.gone = ttl, now() + patience
   return nil, holder, position

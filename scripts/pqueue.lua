@@ -36,7 +36,7 @@ function PQueue:init()
   self.last_receipt = 1
 end
 
--- A number as a text that sorts as the number does: sign, exponent, mantissa.
+-- A number as a string that sorts as the number does: sign, exponent, mantissa.
 local function sortable(n)
   if n == 0 then
     return "1"

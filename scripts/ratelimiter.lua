@@ -20,7 +20,7 @@ end
 
 local function check(method, what, v)
   if type(v) ~= "string" or v == "" or #v > 256 then
-    error("ratelimiter:" .. method .. ": " .. what .. " must be a text of 1 to 256 bytes", 0)
+    error("ratelimiter:" .. method .. ": " .. what .. " must be a string of 1 to 256 bytes", 0)
   end
 end
 

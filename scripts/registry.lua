@@ -31,7 +31,7 @@ end
 
 local function check(method, what, v)
   if type(v) ~= "string" or v == "" or #v > 256 then
-    error("registry:" .. method .. ": " .. what .. " must be a text of 1 to 256 bytes", 0)
+    error("registry:" .. method .. ": " .. what .. " must be a string of 1 to 256 bytes", 0)
   end
 end
 
@@ -274,16 +274,28 @@ function Registry.query:pick(service)
   return nil
 end
 
+-- Reports whether any of the instances is live. The timer of an expired one may have yet to fire.
+local function any_live(instances)
+  for _, instance in pairs(instances) do
+    if instance.expires > now() then
+      return true
+    end
+  end
+  return false
+end
+
 --- Returns up to `limit` (default 1000) service names after `after_service`, in order.
 ---@param limit? integer
 ---@param after_service? string
 ---@return string[] services
 function Registry.query:names(limit, after_service)
   local out = {}
-  local service = next(self.services, after_service)
+  local service, instances = next(self.services, after_service)
   while service and #out < (limit or 1000) do
-    out[#out + 1] = service
-    service = next(self.services, service)
+    if any_live(instances) then
+      out[#out + 1] = service
+    end
+    service, instances = next(self.services, service)
   end
   return out
 end

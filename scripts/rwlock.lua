@@ -111,7 +111,8 @@ end
 ---@return integer waiting
 function RWLock.query:status(name)
   local room = self.rooms[name]
-  return room and room.writer, rooms.counts(self, name)
+  local holding, waiting = rooms.counts(self, name)
+  return holding > 0 and room.writer or nil, holding, waiting
 end
 
 --- Acquires, waiting in line for up to `wait` seconds, and renews in the background four

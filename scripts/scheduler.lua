@@ -34,7 +34,7 @@ end
 
 local function check_name(method, name)
   if type(name) ~= "string" or name == "" or #name > 256 then
-    fail(method, "name must be a text of 1 to 256 bytes")
+    fail(method, "name must be a string of 1 to 256 bytes")
   end
 end
 
@@ -229,10 +229,14 @@ end
 ---@return nil
 function Scheduler.replicated:fire(name, due)
   local job = self.jobs[name]
-  if not job or job.due ~= due or due > now() then
+  if not job or job.due ~= due then
     return
   end
   cancel(job.timer)
+  if due > now() then                        -- too early: without a timer the job would never be due
+    arm(job, name)
+    return
+  end
   job.runs, job.last = job.runs + 1, due
   job.due = next_due(job, now())
   arm(job, name)

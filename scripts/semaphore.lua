@@ -35,7 +35,7 @@ function Semaphore.replicated:configure(name, permits)
   local method = "configure(name, permits)"
   rooms.check_text(method, "name", name)
   rooms.need(type(permits) == "number" and permits % 1 == 0 and permits >= 0 and permits <= permits_most,
-    method, "permits must be a whole number from 0 to " .. permits_most)
+    method, "permits must be an integer from 0 to " .. permits_most)
   local before = self.permits[name] or 0
   if before == 0 and permits > 0 then
     rooms.need(self.names < names_most, method, "there are " .. names_most .. " semaphores already")

@@ -99,7 +99,7 @@ end
 function Set.replicated:remove(member)
   check_member("remove", member)
   if not exclude(self, member) then
-    error("set:remove(member): " .. tostring(member) .. " is no member", 0)
+    error("set:remove(member): " .. tostring(member) .. " is not a member", 0)
   end
 end
 

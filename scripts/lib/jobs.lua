@@ -98,9 +98,9 @@ return function(kind, key_of)
       if name == "backoff" or name == "backoff_max" then
         check_seconds(method, n, 0, name)
       elseif not most[name] then
-        fail(method, "no option " .. tostring(name) .. "; there are capacity, tries, dead, backoff and backoff_max")
+        fail(method, "unknown option " .. tostring(name) .. "; expected capacity, tries, dead, backoff or backoff_max")
       elseif type(n) ~= "number" or n % 1 ~= 0 or n < least[name] or n > most[name] then
-        fail(method, name .. " must be a whole number from " .. least[name] .. " to " .. most[name])
+        fail(method, name .. " must be an integer from " .. least[name] .. " to " .. most[name])
       end
       changed[name] = n
     end
@@ -213,8 +213,14 @@ return function(kind, key_of)
 
   function jobs.expire(self, receipt)
     local job = self.taken[receipt]
-    if job and job.due <= now() then
+    if not job then
+      return
+    end
+    if job.due <= now() then
       again(self, take_back(self, receipt))
+    else                                     -- too early: without a timer the job would never return
+      cancel(job.timer)
+      job.timer = after(job.due - now(), "expire", receipt)
     end
   end
 

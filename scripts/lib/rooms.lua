@@ -23,7 +23,7 @@ return function(kind, fits)
 
   function rooms.check_text(method, what, v)
     if type(v) ~= "string" or v == "" or #v > text_most then
-      need(false, method, what .. " must be a text of 1 to " .. text_most .. " bytes")
+      need(false, method, what .. " must be a string of 1 to " .. text_most .. " bytes")
     end
   end
 
@@ -142,7 +142,7 @@ return function(kind, fits)
     if waiter then
       waiter.ttl, waiter.gone, waiter.mode = ttl, now() + patience, mode
     else
-      need(false, "acquire", line.most .. " wait for " .. name .. " already")
+      need(false, "acquire", line.most .. " owners are already waiting for " .. name)
     end
     return position
   end
@@ -181,16 +181,22 @@ return function(kind, fits)
     end
   end
 
-  -- Returns the numbers of holders and of waiters.
+  -- Returns the numbers of holders and of waiters. A holder that has expired does not count,
+  -- even if its timer has yet to fire.
   function rooms.counts(self, name)
-    local room, waiting = self.rooms[name], 0
+    local room, holding, waiting = self.rooms[name], 0, 0
     if not room then
       return 0, 0
+    end
+    for _, holder in pairs(room.holders) do
+      if holder.expires > now() then
+        holding = holding + 1
+      end
     end
     for _ in pairs(room.line) do
       waiting = waiting + 1
     end
-    return room.count, waiting
+    return holding, waiting
   end
 
   return rooms

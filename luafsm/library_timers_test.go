@@ -1,0 +1,116 @@
+package luafsm
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// libraryRig has one built-in object, and an object "run" whose methods "write" and "read"
+// run the given code.
+func libraryRig(t *testing.T, object, write, read string) *rig {
+	r := newRig(t)
+	s, _ := scripts.Get(object + ".lua")
+	r.mustDeploy(s.Name, s.Source)
+	r.mustDeploy("run.lua", `local R = object "run"
+function R.replicated:write() `+write+` end
+function R.query:read() return `+read+` end`)
+	if res := r.call("run", "write"); res.Code != command.CodeOK {
+		t.Fatal(show(res))
+	}
+	return r
+}
+
+func (r *rig) read() string {
+	return show(r.query(command.AppendQuery(nil, "run", "read", args())))
+}
+
+// Each built-in object sets a timer again if it fires before the stored deadline.
+func TestLibraryRearmsEarlyTimers(t *testing.T) {
+	cases := map[string]struct{ write, ended string }{
+		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},
+		"election":    {`election:stand("e", "a", 60)`, `next(election.offices) == nil`},
+		"lease":       {`lease:grant(60)`, `lease.count == 0`},
+		"ledger":      {`ledger:configure({key_ttl = 60}) ledger:open("a") ledger:deposit("a", 1, "k")`, `ledger.keys_count == 0`},
+		"lock":        {`lock:try_acquire("l", "a", 60)`, `next(lock.held) == nil`},
+		"pqueue":      {`pqueue:put(1) pqueue:reserve(60)`, `pqueue.ready_count == 1`},
+		"queue":       {`queue:put(1) queue:reserve(60)`, `queue.ready_count == 1`},
+		"ratelimiter": {`ratelimiter:define("r", 1, 60) ratelimiter:allow("r", "k", 60)`, `ratelimiter.count == 0`},
+		"registry":    {`registry:register("s", "a", 1, 60)`, `registry.count == 0`},
+		"rwlock":      {`rwlock:try_acquire("l", "a", "write", 60)`, `next(rwlock.rooms) == nil`},
+		"scheduler":   {`scheduler:once("j", 60)`, `scheduler:pending("j")`},
+		"semaphore":   {`semaphore:configure("s", 1) semaphore:try_acquire("s", "a", 60)`, `next(semaphore.rooms) == nil`},
+	}
+	for _, s := range scripts.All() {
+		name := strings.TrimSuffix(s.Name, ".lua")
+		if !strings.Contains(s.Source, "after(") {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			c, ok := cases[name]
+			if !ok {
+				t.Fatal("the object sets timers, but has no case")
+			}
+			r := libraryRig(t, name, c.write, c.ended)
+			r.m.ResetClock(r.clock-1, nil) // moves the timers, but not the stored deadlines
+			r.clock += 60_000 - 1
+			r.tick()
+			r.expect("a millisecond early", r.read(), "false")
+			r.clock += 1000
+			r.tick()
+			r.expect("a second later", r.read(), "true")
+		})
+	}
+}
+
+// Between a deadline and its timer, the queries of an object agree on what has expired.
+func TestLibraryHidesWhatHasExpired(t *testing.T) {
+	for _, c := range []struct{ object, write, read, before, after string }{
+		{"registry", `registry:register("s", "a", 1, 60) registry:register("t", "a", 1, 60) registry:register("t", "b", 1, 90)`,
+			`#registry:find("s"), #registry:names(), registry:names(1)[1] == "s"`, "1 2 true", "0 1 false"},
+		{"rwlock", `rwlock:try_acquire("l", "a", "write", 60)`,
+			`(rwlock:is_held("l", "a")), rwlock:status("l") == "a", select(2, rwlock:status("l"))`, "true true 1 0", "false false 0 0"},
+		{"semaphore", `semaphore:configure("s", 2) semaphore:try_acquire("s", "a", 60) semaphore:try_acquire("s", "b", 90)`,
+			`(semaphore:is_held("s", "a")), semaphore:status("s")`, "true 2 2 0", "false 2 1 0"},
+	} {
+		r := libraryRig(t, c.object, c.write, c.read)
+		r.expect(c.read, r.read(), c.before)
+		r.m.SetQueryClock(r.clock + 60_000)
+		r.expect(c.read, r.read(), c.after)
+	}
+}
+
+// After a reset of the clock, a stored deadline passes in the millisecond in which its timer
+// fires. The object has no second timer to make up for a rounding error.
+func TestResetClockKeepsDeadlinesWithTheirTimers(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 10 {
+		r := newRig(t)
+		r.clock = 1_800_000_000_000 + random.Int64N(1e11)
+		r.mustDeploy("jobs.lua", `local J = object "jobs"
+function J:init() self.jobs, self.early, self.fired = {}, 0, 0 end
+function J.replicated:add(seconds)
+  self.jobs[#self.jobs + 1] = {due = now() + seconds}
+  after(seconds, "expire", #self.jobs, now() + seconds)
+end
+function J.replicated:expire(n, due)
+  assert(due == self.jobs[n].due and now() - due < 0.0015)
+  self.fired, self.early = self.fired + 1, self.early + (due > now() and 1 or 0)
+end
+function J.query:counts() return self.fired, self.early end`)
+		for i := range 100 {
+			r.clock++
+			r.call("jobs", "add", 1+float64(i)/8+float64(i%2)*random.Float64())
+		}
+		r.clock -= 86_400_000 + random.Int64N(1e9)
+		r.m.ResetClock(r.clock, map[string][]string{"jobs.lua": {"jobs.*.due"}})
+		for due, ok := r.m.NextTimer(); ok; due, ok = r.m.NextTimer() {
+			r.clock = due
+			r.tick()
+		}
+		r.expect("timers fired, and fired early", show(r.query(command.AppendQuery(nil, "jobs", "counts", args()))), "100 0")
+	}
+}

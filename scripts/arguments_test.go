@@ -1,0 +1,95 @@
+package scripts_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// library is a state machine with all built-in objects.
+type library struct {
+	t *testing.T
+	m *luafsm.Machine
+}
+
+func newLibrary(t *testing.T) library {
+	l := library{t, luafsm.NewCurrent(luafsm.Options{})}
+	if problem := l.apply(command.AppendDeploy(nil, 0, 0, scripts.All())); problem != "" {
+		t.Fatal(problem)
+	}
+	return l
+}
+
+// apply returns the command's error message, or "" if it succeeds.
+func (l library) apply(cmd []byte) string {
+	var results luafsm.Results
+	data := command.AppendBatch(nil, command.BatchHead{Clock: 1000}, cmd)
+	l.m.Apply(raft.Entry{Index: l.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results)
+	d := codec.NewDecoder(results.At(0))
+	res, err := command.DecodeResult(&d)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return res.Message
+}
+
+func (l library) call(object, method string, args ...any) string {
+	encoded, err := client.EncodeArgs(args...)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return l.apply(command.AppendCall(nil, 0, 0, object, method, encoded))
+}
+
+// Every method that takes a table of options rejects an unknown key and a value of the wrong
+// type, and names the key.
+func TestOptionsAreChecked(t *testing.T) {
+	known := map[string][]string{
+		"ledger:configure": {"key_ttl", "keys"},
+		"pqueue:configure": {"capacity", "tries", "dead", "backoff", "backoff_max"},
+		"queue:configure":  {"capacity", "tries", "dead", "backoff", "backoff_max"},
+	}
+	l := newLibrary(t)
+	for _, o := range described(t).Objects {
+		for _, m := range o.Methods {
+			name := o.Name + ":" + m.Name
+			if slices.Contains(m.Params, "options") != (known[name] != nil) {
+				t.Errorf("%s takes options or is listed in this test, but not both", name)
+			}
+			for _, key := range known[name] {
+				if problem := l.call(o.Name, m.Name, map[string]any{key: 5}); problem != "" {
+					t.Errorf("%s{%s = 5}: %s", name, key, problem)
+				}
+				for key, value := range map[string]any{key: "5", key + "z": 5} {
+					if problem := l.call(o.Name, m.Name, map[string]any{key: value}); !strings.Contains(problem, key) {
+						t.Errorf("%s{%s = %#v}: error %q", name, key, value, problem)
+					}
+				}
+			}
+		}
+	}
+}
+
+// An error about an empty name gives the allowed length, since the name is a string.
+func TestEmptyNamesAreExplained(t *testing.T) {
+	l, length := newLibrary(t), regexp.MustCompile(`must be a string of 1 to \d+ bytes$`)
+	for _, c := range [][]any{
+		{"barrier", "arrive", "b", "", 2, 9}, {"election", "stand", "", "a", 9}, {"election", "stand", "e", "", 9},
+		{"leaderboard", "set", "", 1}, {"lease", "attach", 1, "", 1}, {"ledger", "open", ""},
+		{"lock", "try_acquire", "", "a", 9}, {"lock", "try_acquire", "l", "", 9}, {"queue", "reserve_once", ""},
+		{"ratelimiter", "define", "", 1}, {"registry", "register", "", "a", 1, 9}, {"rwlock", "try_acquire", "", "a", "read", 9},
+		{"scheduler", "once", "", 1}, {"semaphore", "configure", "", 1},
+	} {
+		if problem := l.call(c[0].(string), c[1].(string), c[2:]...); !length.MatchString(problem) {
+			t.Errorf("%q: error %q", c, problem)
+		}
+	}
+}
