@@ -139,7 +139,7 @@ type Message struct {
 	Stream   uint64 // replication stream; responses from older streams are ignored (scenario 66)
 	Round    uint64 // in a Heartbeat, the round number, which the reply echoes; in a Read, the sender's ReadID
 	Transfer bool   // in a Vote, marks a leadership transfer, which may depose a live leader (§3.10)
-	Sent     uint64 // in a Heartbeat, the leader's clock in ms (0 without leases); a reply echoes it to grant a lease
+	Sent     uint64 // in a Heartbeat, the leader's clock in ms (0 without leases); a reply echoes it to grant a lease. In a ReadReply, free for the caller's use
 	Lease    bool   // in a Read, a lease may be used; in a ReadReply, a lease was used
 	Snapshot *SnapshotChunk
 	After    LSN // send only after this Save is durable; not transmitted

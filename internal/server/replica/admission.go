@@ -116,7 +116,7 @@ func (r *Replica) admit(p proposal) {
 		a.queues[client] = q
 		a.turns[on] = append(a.turns[on], q)
 	}
-	a.enqueue(q, queuedCall{proposal: p, since: r.ran, serial: serialOf(p.payload)})
+	a.enqueue(q, queuedCall{proposal: p, since: r.Clock(), serial: serialOf(p.payload)})
 }
 
 // enqueue queues a call, keeping a session's calls in sequence order. A retry replaces the
@@ -217,14 +217,14 @@ func (r *Replica) expireQueued() {
 		t := &c.ticket
 		switch client, ok := t.To.(Abandoner); {
 		case t.To == nil: // the leader's own command, or a call that timed out
-			return c.retryBy != 0 && c.retryBy <= r.ran
+			return c.retryBy != 0 && c.retryBy <= r.Clock()
 		case ok && client.Gone():
 			return true
 		case c.serial == 0 || !q.pipelined || !r.admission.applierBound:
-			return t.Deadline-r.ran <= max(min(margin, (t.Deadline-c.since)/2), hopeless)
-		case t.Deadline <= r.ran:
+			return t.Deadline-r.Clock() <= max(min(margin, (t.Deadline-c.since)/2), hopeless)
+		case t.Deadline <= r.Clock():
 			r.fail(*t, command.CodeTimeout, "the call is still queued behind earlier ones; outcome unknown")
-			c.ticket, c.retryBy = Ticket{}, r.ran+retryGraceMs
+			c.ticket, c.retryBy = Ticket{}, r.Clock()+retryGraceMs
 		}
 		return false
 	})

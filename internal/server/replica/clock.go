@@ -40,7 +40,7 @@ type clocks struct {
 	known     bool
 	own       int64 // this member's offset when low and high were computed
 
-	since   int64 // time of the election, on Replica.Clock
+	since   int64 // time of the election, on Replica.ran
 	unsure  bool  // the leader's wall clock disagrees with the log clock, so no entry is stamped yet
 	mayJump bool  // set until all voters have reported, or a majority has confirmed this leader's clock
 }

@@ -193,6 +193,7 @@ func (r *Replica) output() Output {
 		r.emit(o.Committed[i])
 	}
 	r.lookUpDigests()
+	r.stampReadReplies(o.Messages)
 	r.readsAnswered(o.Reads, o.LostReads)
 	r.advanceQueryClock()
 	r.releaseReads()

@@ -33,7 +33,7 @@ type placement struct {
 
 type losses struct {
 	count int
-	at    int64 // time of the latest loss, on Replica.Clock
+	at    int64 // time of the latest loss, on Replica.ran
 }
 
 // noteLeader counts a change of leader as a loss for the previous leader.

@@ -1,18 +1,28 @@
 package replica
 
-import "github.com/syncsh/syncsh/internal/wire"
+import (
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/raft"
+)
 
 // The log clock advances with entries, so without writes a query's now() would stand still.
 // To avoid logging empty entries, a leader whose log is fully committed announces its last
 // index and its clock. No later entry can have an earlier timestamp, so queries may safely
 // use that time. On a member without a leader, the time stands still, as does the state.
+//
+// A member that has just restarted, or had no leader, has missed the announcements. So the
+// leader also gives its time with every read index.
 
 // queryClockEveryMs is how far the query clock falls behind before it is advanced.
 const queryClockEveryMs = 200
 
+// clockMsMax is the highest timestamp that a log entry may have.
+const clockMsMax = 1 << 50
+
 // queryClock advances the time that queries see between entries.
 type queryClock struct {
 	announced wire.Clock // takes effect once the applier has been given the entry at its index; zero if none
+	confirmed wire.Clock // the latest time that came with a read index from the leader
 	emittedMs int64      // the last time given to the applier
 }
 
@@ -33,8 +43,59 @@ func (r *Replica) advanceQueryClock() {
 	if q.announced.Ms == 0 || q.announced.Index > r.emitted {
 		return
 	}
-	r.out.Work = append(r.out.Work, Work{Kind: WorkClock, Clock: q.announced.Ms})
-	*q = queryClock{emittedMs: q.announced.Ms}
+	r.emitClock(q.announced.Ms)
+	q.announced = wire.Clock{}
+}
+
+// emitClock passes a time to the applier, unless it already has a later one.
+func (r *Replica) emitClock(ms int64) {
+	if ms > r.queryClock.emittedMs {
+		r.queryClock.emittedMs = ms
+		r.out.Work = append(r.out.Work, Work{Kind: WorkClock, Clock: ms})
+	}
+}
+
+// readClock returns the time that queries may see at a confirmed read index, or 0 if it is
+// unknown. It is no later than the timestamp of any entry after that index. sure is false
+// on a new leader that has yet to check its clock; the read must then be retried.
+func (r *Replica) readClock(index raft.Index) (ms int64, sure bool) {
+	if !r.IsLeader() {
+		if c := r.queryClock.confirmed; c.Index <= index {
+			return c.Ms, true
+		}
+		return 0, true
+	}
+	if r.clocks.unsure {
+		return 0, false
+	}
+	if index < r.snapshot.Index { // the entries after it may be gone
+		return 0, true
+	}
+	for _, e := range r.raft.Behind(index) {
+		if ms, ok := timestampOf(e); ok {
+			return ms, true
+		}
+	}
+	return r.logClock(), true
+}
+
+// stampReadReplies adds the time to the read indexes that the leader is about to send.
+func (r *Replica) stampReadReplies(messages []raft.Message) {
+	for i := range messages {
+		if m := &messages[i]; m.Kind == raft.MsgReadReply && !m.Reject {
+			ms, sure := r.readClock(m.LogIndex)
+			m.Sent, m.Reject = uint64(ms), !sure
+		}
+	}
+}
+
+// stepReadClock notes the time that comes with a read index. Older releases send none.
+func (r *Replica) stepReadClock(m *raft.Message) {
+	q := &r.queryClock
+	if m.From == r.Leader() && m.Term == r.Term() && m.Sent <= clockMsMax && int64(m.Sent) > q.confirmed.Ms {
+		q.confirmed = wire.Clock{Index: m.LogIndex, Ms: int64(m.Sent)}
+		r.now = max(r.now, 1000*q.confirmed.Ms) // as in stepClock
+	}
 }
 
 // stepClock handles the leader's clock announcement. It also sets this member's log clock,

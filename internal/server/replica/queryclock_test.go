@@ -71,3 +71,59 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 		t.Errorf("a query sees a time %d ms after an entry that it lacks", seen-stamped)
 	}
 }
+
+// A member that restarts has missed the leader's announcements. Its first confirmed read sees
+// the time all the same.
+func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
+	c := newClockTrio(t, 3, 0)
+	c.ticks(10 * secondTicks)
+	m := c.member(3)
+	m.start(raft.Configuration{})
+	for m.r.Leader() == 0 { // without a tick, it sends no report
+		c.now += TickMs
+		c.member(1).tick()
+		c.settle()
+	}
+	if behind := c.now - c.queryTime(3, wire.Linearizable); behind < 0 || behind > queryClockEveryMs {
+		t.Errorf("the query is %d ms behind", behind)
+	}
+}
+
+// After all members have restarted, the new leader's log clock is that of the last entry until
+// the others have reported. No read is served with that time.
+func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
+	for _, through := range []raft.ID{1, 2} {
+		c := newClockTrio(t, 3, 0)
+		c.ticks(10 * secondTicks)
+		before := c.now
+		for _, m := range c.members {
+			m.start(raft.Configuration{})
+		}
+		c.member(1).campaign()
+		m := c.member(through)
+		m.r.Submit(m, wire.Request{ID: 1, Op: wire.OpQuery, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
+		c.settle()
+		c.ticks(5)
+		r := codec.NewReader(m.answers[1].Values)
+		r.Array(1)
+		if seen := r.Int(); seen < before || seen > c.now {
+			t.Errorf("the query through member %d is %d ms behind: %+v", through, c.now-seen, m.answers[1])
+		}
+	}
+}
+
+// The time that comes with a read index stops at the first entry after that index.
+func TestReadClockStopsAtUncommittedEntries(t *testing.T) {
+	o := newOne(t, 3)
+	o.lead()
+	o.ticks(10)
+	stamped := o.r.logClock()
+	o.call(1)
+	o.take()
+	o.ticks(15)
+	o.messages = nil
+	o.step(raft.Message{Kind: raft.MsgRead, From: 2, Term: o.r.Term(), Round: 1})
+	if len(o.messages) == 0 || o.messages[0].Kind != raft.MsgReadReply || int64(o.messages[0].Sent) != stamped {
+		t.Errorf("sent %v, want a read index with the time %d", o.messages, stamped)
+	}
+}

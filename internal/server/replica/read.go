@@ -27,6 +27,7 @@ type readyRead struct {
 	index   raft.Index
 	queries []Query
 	since   uint64 // on the monotonic clock, in ms
+	clockMs int64  // a time that the log clock had reached when the index was confirmed; 0 if unknown
 }
 
 // A readRound is a read index request and the queries waiting for it.
@@ -120,8 +121,13 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 		if !ok {
 			continue
 		}
+		clockMs, sure := r.readClock(s.Index)
+		if !sure {
+			lost = append(lost, s.ID)
+			continue
+		}
 		delete(r.readRounds, s.ID)
-		r.readable = append(r.readable, readyRead{s.Index, round.queries, r.mono})
+		r.readable = append(r.readable, readyRead{s.Index, round.queries, r.mono, clockMs})
 		if round.kind == strict && round.asked >= r.known.asked {
 			r.known = knownIndex{max(s.Index, r.known.index), round.asked}
 		}
@@ -139,6 +145,9 @@ func (r *Replica) releaseReads() {
 	r.readable = slices.DeleteFunc(r.readable, func(s readyRead) bool {
 		if s.index <= r.emitted {
 			r.readsEnd(s.queries)
+			if s.clockMs-max(r.queryClock.emittedMs, r.applied.Clock) >= queryClockEveryMs {
+				r.emitClock(s.clockMs)
+			}
 			r.emitReads(s.queries)
 			return true
 		}
@@ -164,7 +173,7 @@ func (r *Replica) emitReads(queries []Query) {
 func (r *Replica) expireReads() {
 	expire := func(queries *[]Query) {
 		*queries = slices.DeleteFunc(*queries, func(q Query) bool {
-			late := q.Ticket.Deadline <= r.ran
+			late := q.Ticket.Deadline <= r.Clock()
 			if late {
 				r.failReads([]Query{q}, command.CodeTimeout, "no leader confirmed the read in time")
 			}

@@ -222,7 +222,7 @@ func TestReadAtALaggard(t *testing.T) {
 	if len(o.answers) != 0 {
 		t.Fatalf("answered at once: %q", o.answers)
 	}
-	o.at(601 + behindMs)
+	o.at(600 + behindMs + expireEveryMs)
 	o.ticks(100 / TickMs)
 	o.want("1 no_leader")
 }
@@ -335,7 +335,8 @@ func TestReadBytesAreBounded(t *testing.T) {
 		t.Fatalf("answered: %d bytes of %d queries wait", o.r.reads.bytes, o.r.reads.count)
 	}
 	fill()
-	o.ticks(100 / TickMs * 2)
+	o.at(600 + 100 + expireEveryMs)
+	o.ticks(1)
 	if o.r.reads.bytes != 0 || o.r.reads.count != 0 {
 		t.Fatalf("expired: %d bytes of %d queries wait", o.r.reads.bytes, o.r.reads.count)
 	}

@@ -42,8 +42,8 @@ const (
 	// dumpWaitMaxMs, because on a full disk each attempt writes the state again.
 	dumpWaitMinMs = 1_000
 	dumpWaitMaxMs = 60_000
-	// expireTicks is how often deadlines are checked.
-	expireTicks = 5
+	// expireEveryMs is how often deadlines are checked.
+	expireEveryMs = 100
 	// wantedEveryMs is the minimum interval between snapshots taken for a follower.
 	wantedEveryMs = 1000
 )
@@ -72,8 +72,8 @@ type Config struct {
 	Raft raft.Config
 	// Seed initializes batch seeds and forwarding ids. It must differ on every start.
 	Seed uint64
-	// TickMs is the length of a tick; 0 means the constant TickMs. Deadlines and the
-	// snapshot interval are counted in ticks, because the wall clock may jump.
+	// TickMs is the length of a tick; 0 means the constant TickMs. The snapshot interval
+	// and the delays of the leader's policies are counted in ticks.
 	TickMs int64
 	// A snapshot is taken after SnapshotEntries applied indexes, after SnapshotBytes of
 	// log, or after SnapshotIntervalMs if there is any new entry. Zero disables a trigger.
@@ -155,6 +155,7 @@ type Replica struct {
 	mono   uint64 // monotonic time since the start, in ms
 	rand   uint64
 
+	tickedAt    int64 // time of the last tick, on Replica.Clock
 	roundTripMs int64 // see SetRoundTrip
 
 	open      []proposal // accepted by the leader but not yet in an entry
@@ -279,17 +280,20 @@ func (r *Replica) random() uint64 {
 }
 
 func (r *Replica) tick() {
+	previous := r.tickedAt
+	r.tickedAt = r.Clock()
 	r.ran += r.cfg.TickMs
 	r.raft.Tick()
 	r.readsDue = len(r.readQueues[strict])+len(r.readQueues[byLease]) > 0
 	r.proposeTimerTick()
-	r.tickWindows()
+	r.decayWindows(r.tickedAt - previous)
+	r.probeLink()
 	r.tickDigests()
 	r.tickUpgrades()
 	r.tickPolicies()
 	r.advanceQueryClock()
 	r.considerDump()
-	if r.ran/r.cfg.TickMs%expireTicks == 0 {
+	if r.tickedAt/expireEveryMs != previous/expireEveryMs {
 		r.expire()
 	}
 }
@@ -329,6 +333,9 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 		if r.noSpaceFor(m.Raft) {
 			return nil
 		}
+		if m.Raft.Kind == raft.MsgReadReply {
+			r.stepReadClock(m.Raft)
+		}
 		return r.raft.Step(*m.Raft)
 	case m.Forward != nil:
 		r.submit(r.ticket(back, *m.Forward), *m.Forward, true)
@@ -336,6 +343,8 @@ func (r *Replica) Step(m wire.PeerMessage, back Replier) error {
 		if f, ok := r.forwards[m.ForwardReply.ID]; ok && f.to == m.From {
 			r.forwarding.window += window(f.bytes)
 			r.reply(r.endForward(m.ForwardReply.ID), m.ForwardReply.Result)
+		} else {
+			r.probeAnswered(m.ForwardReply.ID)
 		}
 	case m.Join != nil:
 		return r.join(m.From, *m.Join)
@@ -417,6 +426,9 @@ func (r *Replica) answers(id raft.ID) bool {
 // unknown outcome. If the peer was the leader, an election may start early.
 func (r *Replica) LostPeer(id raft.ID) {
 	r.dropForwards("the connection to the leader broke; outcome unknown", func(f *forwarded) bool { return f.to == id })
+	if id == r.Leader() {
+		r.forwarding.delay = linkDelay{}
+	}
 	r.raft.LostPeer(id)
 }
 
@@ -442,8 +454,9 @@ func (r *Replica) Applying() bool {
 	return r.emittedTerm != r.Term() || r.applied.Index < r.emitted
 }
 
-// Clock returns the time since the start in ms, counted in ticks. Ticket deadlines use it.
-func (r *Replica) Clock() int64 { return r.ran }
+// Clock returns the monotonic time since the start, in ms. Ticket deadlines use it rather
+// than ticks, which a starved process misses while its clients' timeouts keep running.
+func (r *Replica) Clock() int64 { return int64(r.mono) }
 
 func (r *Replica) Applied() Applied { return r.applied }
 

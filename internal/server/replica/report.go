@@ -26,20 +26,20 @@ const (
 
 // reports holds the state for sending reports or, on the leader, collecting them.
 type reports struct {
-	sentAt  int64     // on Replica.Clock
+	sentAt  int64     // on Replica.ran
 	sentIn  raft.Term // the term in which the last report was sent
 	slow    bool      // see SetSlow
 	watched bool      // see SetWatched
 
-	quotaRetryAt int64 // on Replica.Clock; see deriveQuota
+	quotaRetryAt int64 // on Replica.ran; see deriveQuota
 
 	// The following fields are used only on the leader, and cover its current term.
 	members  map[raft.ID]*observed
 	marks    [2]raft.Index // the commit index, sampled every lagMs; the older one first
-	markedAt int64         // on Replica.Clock
+	markedAt int64         // on Replica.ran
 }
 
-// observed is the leader's view of another member. Times are on Replica.Clock, which counts
+// observed is the leader's view of another member. Times are on Replica.ran, which counts
 // ticks. A pause of the leader's process therefore does not count as the member's downtime.
 type observed struct {
 	wire.Report

@@ -43,7 +43,7 @@ func (r *Replica) ticket(to Replier, req wire.Request) Ticket {
 	if wait == 0 {
 		wait = TimeoutDefaultMs
 	}
-	return Ticket{To: to, ID: req.ID, Deadline: r.ran + min(wait, TimeoutMaxMs)}
+	return Ticket{To: to, ID: req.ID, Deadline: r.Clock() + min(wait, TimeoutMaxMs)}
 }
 
 // submit handles a request. To rule out loops, a forwarded request is not forwarded again.
@@ -112,13 +112,18 @@ func (r *Replica) forward(t Ticket, req wire.Request, wasForwarded bool) {
 	}
 }
 
+// sendForward sends a request to the leader, or rejects it if it has too little time left.
 func (r *Replica) sendForward(t Ticket, req wire.Request) {
+	if r.tooLateToForward(t) {
+		r.fail(t, command.CodeOverloaded, linkSaturated)
+		return
+	}
 	leader := r.Leader()
 	r.nextForward++
 	r.forwards[r.nextForward] = forwarded{t, leader, req.Op, len(req.Payload)}
 	r.forwarding.bytes += len(req.Payload)
 	req.ID = r.nextForward
-	req.TimeoutMs = uint32(max(1, t.Deadline-r.ran))
+	req.TimeoutMs = uint32(max(1, t.Deadline-r.Clock()-r.linkDelayMs())) // so that the leader's response arrives in time
 	r.tell(leader, wire.PeerMessage{Forward: &req})
 }
 
@@ -324,6 +329,7 @@ func (r *Replica) leadChanged() {
 		r.takeOverClock()
 	}
 	if r.wasTerm != term {
+		r.forwarding.delay = linkDelay{}
 		// The old leader may never respond, so fail the forwarded requests; callers with a
 		// session will retry. Keep leadership transfer requests: they caused the change,
 		// and their response is on its way.
@@ -339,15 +345,21 @@ func (r *Replica) leadChanged() {
 // stamped returns the newest timestamp among the unapplied entries, or 0 if there is none.
 func (r *Replica) stamped() int64 {
 	for _, e := range slices.Backward(r.raft.Behind(r.applied.Index)) {
-		if e.Kind != raft.EntryBatch {
-			continue
-		}
-		d := codec.NewDecoder(e.Data)
-		if head, err := command.DecodeBatchHead(&d); err == nil {
-			return head.Clock
+		if ms, ok := timestampOf(e); ok {
+			return ms
 		}
 	}
 	return 0
+}
+
+// timestampOf returns an entry's log clock. Only a batch has one.
+func timestampOf(e raft.Entry) (ms int64, ok bool) {
+	if e.Kind != raft.EntryBatch {
+		return 0, false
+	}
+	d := codec.NewDecoder(e.Data)
+	head, err := command.DecodeBatchHead(&d)
+	return head.Clock, err == nil
 }
 
 // claim returns the tickets of the calls in a committed entry. It fails the calls of any
@@ -405,11 +417,11 @@ func (r *Replica) covered(by raft.Index) {
 // expire fails the requests whose deadlines have passed.
 func (r *Replica) expire() {
 	const unknown = "timed out waiting for a response; outcome unknown"
-	r.dropForwards(unknown, func(f *forwarded) bool { return f.ticket.Deadline <= r.ran })
+	r.dropForwards(unknown, func(f *forwarded) bool { return f.ticket.Deadline <= r.Clock() })
 	for _, flights := range [][]inflight{r.pending, r.fromEarlierTerms} {
 		for _, f := range flights {
 			for i, t := range f.tickets {
-				if t.To != nil && t.Deadline <= r.ran {
+				if t.To != nil && t.Deadline <= r.Clock() {
 					r.fail(t, command.CodeTimeout, unknown)
 					f.tickets[i] = Ticket{}
 				}
@@ -418,7 +430,7 @@ func (r *Replica) expire() {
 	}
 	for _, tickets := range []*[]Ticket{&r.dumpTickets, &r.dumpingTickets} {
 		*tickets = slices.DeleteFunc(*tickets, func(t Ticket) bool {
-			late := t.Deadline <= r.ran
+			late := t.Deadline <= r.Clock()
 			if late {
 				r.fail(t, command.CodeTimeout, "timed out waiting for the snapshot")
 			}

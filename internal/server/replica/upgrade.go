@@ -139,7 +139,7 @@ func (r *Replica) releaseHeld() {
 	held := r.upgrades.held
 	r.upgrades.held, r.upgrades.bytes = nil, Backlog{}
 	for _, h := range held {
-		if h.ticket.Deadline <= r.ran {
+		if h.ticket.Deadline <= r.Clock() {
 			r.fail(h.ticket, command.CodeOverloaded, "the machine version is being raised; safe to retry")
 		} else {
 			r.submit(h.ticket, h.req, true)

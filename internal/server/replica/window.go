@@ -24,6 +24,8 @@ const (
 	turnBytes = 64 << 10
 )
 
+const linkSaturated = "the link to the leader is saturated; nothing happened"
+
 // window is an exponentially decaying sum of confirmed bytes.
 type window int64
 
@@ -32,10 +34,10 @@ func (w window) admits(inFlight int) bool { return int64(inFlight) < max(int64(w
 // windowMs is about how long a call is in flight while a link is saturated.
 func (r *Replica) windowMs() int64 { return windowMs + 2*r.roundTripMs }
 
-// tickWindows decays the windows.
-func (r *Replica) tickWindows() {
+// decayWindows decays the windows by the time since the last tick.
+func (r *Replica) decayWindows(passedMs int64) {
 	for _, w := range []*window{&r.admission.window, &r.forwarding.window} {
-		*w -= *w * window(r.cfg.TickMs) / window(max(r.windowMs(), r.cfg.TickMs))
+		*w = *w * window(r.windowMs()) / window(r.windowMs()+passedMs)
 	}
 }
 
@@ -43,6 +45,7 @@ func (r *Replica) tickWindows() {
 type forwarding struct {
 	window window
 	bytes  int // size of the requests awaiting the leader's response
+	delay  linkDelay
 
 	queues map[uint64][]unforwarded // by client; empty queues are removed
 	turns  []uint64                 // the same clients, in round-robin order
@@ -78,7 +81,7 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 		}
 		f.turns = append(f.turns, client)
 	}
-	reserve := max((t.Deadline-r.ran)/2, 2*r.windowMs())
+	reserve := max((t.Deadline-r.Clock())/2, 2*r.windowMs())
 	f.queues[client] = append(queue, unforwarded{t, req, t.Deadline - reserve})
 	f.held.Add(len(req.Payload))
 	return true
@@ -115,11 +118,11 @@ func (r *Replica) expireUnforwarded() {
 	f := &r.forwarding
 	f.turns = slices.DeleteFunc(f.turns, func(client uint64) bool {
 		f.queues[client] = slices.DeleteFunc(f.queues[client], func(h unforwarded) bool {
-			if h.until > r.ran {
+			if h.until > r.Clock() {
 				return false
 			}
 			f.held.remove(len(h.req.Payload))
-			r.fail(h.ticket, command.CodeOverloaded, "the link to the leader is saturated; nothing happened")
+			r.fail(h.ticket, command.CodeOverloaded, linkSaturated)
 			return true
 		})
 		if len(f.queues[client]) > 0 {

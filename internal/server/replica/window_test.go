@@ -122,3 +122,93 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 		t.Error("still held back after the applier has made progress")
 	}
 }
+
+// forwards returns the calls and the probes that were forwarded since the last time.
+func (o *one) forwards() (calls, probes []*wire.Request) {
+	for _, p := range o.peer {
+		switch f := p.msg.Forward; {
+		case f == nil:
+		case f.Op == wire.OpStatus:
+			probes = append(probes, f)
+		default:
+			calls = append(calls, f)
+		}
+	}
+	o.peer = nil
+	return calls, probes
+}
+
+// respond plays the leader's responses to forwarded requests.
+func (o *one) respond(requests ...*wire.Request) {
+	o.t.Helper()
+	for _, f := range requests {
+		if err := o.r.Step(wire.PeerMessage{From: 2, ForwardReply: &wire.ForwardReply{ID: f.ID, Result: command.AppendOK(nil, 1, nil)}}, nil); err != nil {
+			o.t.Fatal(err)
+		}
+	}
+	o.take()
+}
+
+// A follower rejects a call that its link can't carry in time, even though the window has
+// room. It tells the leader how much time the others have once the link's delay is deducted.
+func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
+	o := newOne(t, 3)
+	o.follow()
+	small := command.AppendCall(nil, 0, 0, "o", "m", nil)
+	o.sized(1, 1, windowBytesMin/2)
+	o.ticks(25)
+	large, probes := o.forwards()
+	if len(probes) == 0 {
+		t.Fatal("a busy link is not probed")
+	}
+	o.respond(probes[0]) // after 400 ms
+	o.submit(2, 400, small)
+	o.submit(3, 2000, small)
+	o.want("2 overloaded")
+	calls, _ := o.forwards()
+	if len(calls) != 1 || calls[0].TimeoutMs != 1600 {
+		t.Fatalf("forwarded %+v, want one call with 1600 ms", calls)
+	}
+
+	// Once the link is idle, short calls pass and the probes stop.
+	o.respond(slices.Concat(probes[1:], large, calls)...)
+	o.want("1 ok", "3 ok")
+	o.ticks(1)
+	o.submit(4, 100, small)
+	o.want()
+	o.ticks(3)
+	if calls, probes = o.forwards(); len(calls) != 1 || len(probes) != 0 {
+		t.Errorf("an idle link carried %d calls and %d probes", len(calls), len(probes))
+	}
+}
+
+// Calls that wait for the leader's applier are no reason to reject others: the link is fast.
+func TestSlowCallsAreNotASlowLink(t *testing.T) {
+	o := newOne(t, 3)
+	o.follow()
+	o.sized(1, 1, windowBytesMin/2)
+	for range 25 {
+		o.ticks(1)
+		_, probes := o.forwards()
+		o.respond(probes...)
+	}
+	o.submit(2, 100, command.AppendCall(nil, 0, 0, "o", "m", nil))
+	o.want()
+	if calls, _ := o.forwards(); len(calls) != 1 {
+		t.Errorf("forwarded %d calls, want 1", len(calls))
+	}
+}
+
+// A starved process gets one tick in 200 ms. Its deadlines keep to the clock, so it rejects
+// a queued call before the client gives up.
+func TestDeadlinesSurviveLostTicks(t *testing.T) {
+	o := newOne(t, 3)
+	o.follow()
+	o.pace = 200
+	o.sized(1, 1, windowBytesMin)
+	o.sized(1, 2, windowBytesMin)
+	o.ticks(3)
+	o.want("2 overloaded")
+	o.ticks(2)
+	o.want("1 timeout")
+}
