@@ -277,9 +277,9 @@ func (c *Client) execUntil(ctx context.Context, began, end time.Time, op Op, mod
 		need := pause
 		if CodeOf(err) == CodeOverloaded {
 			// Retry only if there is time to wait in the node's queue as long as this
-			// attempt did. A retry that timed out would turn a definite failure into an
-			// unknown outcome.
-			need += left - time.Until(end)
+			// attempt did, with some to spare. A retry that timed out would turn a definite
+			// failure into an unknown outcome.
+			need += left - time.Until(end) + min(end.Sub(began)/10, retryMax)
 		}
 		if time.Until(end) <= need || !c.pause(ctx, pause) {
 			return res, err

@@ -54,6 +54,7 @@ func (r *Replica) SetClocks(wall int64, monotonic uint64) {
 	passed := 1000 * int64(monotonic-r.mono)
 	r.wall, r.mono = wall, monotonic
 	r.now += passed
+	r.decayWindows(passed / 1000)
 	if r.IsLeader() {
 		if !agree(r.clocks.own, r.wall-int64(r.mono)) {
 			r.compareClocks()

@@ -155,7 +155,7 @@ type Replica struct {
 	mono   uint64 // monotonic time since the start, in ms
 	rand   uint64
 
-	tickedAt    int64 // time of the last tick, on Replica.Clock
+	expiredAt   int64 // when deadlines were last checked, on Replica.Clock
 	roundTripMs int64 // see SetRoundTrip
 
 	open      []proposal // accepted by the leader but not yet in an entry
@@ -280,20 +280,18 @@ func (r *Replica) random() uint64 {
 }
 
 func (r *Replica) tick() {
-	previous := r.tickedAt
-	r.tickedAt = r.Clock()
 	r.ran += r.cfg.TickMs
 	r.raft.Tick()
 	r.readsDue = len(r.readQueues[strict])+len(r.readQueues[byLease]) > 0
 	r.proposeTimerTick()
-	r.decayWindows(r.tickedAt - previous)
 	r.probeLink()
 	r.tickDigests()
 	r.tickUpgrades()
 	r.tickPolicies()
 	r.advanceQueryClock()
 	r.considerDump()
-	if r.tickedAt/expireEveryMs != previous/expireEveryMs {
+	if r.Clock()/expireEveryMs != r.expiredAt/expireEveryMs {
+		r.expiredAt = r.Clock()
 		r.expire()
 	}
 }

@@ -34,7 +34,7 @@ func (w window) admits(inFlight int) bool { return int64(inFlight) < max(int64(w
 // windowMs is about how long a call is in flight while a link is saturated.
 func (r *Replica) windowMs() int64 { return windowMs + 2*r.roundTripMs }
 
-// decayWindows decays the windows by the time since the last tick.
+// decayWindows decays the windows by the time that has passed.
 func (r *Replica) decayWindows(passedMs int64) {
 	for _, w := range []*window{&r.admission.window, &r.forwarding.window} {
 		*w = *w * window(r.windowMs()) / window(r.windowMs()+passedMs)
@@ -72,6 +72,9 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	switch {
 	case free && queue == nil:
 		return false
+	case r.tooLateToForward(t), t.Deadline-r.Clock() <= 2*expireEveryMs: // expireUnforwarded could be too late
+		r.fail(t, command.CodeOverloaded, linkSaturated)
+		return true
 	case !f.held.Takes(len(req.Payload), ForwardedMax, 2*r.budget.Queue()):
 		r.fail(t, command.CodeOverloaded, "too many calls are waiting for the leader")
 		return true

@@ -182,6 +182,16 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	}
 }
 
+// A call with little time left does not wait for the window, where its deadline could pass
+// before it is next checked.
+func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
+	o := newOne(t, 3)
+	o.follow()
+	o.sized(1, 1, windowBytesMin)
+	o.submit(2, 80, command.AppendCall(nil, 0, 0, "o", "m", make([]byte, heldBytesMin)))
+	o.want("2 overloaded")
+}
+
 // Calls that wait for the leader's applier are no reason to reject others: the link is fast.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	o := newOne(t, 3)
