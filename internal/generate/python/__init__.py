@@ -3,4 +3,9 @@
 They therefore share one namespace, with each other and with the classes of the user's objects.
 A top-level name starts with an underscore, and a capitalized built-in may be used only if
 python.go reserves it.
+
+Read process.py and threads.py first: their rules for forks and interruptions hold everywhere.
+A call goes from cluster.py to sender.py, then through dispatcher.py unless its caller is alone,
+to lane.py, which retries it, and link.py, which speaks HTTP. A mirror (mirror.py) has, in each
+process, a copy (copy.py) that a stream (stream.py) keeps up to date.
 """

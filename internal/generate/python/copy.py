@@ -35,7 +35,7 @@ class _Copy:
         self.in_event_loop = False  # reads there never wait, so writes must
         self.notifier = _Worker()
         self.wanted = 0  # the index of this client's latest write
-        self.request_progress: typing.Callable[[], None] = lambda: None  # set by the stream
+        self.request_progress: typing.Callable[[], None] | None = None  # set once a stream keeps it up to date
         self._limit, self._listeners, self._show = limit, listeners, show
         self._tree: _Tree | None = None
         self._loading_at = _now()  # when the last page came
@@ -116,13 +116,17 @@ class _Copy:
             self._show((self._tree.share(), self.current + self._limit))
         self._changed.notify_all()
 
+    def readable(self, age_max: float = math.inf) -> bool:
+        return self._tree is not None and self.index >= self._required and _now() < self.current + min(self._limit, age_max)
+
     def stuck(self) -> bool:
         """Whether it has failed to catch up with a write, and still lacks it."""
         return self.index < self._missed
 
     def may_reach(self, index: int) -> bool:
         """Whether it lacks a write, and waiting for that could spare its readers an error."""
-        return self._tree is not None and self.index < index and _now() < self.current + self._limit
+        following = self._tree is not None and self.request_progress is not None
+        return following and self.index < index and _now() < self.current + self._limit
 
     def want(self, index: int) -> None:
         """Requests progress up to a write. If that changed nothing here, only the next heartbeat would show it."""
@@ -130,7 +134,8 @@ class _Copy:
             if index <= max(self.index, self.wanted) or self.error is not None:
                 return
             self.wanted = index
-        self.request_progress()
+        if self.request_progress is not None:
+            self.request_progress()
 
     def require(self, index: int, began: float, by: float) -> None:
         """Ensures that reads reflect a write from now on. To spare the readers, it first waits briefly, until `by` at most."""

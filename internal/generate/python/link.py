@@ -18,7 +18,7 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
-from .process import _FORK_AWARE, _from_signal_handler, _now
+from .process import _FORK_AWARE, _from_signal_handler, _in_uwsgi_master, _now
 from .threads import _in_thread, _spawn
 from .values import SyncshError, _problem
 
@@ -74,7 +74,7 @@ class _Nodes:
     def _seek_nearer(self) -> None:
         """Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one."""
         began, at, present = _now(), self._at, threading.Event()
-        if len(self.nodes) == 1 or began < self._seek_at:
+        if len(self.nodes) == 1 or began < self._seek_at or _in_uwsgi_master():
             return
         self._seek_at, self._seek_wait = began + self._seek_wait, min(2 * self._seek_wait, _SEEK_MAX)
 
@@ -152,7 +152,7 @@ class _Link:
         """
         self.began = _now()
         timeout = 0.9 * (self._by - self.began)  # the node times out first, because it knows better what became of a call
-        target, self._silence = _timing(path, self._patience, timeout if timeout < self._patience else self._patience)
+        target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
         if body is None:
             data = f"GET {self._root}{target}{self._head}{head}\r\n".encode()
         else:

@@ -18,6 +18,8 @@ from .stream import _Stream
 from .threads import _in_thread, _running_loop
 from .values import SyncshError
 
+_RELOAD = 1.0  # the age from which a read reloads a mirror that has no threads, as in uWSGI's master
+
 
 class _Mirror:
     """A live local copy of an object's state, from Cluster.mirror(). Threads may share it; a forked child loads its own."""
@@ -136,10 +138,11 @@ class _Mirror:
         return stream
 
     def _copy(self) -> _Copy:
-        """Returns this process's copy, which is being kept up to date."""
+        """Returns this process's copy, which is being kept up to date. Without threads, it is loaded again when it is old."""
         stream = self._stream()
         self._start_notifier()
-        stream.start()
+        if not stream.start() and not stream.copy.readable(_RELOAD):
+            stream.load()
         return stream.copy
 
     def _start_notifier(self) -> None:

@@ -43,7 +43,12 @@ def _scheduler() -> tuple[int, int]:
 _FORK_AWARE: weakref.WeakSet[Any] = weakref.WeakSet()
 
 # uWSGI skips Python's fork hooks, and the application may replace the one that it offers instead.
-_UWSGI: Any = sys.modules.get("uwsgi")
+_UWSGI: Any = sys.modules["uwsgi"] if hasattr(sys.modules.get("uwsgi"), "masterpid") else None
+
+
+def _in_uwsgi_master() -> bool:
+    """The master forks without taking the GIL. If a thread has it at that moment, the new worker waits for it forever."""
+    return _UWSGI is not None and _UWSGI.masterpid() == os.getpid()
 
 
 def _announce_fork(next_hook: typing.Callable[[], object] | None = None) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import time
+import typing
 from typing import Any
 
 from .copy import _Copy
@@ -26,12 +27,23 @@ class _Stream:
         self._link, self._reader, self._syncer = _Link(), _Worker(self._run), _Worker()
         self._target: tuple[str, _Link] | None = None  # for sync requests: the stream's id, and a link to its node
         self._synced: object = None  # the last of them
-        copy.request_progress = lambda: self._syncer.call_soon_threadsafe(self._sync)
 
-    def start(self) -> None:
-        """Starts the threads, unless they have been started."""
-        if self.copy.error is None and not (self._reader.start() and self._syncer.start()):
-            raise RuntimeError("a mirror needs threads, and none can be started")
+    def start(self) -> bool:
+        """Starts the threads, unless they have been started. Returns False if there can be none."""
+        if self.copy.error is not None:
+            return True
+        if not (self._syncer.start() and self._reader.start()):
+            return False
+        self.copy.request_progress = self._request_progress
+        return True
+
+    def load(self) -> None:
+        """Without threads: brings the copy up to date, and disconnects."""
+        before = self.copy.current
+        with contextlib.closing(self._receive()) as steps:
+            for _ in steps:
+                if self.copy.current > before and self.copy.readable():
+                    return
 
     def close(self) -> None:
         self._link.stop()
@@ -40,7 +52,9 @@ class _Stream:
 
     def _run(self) -> None:
         try:
-            self._receive()
+            for name in self._receive():
+                if name is not None:
+                    self._retarget((name, _Link(self._link._at)))
         except SyncshError as e:
             self.copy.end(e)
         except Exception as e:  # noqa: BLE001 (readers must learn that the thread has ended)
@@ -51,7 +65,8 @@ class _Stream:
             self._retarget(None)
             self._syncer.stop()
 
-    def _receive(self) -> None:
+    def _receive(self) -> typing.Generator[str | None, None, None]:
+        """Feeds the copy. Yields the stream's id whenever it gets a new one, and None after each message."""
         copy, link, loading = self.copy, self._link, None
         dates = _Dates(self._heartbeat)
         for records, _ in _follow(self._nodes, link, self._url, None, self._begun, lambda: dates.repeat):
@@ -62,7 +77,7 @@ class _Stream:
                     continue
                 for record in group:
                     if "stream" in record:
-                        self._retarget((record["stream"], _Link(link._at)))
+                        yield record["stream"]
                     if kind == "load":
                         loading = _Tree(record.get("value"), self._depth)
                         copy.loading()
@@ -74,6 +89,7 @@ class _Stream:
                         loading = None
                     elif kind == "error":
                         raise SyncshError(**record["problem"])
+            yield None
 
     def _retarget(self, target: tuple[str, _Link] | None) -> None:
         old, self._target = self._target, target
@@ -81,7 +97,10 @@ class _Stream:
             old[1].stop()
             self._syncer.call_soon_threadsafe(old[1].close)
         if target is not None and self.copy.wanted > self.copy.index:
-            self.copy.request_progress()
+            self._request_progress()
+
+    def _request_progress(self) -> None:
+        self._syncer.call_soon_threadsafe(self._sync)
 
     def _sync(self) -> None:
         target, index = self._target, self.copy.wanted

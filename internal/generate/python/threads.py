@@ -16,7 +16,7 @@ import threading
 import typing
 from typing import Any
 
-from .process import _UNFINISHED, _delay_exit, _now
+from .process import _UNFINISHED, _delay_exit, _in_uwsgi_master, _now
 
 
 def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thread:
@@ -113,6 +113,8 @@ class _Worker:
     def start(self) -> bool:
         """Starts the thread if necessary. Returns False if there can be none."""
         if not self._threads:
+            if _in_uwsgi_master():
+                return False
             try:
                 self._threads.append(_spawn(self._run, _Bell()))  # together, so that gevent has patched both or neither
             except RuntimeError:

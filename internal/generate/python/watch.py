@@ -6,6 +6,7 @@ import asyncio
 import builtins
 import collections
 import concurrent.futures
+import contextlib
 import math
 import os
 import time
@@ -94,7 +95,9 @@ class _Feed:
 
     def _read(self, reading: concurrent.futures.Future[None]) -> None:
         try:
-            if not self.position.unread and (message := next(self._messages, None)):
+            if not self.position.unread:
+                if (message := next(self._messages, None)) is None:
+                    raise SyncshError("closed", "the watch is closed", False, 409)
                 self.position = _Position(collections.deque(message[0]), message[1], True)
         except Exception as e:  # noqa: BLE001 (the reader gets it)
             self.error = e
@@ -105,8 +108,12 @@ class _Feed:
     def close(self) -> None:
         self._link.stop()
         if self._reading is not None and self.pid == os.getpid():
-            self._worker.call_soon_threadsafe(self._messages.close)
+            self._worker.call_soon_threadsafe(self._disconnect)
         self._worker.stop()
+
+    def _disconnect(self) -> None:
+        with contextlib.suppress(ValueError):  # without a worker thread, a caller may be reading: it ends now
+            self._messages.close()
 
 
 class _Watch(Iterator[dict[str, Any]]):
@@ -129,7 +136,7 @@ class _Watch(Iterator[dict[str, Any]]):
         feed = self._own_feed()
         if feed.position.unread:
             return feed.position.unread.popleft()
-        if feed.error is not None:
+        if feed.error is not None and not self._closed:
             raise feed.error
         return None
 
