@@ -13,7 +13,7 @@ RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/..
 RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|VMAgreesWithVersion2)$$
 
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -124,6 +124,9 @@ mutants: ## plant bugs one after the other; the simulator must find each (MUTANT
 
 helpers: ## the clients' locks, queues and subscriptions under faults, for a minute: HELPERS='-helpers.seed 7'
 	$(GO) test -count=1 -v -timeout 60m -run '^TestHelpers$$' ./internal/test/e2e -helpers 1 $(HELPERS)
+
+appservers: ## the Python client under gunicorn, gevent, uWSGI and Celery (Linux): SERVERS=regexp picks some
+	$(GO) test -count=1 -v -timeout 30m -run '^TestAppServers$$' ./internal/test/e2e -appservers "$${SERVERS:-.}" $(APPSERVERS)
 
 chaos: ## real processes under faults, then ten rounds of make helpers: CHAOS_DURATION=2m, CHAOS_NODES=3,5, CHAOS_SEED, CHAOS_LEASES=1, CHAOS_WAN=1
 	CHAOS_DURATION=$${CHAOS_DURATION:-2m} CHAOS_NODES=$${CHAOS_NODES:-3,5} \

@@ -1,0 +1,293 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+var (
+	appServersRun    = flag.String("appservers", "", "run TestAppServers with the servers that match this regexp")
+	appServersClient = flag.String("appservers.client", "", "generate the client with this binary")
+)
+
+const (
+	// appRequests is the number of requests per server, before a node is killed and again after.
+	appRequests = 12
+	// appHang is how long a request or a shutdown may take: several timeouts of the application's client.
+	appHang = 3 * time.Minute
+
+	// Each server has two workers, and recycles them after five requests.
+	gunicorn = "gunicorn --bind ADDR --workers 2 --max-requests 5 --timeout 600 --graceful-timeout 600 "
+	uwsgi    = "uwsgi --plugin python3 --http-socket ADDR --master --processes 2 --enable-threads --max-requests 5 " +
+		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app"
+	// Debian's packages belong to its own interpreter, which need not be the first on PATH.
+	celery = "/usr/bin/python3 -m celery --app tasks worker --include app --pool prefork --concurrency 2 --max-tasks-per-child 5 " +
+		"--without-gossip --without-mingle --without-heartbeat"
+)
+
+// appSetup is a way to run an application.
+type appSetup struct {
+	name       string
+	commands   []string // ADDR stands for the server's address, and PORT for that of its broker
+	interrupts bool     // its requests run in a main thread or a greenlet
+}
+
+// appServers are the ways to run testdata/appservers/app.py.
+var appServers = []appSetup{
+	{"sync", []string{gunicorn + "app"}, true},
+	{"sync_preload", []string{gunicorn + "--preload app"}, true},
+	{"gthread", []string{gunicorn + "--threads 4 app"}, false},
+	{"gthread_preload", []string{gunicorn + "--threads 4 --preload app"}, false},
+	{"gevent", []string{gunicorn + "-k gevent app"}, true},
+	{"gevent_preload", []string{gunicorn + "-k gevent --preload app"}, true},
+	{"gevent_patched_preload", []string{"env PATCH_FIRST=1 " + gunicorn + "-k gevent --preload app"}, true},
+	{"uwsgi", []string{uwsgi}, true},
+	{"celery", []string{"redis-server --bind 127.0.0.1 --port PORT", celery, "gunicorn --bind ADDR --workers 2 --timeout 600 tasks"}, true},
+}
+
+// TestAppServers runs one application with the generated Python client under real application
+// servers, while their workers are recycled, requests are interrupted and the leader is killed.
+//
+// The application checks its mirrors, its subscription and its lock in each request. The test
+// checks that nothing hangs, and that each acknowledged or submitted call is stored once. It
+// counts requests instead of seconds, so a busy host only makes it slower.
+func TestAppServers(t *testing.T) {
+	if *appServersRun == "" {
+		t.Skip("needs gunicorn, gevent, uWSGI, Celery and Redis: make appservers")
+	}
+	pattern := regexp.MustCompile(*appServersRun)
+	setups := slices.DeleteFunc(slices.Clone(appServers), func(s appSetup) bool { return !pattern.MatchString(s.name) })
+	if len(setups) == 0 {
+		t.Fatalf("no server matches %q", pattern)
+	}
+	t.Run("http", func(t *testing.T) { runAppServers(t, setups, false) })
+	// Here gevent patches the ssl module after the client has begun to use it.
+	if i := slices.IndexFunc(setups, func(s appSetup) bool { return s.name == "gevent_preload" }); i >= 0 {
+		t.Run("https", func(t *testing.T) { runAppServers(t, setups[i:i+1], true) })
+	}
+}
+
+func runAppServers(t *testing.T, setups []appSetup, https bool) {
+	c, dir := newCluster(t, 3), t.TempDir()
+	cert, private := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "private.pem")
+	if https {
+		c.key = filepath.Join(c.dir, "cluster.key")
+		c.syncsh("keygen", c.key)
+		certify(t, cert, private)
+		for _, p := range c.nodes {
+			p.Args = append(p.Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
+		}
+	}
+	c.startAll()
+	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
+	cluster := c.dial(t.Context())
+	defer cluster.Close()
+	c.syncsh("deploy", "testdata/appservers/books.lua", "lock", "-c", c.connect())
+	c.syncsh("call", "lock", "try_acquire", "taken", "test", "86400", "-c", c.connect())
+
+	if err := os.CopyFS(dir, os.DirFS("testdata/appservers")); err != nil {
+		t.Fatal(err)
+	}
+	runIn(t, dir, cmp.Or(*appServersClient, binary), "generate", "py", "books.lua", "lock", "-o", "syncsh.py")
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // it never accepts
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	victim := c.node(c.awaitHealthy(3).Leader)
+	others := slices.DeleteFunc(strings.Split(c.connect(), ","), func(addr string) bool { return addr == victim.addr })
+	env := []string{"NODES=" + victim.addr + "," + strings.Join(others, ","), "SILENT=" + silent.Addr().String(), "SSL_CERT_FILE=" + cert}
+	if https {
+		login, _, _ := strings.Cut(c.syncsh("user", "add", "app", "call", "-c", c.connect()), "@")
+		env = append(env, "LOGIN="+login+"@")
+	}
+
+	var servers []*appServer
+	for _, setup := range setups {
+		if err := cluster.Create(t.Context(), setup.name, "books"); err != nil {
+			t.Fatal(err)
+		}
+		servers = append(servers, startAppServer(t, dir, setup, env))
+	}
+
+	// The leader is killed once every server has had its first requests; until then they get more.
+	var warm, done sync.WaitGroup
+	var killed atomic.Bool
+	for _, s := range servers {
+		warm.Add(1)
+		done.Go(func() {
+			s.load(func(served int64) bool { return served >= appRequests })
+			warm.Done()
+			s.load(func(int64) bool { return killed.Load() })
+			before, held := s.served.Load(), len(s.records("held"))
+			s.load(func(served int64) bool { return served >= before+appRequests && len(s.records("held")) > held })
+			s.stop()
+		})
+	}
+	warm.Wait()
+	victim.Kill()
+	killed.Store(true)
+	done.Wait()
+
+	for _, s := range servers {
+		var stored map[string]int
+		value, err := cluster.Get(t.Context(), s.name, "stored")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &stored) != nil {
+			s.fail("stored is %v", value)
+		}
+		s.check(stored)
+	}
+}
+
+// appServer is a running application server.
+type appServer struct {
+	appSetup
+	t            *testing.T
+	dir, addr    string
+	processes    []*exec.Cmd
+	sent, served atomic.Int64
+	failed       atomic.Bool
+}
+
+func startAppServer(t *testing.T, dir string, setup appSetup, env []string) *appServer {
+	addrs := wiretest.Addrs(t, 2)
+	s := &appServer{appSetup: setup, t: t, dir: dir, addr: addrs[0]}
+	log, err := os.Create(filepath.Join(dir, s.name+".log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	_, port, _ := net.SplitHostPort(addrs[1])
+	for _, command := range s.commands {
+		args := strings.Fields(strings.NewReplacer("ADDR", s.addr, "PORT", port).Replace(command))
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+		cmd.Env = slices.Concat(os.Environ(), env, []string{"NAME=" + s.name, "BROKER=redis://" + addrs[1], "PYTHONPATH=" + dir})
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		if err := cmd.Start(); err != nil {
+			t.Fatalf("%v; .ci/run lists the Debian packages", err)
+		}
+		t.Cleanup(func() {
+			if cmd.ProcessState == nil {
+				syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+				cmd.Wait()
+			}
+		})
+		s.processes = append(s.processes, cmd)
+	}
+	return s
+}
+
+// fail reports a server's first failure, and ends its load.
+func (s *appServer) fail(format string, args ...any) {
+	if !s.failed.Swap(true) {
+		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
+		s.t.Errorf("%s: %s\nits log ends with:\n%s", s.name, fmt.Sprintf(format, args...), nodetest.Tail(string(log), 20))
+	}
+}
+
+// load sends three requests at a time until there have been enough.
+func (s *appServer) load(enough func(served int64) bool) {
+	by := time.Now().Add(3 * appHang)
+	var senders sync.WaitGroup
+	for range 3 {
+		senders.Go(func() {
+			for !s.failed.Load() && !enough(s.served.Load()) {
+				text, err := s.request()
+				switch {
+				case errors.Is(err, context.DeadlineExceeded):
+					s.fail("a request hangs")
+				case time.Now().After(by):
+					s.fail("no progress, or the lock is never free: %d requests were served; the last error is %v", s.served.Load(), err)
+				case err != nil: // the server is starting, or has dropped a connection with a recycled worker
+				case text != "ok":
+					s.fail("%s", text)
+				default:
+					s.served.Add(1)
+				}
+				time.Sleep(200 * time.Millisecond) // leaves CPU to the slower servers
+			}
+		})
+	}
+	senders.Wait()
+}
+
+func (s *appServer) request() (string, error) {
+	web := http.Client{Timeout: appHang, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := web.Get(fmt.Sprintf("http://%s/r%d", s.addr, s.sent.Add(1)))
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	return string(text), err
+}
+
+// stop shuts the server down gracefully, unless it has failed.
+func (s *appServer) stop() {
+	for _, cmd := range slices.Backward(s.processes) {
+		if s.failed.Load() {
+			return
+		}
+		hang := time.AfterFunc(appHang, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+		cmd.Process.Signal(syscall.SIGTERM)
+		cmd.Wait()
+		if !hang.Stop() {
+			s.fail("the shutdown hangs")
+		}
+	}
+}
+
+// records returns the subjects of the application's records of one kind.
+func (s *appServer) records(kind string) (subjects []string) {
+	text, _ := os.ReadFile(filepath.Join(s.dir, s.name+".records"))
+	for line := range strings.Lines(string(text)) {
+		if subject, ok := strings.CutPrefix(line, kind+" "); ok {
+			subjects = append(subjects, strings.TrimSpace(subject))
+		}
+	}
+	return subjects
+}
+
+// check compares the records with how often each id was stored.
+func (s *appServer) check(stored map[string]int) {
+	for id, n := range stored {
+		if n != 1 {
+			s.fail("%s is stored %d times", id, n)
+		}
+	}
+	for _, kind := range []string{"acknowledged", "submitted"} {
+		if lost := slices.DeleteFunc(s.records(kind), func(id string) bool { return stored[id] > 0 }); len(lost) > 0 {
+			s.fail("%d %s calls are lost: %v", len(lost), kind, lost)
+		}
+	}
+	workers, interrupted := len(slices.Compact(slices.Sorted(slices.Values(s.records("worker"))))), len(s.records("interrupted"))
+	if workers <= 2 || s.interrupts && interrupted == 0 {
+		s.fail("the faults did not happen: %d workers, %d interruptions", workers, interrupted)
+	}
+	s.t.Logf("%s: %d requests, %d calls, %d workers, %d interruptions", s.name, s.served.Load(), len(stored), workers, interrupted)
+}

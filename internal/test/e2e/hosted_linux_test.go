@@ -1,0 +1,27 @@
+package e2e
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// The Python client keeps its promises while its process forks, raises exceptions from signal
+// handlers and closes event loops. TestAppServers has real servers do the same.
+func TestPythonInAHostileProcess(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
+	c := newCluster(t, 1, "--durability", "async")
+	c.startAll()
+	c.syncsh("status", "--wait", "60s", "-c", c.connect())
+	c.syncsh("deploy", "counter", "kv", "lock", "queue", "-c", c.connect())
+	dir := t.TempDir()
+	c.syncsh("generate", "py", "-c", c.connect(), "-o", filepath.Join(dir, "syncsh.py"))
+	copyFile(t, "testdata/clients/hosted.py", filepath.Join(dir, "hosted.py"))
+	p := c.startProgram(dir, []string{"python3", "hosted.py"}, "SYNCSH_CONNECT="+c.connect(), fmt.Sprint("NODE_PID=", c.nodes[0].Pid()))
+	for line := p.hear(); line != "done"; line = p.hear() {
+		t.Errorf("%s failed", line)
+	}
+}
