@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -19,16 +18,9 @@ var ErrConflict = errors.New("a script was changed by another deploy")
 // the script must not be deployed. The check and the deploy are atomic, except on a cluster
 // below machine version 3.
 func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report []string, index uint64, err error) {
-	// The linearizable read also makes the node catch up before its status is read below.
-	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
-	if err != nil {
+	// This linearizable read also makes the node catch up before its status is read below.
+	if err := c.checkUnchanged(ctx, read); err != nil {
 		return nil, 0, err
-	}
-	for _, s := range read {
-		i := slices.IndexFunc(d.Scripts, func(deployed Script) bool { return deployed.Name == s.Name })
-		if i < 0 && s.Source != "" || i >= 0 && d.Scripts[i] != s {
-			return nil, 0, &Error{Code: CodeBadArgument, Message: s.Name + command.Conflict, Cause: ErrConflict}
-		}
 	}
 	status, err := c.NodeStatus(ctx)
 	if err != nil {
@@ -38,10 +30,28 @@ func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report
 		return c.Deploy(ctx, scripts)
 	}
 	report, index, err = c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendReplace(nil, read, scripts)))
-	if e := (*Error)(nil); errors.As(err, &e) && e.Code == CodeBadArgument && strings.HasSuffix(e.Message, command.Conflict) {
-		e.Cause = ErrConflict
+	if CodeOf(err) == CodeBadArgument { // a conflict shares its code with an invalid script
+		if conflict := c.checkUnchanged(ctx, read); errors.Is(conflict, ErrConflict) {
+			return nil, index, conflict
+		}
 	}
 	return report, index, err
+}
+
+// checkUnchanged returns an error that wraps ErrConflict if a deployed script differs from
+// the one that was read.
+func (c *Client) checkUnchanged(ctx context.Context, read []Script) error {
+	d, _, err := c.DescribeSince(ctx, Linearizable, 0)
+	if err != nil {
+		return err
+	}
+	for _, s := range read {
+		i := slices.IndexFunc(d.Scripts, func(deployed Script) bool { return deployed.Name == s.Name })
+		if i < 0 && s.Source != "" || i >= 0 && d.Scripts[i] != s {
+			return &Error{Code: CodeBadArgument, Message: s.Name + command.Conflict, Cause: ErrConflict}
+		}
+	}
+	return nil
 }
 
 // Deployment describes the last deploy that changed a script or one of its modules.

@@ -112,6 +112,9 @@ func (o Object) Instance(name string) Object {
 // Unsupported reports whether err may mean that the node does not know the query kind. A
 // node rejects an unknown kind from a logged-in user with CodeDenied, so Unsupported also
 // returns true for a real denial.
+//
+// Only releases before 0.3 lack a kind that this one sends. They have no code for that, so
+// their message, which can no longer change, has to identify it.
 func Unsupported(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && (e.Code == CodeDenied || e.Code == CodeBadArgument && strings.Contains(e.Message, "query kind"))

@@ -1,0 +1,55 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+// overtakenConn calls a function before it sends a request that contains "overtaken".
+type overtakenConn struct {
+	net.Conn
+	overtake func()
+}
+
+func (c overtakenConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte("overtaken")) {
+		c.overtake()
+	}
+	return c.Conn.Write(b)
+}
+
+// Another deploy gets in between DeployOver's own check and its deploy, so the cluster detects
+// the conflict. An invalid script has the same error code, but is not a conflict.
+func TestDeployOverDetectsLateConflict(t *testing.T) {
+	c, stop := connect()
+	defer stop()
+	script := func(source string) []client.Script { return []client.Script{{Name: "a.lua", Source: source}} }
+	first := script(`object "a"`)
+	_, _, err := c.Deploy(t.Context(), first)
+	check(err)
+	status, err := c.NodeStatus(t.Context())
+	check(err)
+	overtake := sync.OnceFunc(func() {
+		_, _, err := c.Deploy(t.Context(), script(`object "a" -- second`))
+		check(err)
+	})
+	slow, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return overtakenConn{conn, overtake}, err
+	}})
+	check(err)
+	defer slow.Close()
+	if _, _, err := slow.DeployOver(t.Context(), first, script(`object "a" (`)); client.CodeOf(err) != client.CodeBadArgument || errors.Is(err, client.ErrConflict) {
+		t.Errorf("an invalid script: %v", err)
+	}
+	if _, _, err := slow.DeployOver(t.Context(), first, script(`object "a" -- overtaken`)); client.CodeOf(err) != client.CodeBadArgument || !errors.Is(err, client.ErrConflict) {
+		t.Errorf("a late conflict: %v", err)
+	}
+}
