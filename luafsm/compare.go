@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -24,12 +25,43 @@ func Compare(before, after *Version, objects []string) (changes []command.Change
 		objects = slices.Compact(objects)
 	}
 	var e command.Explanation
-	c := differ{seen: explained{before: before, view: after.state, e: &e}}
-	for _, name := range objects {
-		c.path = append(c.path[:0], lua.LString(name))
-		c.values(objectIn(before, name), objectIn(after, name))
-	}
+	seen := explained{before: before, view: after.state, e: &e}
+	compareObjects(before, after, objects, seen.add)
 	return e.Changes, e.LeftOut, nil
+}
+
+// compareObjects calls found for each path at which the named objects differ.
+func compareObjects(before, after *Version, objects []string, found func(path []lua.LValue, old, now lua.LValue)) {
+	d := differ{before: before.state, after: after.state, found: found, left: math.MaxInt}
+	for _, name := range objects {
+		d.path = append(d.path[:0], lua.LString(name))
+		d.values(objectIn(before, name), objectIn(after, name))
+	}
+}
+
+// Migrated returns the names of the objects whose version is higher in after than in before.
+func Migrated(before, after *Version) (objects []string) {
+	for _, name := range after.roots.names() {
+		if o := before.roots.named(name); o != nil && o.version < after.roots.named(name).version {
+			objects = append(objects, name)
+		}
+	}
+	return objects
+}
+
+// CountValues returns the number of strings, numbers and booleans in an object's state.
+func (v *Version) CountValues(object string) (n int) {
+	var count func(_, value lua.LValue) bool
+	count = func(_, value lua.LValue) bool {
+		if t, ok := state.TableOf(value); ok {
+			t.Each(v.state, count)
+		} else if value != lua.LNil {
+			n++
+		}
+		return true
+	}
+	count(nil, objectIn(v, object))
+	return n
 }
 
 func objectIn(v *Version, name string) lua.LValue {
@@ -39,33 +71,64 @@ func objectIn(v *Version, name string) lua.LValue {
 	return lua.LNil
 }
 
-type differ struct {
-	seen explained
-	path []lua.LValue
+// valueAt returns the value at a path that starts with an object's name.
+func valueAt(view *state.Version, path []lua.LValue) lua.LValue {
+	t := view.Root()
+	var v lua.LValue = lua.LNil
+	for _, k := range path {
+		if t == nil {
+			return lua.LNil
+		}
+		v = t.Get(view, k)
+		t, _ = state.TableOf(v)
+	}
+	return v
 }
 
-func (c *differ) values(old, now lua.LValue) {
+// A differ finds the paths at which two values differ.
+type differ struct {
+	before, after *state.Version // the views of the two values
+	found         func(path []lua.LValue, old, now lua.LValue)
+	path          []lua.LValue
+	left          int // entries that may still be compared
+}
+
+func (d *differ) values(old, now lua.LValue) {
 	a, isTable := state.TableOf(old)
 	b, both := state.TableOf(now)
-	if !isTable || !both {
-		if old != now {
-			c.seen.add(c.path, old, now)
+	if isTable && both {
+		d.tables(a, b)
+	} else if old != now {
+		d.found(d.path, old, now)
+	}
+}
+
+// tables compares the entries of two tables. A nil table counts as empty.
+func (d *differ) tables(a, b *state.Table) {
+	get := func(t *state.Table, view *state.Version, k lua.LValue) lua.LValue {
+		if t == nil {
+			return lua.LNil
 		}
-		return
+		return t.Get(view, k)
 	}
 	below := func(k, old, now lua.LValue) {
-		c.path = append(c.path, k)
-		c.values(old, now)
-		c.path = c.path[:len(c.path)-1]
+		d.path = append(d.path, k)
+		d.values(old, now)
+		d.path = d.path[:len(d.path)-1]
+		d.left--
 	}
-	a.Each(c.seen.before.state, func(k, v lua.LValue) bool {
-		below(k, v, b.Get(c.seen.view, k))
-		return true
-	})
-	b.Each(c.seen.view, func(k, v lua.LValue) bool {
-		if a.Get(c.seen.before.state, k) == lua.LNil {
-			below(k, lua.LNil, v)
-		}
-		return true
-	})
+	if a != nil {
+		a.Each(d.before, func(k, v lua.LValue) bool {
+			below(k, v, get(b, d.after, k))
+			return d.left > 0
+		})
+	}
+	if b != nil {
+		b.Each(d.after, func(k, v lua.LValue) bool {
+			if get(a, d.before, k) == lua.LNil {
+				below(k, lua.LNil, v)
+			}
+			return d.left > 0
+		})
+	}
 }

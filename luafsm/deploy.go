@@ -89,7 +89,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
 	if m.current.dry { // only the dry run's report is shown to the client
-		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p))
+		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p), m.reinstated(scripts))
 	}
 	if !m.limits.has(quirkNoLineage) {
 		m.noteDeployed(scripts)
@@ -298,6 +298,9 @@ func (u *upgrade) migrate(o *object) error {
 			u.line("%s: to change it, write object(\"%s\", {version = %d}) and a function migrate; to start over, drop %s and deploy again",
 				o.name, o.name, d.version+1, o.name)
 		}
+		if old := u.m.prog.class(o); u.m.current.dry && o.name == d.name && old != nil && d.migrate != nil && !sameInit(old.migrate, d.migrate) {
+			u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
+		}
 		return nil
 	}
 	from := o.version
@@ -312,7 +315,7 @@ func (u *upgrade) migrate(o *object) error {
 		u.later = append(u.later, func() error { return u.beginSteps(&raised, migration{from: int64(from)}) })
 		return nil
 	}
-	return u.p.method(&raised, d.migrate, lua.LNumber(from))
+	return u.migrateAtOnce(&raised, d, from)
 }
 
 func sameInit(a, b *method) bool {

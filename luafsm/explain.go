@@ -186,18 +186,7 @@ type explained struct {
 func (s *explained) Wants(string) bool { return true }
 
 func (s *explained) Changed(path []lua.LValue, value lua.LValue) {
-	var old lua.LValue = lua.LNil
-	if root := s.before.state.Root(); root != nil {
-		old = root.UserData()
-	}
-	for _, k := range path {
-		if t, ok := state.TableOf(old); ok {
-			old = t.Get(s.before.state, k)
-		} else {
-			old = lua.LNil
-		}
-	}
-	s.add(path, old, value)
+	s.add(path, valueAt(s.before.state, path), value)
 }
 
 // add records a change, or only counts it once the limit is reached.

@@ -28,6 +28,9 @@ func AppendReplace(b []byte, read, scripts []Script) []byte {
 // Conflict is the suffix of the error message when a Replace finds a changed script.
 const Conflict = " was changed by another deploy since it was read; nothing was deployed"
 
+// BrokenCall begins each warning in a deploy's report about a call that would fail.
+const BrokenCall = Warning + "this deploy leaves a broken call: "
+
 // These strings identify the lines in a deploy's report that describe a removal.
 const (
 	RemovesMethods = "removes methods "
@@ -38,6 +41,21 @@ const (
 func IsRemoval(line string) bool {
 	_, text, _ := strings.Cut(line, ": ")
 	return strings.HasPrefix(text, RemovesMethods) || text == RemovesObject
+}
+
+// AppendReport appends the successful result of a deploy, whose values are lines of text.
+func AppendReport(b []byte, index uint64, lines []string) []byte {
+	return appendStrings(AppendOKHead(b, index), lines)
+}
+
+// ReadReport returns the lines in the result of a deploy, or its error.
+func ReadReport(result Result) ([]string, error) {
+	if err := result.Err(); err != nil {
+		return nil, err
+	}
+	r := codec.NewReader(result.Values)
+	lines := codec.List(&r, (*codec.Reader).String)
+	return lines, r.End()
 }
 
 // Deployment describes the last deploy that changed a script or one of its modules.

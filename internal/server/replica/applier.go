@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/access"
@@ -105,7 +106,7 @@ func (a *Applier) Do(w *Work, done *Done) {
 		a.effects.Read(a.machine.Publish(), w.Queries)
 	case WorkDryRun:
 		dry := w.DryRun
-		dry.Result = a.dryRun(dry.Payload, w.Clock)
+		dry.Result = a.dryRun(dry.Payload, w.Clock, !dry.Propose)
 		done.DryRuns = append(done.DryRuns, dry)
 	case WorkDump:
 		if i := a.machine.Index(); i != w.Meta.Index {
@@ -128,24 +129,30 @@ func (a *Applier) Do(w *Work, done *Done) {
 }
 
 // dryRun runs a command and rolls it back. If a deploy has lint findings, they are returned
-// as its error, since they are more informative than the first runtime error.
+// as its error, since they are more informative than the first runtime error. Otherwise its
+// report gains warnings about broken calls and, on request, a preview of the state's changes.
 //
 // Lint is skipped if the scripts exceeded the budget, because such scripts are too large to
 // lint. It is also skipped when a client retries a deploy that was already applied, because
 // the retry must return the earlier result.
-func (a *Applier) dryRun(payload []byte, clock int64) []byte {
-	result := a.machine.DryRun(payload, clock, nil)
+func (a *Applier) dryRun(payload []byte, clock int64, preview bool) []byte {
 	c, err := command.Decode(payload)
 	if err != nil || !c.Kind.Deploys() {
-		return result
+		return a.machine.DryRun(payload, clock, nil)
 	}
-	answer := codec.NewDecoder(result)
-	if r, err := command.DecodeResult(&answer); err != nil || r.Code == command.CodeBudget || r.Index <= uint64(a.machine.Index()) {
-		return result
+	trial := a.machine.Try(payload, clock, preview)
+	answer := codec.NewDecoder(trial.Result)
+	r, err := command.DecodeResult(&answer)
+	if err != nil || r.Code == command.CodeBudget || r.Index <= uint64(a.machine.Index()) {
+		return trial.Result
 	}
 	findings := lint.Check(c.Scripts, a.machine.Has)
 	if len(findings) == 0 {
-		return result
+		report, err := command.ReadReport(r)
+		if err != nil {
+			return trial.Result
+		}
+		return command.AppendReport(nil, r.Index, slices.Concat(lint.BrokenCalls(&trial), report, trial.Preview))
 	}
 	lines := make([]string, len(findings))
 	for i, f := range findings {

@@ -69,7 +69,7 @@ function X.replicated:m() return os.time() end`}}
 	deploy := command.AppendDeploy(nil, 0, 0, scripts)
 	m := luafsm.New(luafsm.Options{})
 	a := newApplier(m, nil)
-	d := codec.NewDecoder(a.dryRun(deploy, 1))
+	d := codec.NewDecoder(a.dryRun(deploy, 1, false))
 	if r, err := command.DecodeResult(&d); err != nil || r.Code != command.CodeBadArgument || len(lint.Check(scripts, nil)) == 0 {
 		t.Fatalf("the dry run gave %v, %v", r.Code, err)
 	}
@@ -93,7 +93,7 @@ func TestDeployThatHappenedIsNotLinted(t *testing.T) {
 	deploy := command.AppendIn(nil, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "x.lua", Source: `local X = object "x"
 function X.replicated:m() return os.time() end`}}), uint64(m.Index()), 1, 0)
 	for _, want := range []command.Code{command.CodeBadArgument, command.CodeOK} {
-		d := codec.NewDecoder(a.dryRun(deploy, 1))
+		d := codec.NewDecoder(a.dryRun(deploy, 1, false))
 		if r, err := command.DecodeResult(&d); err != nil || r.Code != want {
 			t.Errorf("at index %d the dry run gave %v: %s, want %v (%v)", m.Index(), r.Code, r.Message, want, err)
 		}

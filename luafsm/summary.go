@@ -1,0 +1,166 @@
+package luafsm
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// These constants limit the length of a summary.
+const (
+	summaryTablesMax = 20 // tables listed
+	summaryFieldsMax = 8  // examples among an object's own fields
+	summaryRowsMax   = 3  // examples among the entries of one of those fields
+	briefEntriesMax  = 3  // entries shown of a table
+	briefBytesMax    = 40 // bytes shown of a string
+)
+
+// Summarize describes how the named objects differ between two versions, which may come
+// from different machines. For each object and each table directly in it, it counts the
+// added, changed and removed entries and gives a few examples. The lines are indented.
+func Summarize(before, after *Version, objects []string) []string {
+	s := &summary{before: before.state, after: after.state}
+	compareObjects(before, after, objects, s.add)
+	return s.lines()
+}
+
+// A summary counts the differences between two states by table.
+type summary struct {
+	before, after *state.Version // nil for a store's current state
+	tables        []*tableSummary
+	leftOut       int // differences in tables beyond summaryTablesMax
+}
+
+type tableSummary struct {
+	path                    []lua.LValue
+	added, changed, removed int
+	altered                 map[lua.LValue]bool // entries with a difference further down
+	examples                []string
+}
+
+// add records that the value at path differs. At most one of the values is a table.
+func (s *summary) add(path []lua.LValue, old, now lua.LValue) {
+	if len(path) == 1 { // a whole object: list its fields
+		d := differ{before: s.before, after: s.after, found: s.add, path: slices.Clone(path), left: math.MaxInt}
+		oldTable, _ := state.TableOf(old)
+		newTable, _ := state.TableOf(now)
+		d.tables(oldTable, newTable)
+		return
+	}
+	depth, examples := 2, summaryRowsMax
+	if len(path) == 2 {
+		depth, examples = 1, summaryFieldsMax
+	}
+	t := s.table(path[:depth])
+	switch {
+	case t == nil:
+		s.leftOut++
+		return
+	case len(path) > depth+1:
+		t.altered[path[depth]] = true
+	case old == lua.LNil:
+		t.added++
+	case now == lua.LNil:
+		t.removed++
+	default:
+		t.changed++
+	}
+	if len(t.examples) < examples {
+		t.examples = append(t.examples, fmt.Sprintf("%s  %s -> %s", briefPath(path), brief(s.before, old, 2), brief(s.after, now, 2)))
+	}
+}
+
+// table returns the counts for a table, or nil if there is no room for another.
+func (s *summary) table(path []lua.LValue) *tableSummary {
+	for _, t := range s.tables {
+		if slices.Equal(t.path, path) {
+			return t
+		}
+	}
+	if len(s.tables) == summaryTablesMax {
+		return nil
+	}
+	t := &tableSummary{path: slices.Clone(path), altered: map[lua.LValue]bool{}}
+	s.tables = append(s.tables, t)
+	return t
+}
+
+func (s *summary) lines() (lines []string) {
+	for _, t := range s.tables {
+		var counts []string
+		count := func(n int, what string) {
+			if n > 0 {
+				counts = append(counts, fmt.Sprintf("%d %s", n, what))
+			}
+		}
+		count(t.added, "added")
+		count(t.changed+len(t.altered), "changed")
+		count(t.removed, "removed")
+		lines = append(lines, fmt.Sprintf("  %s: %s", briefPath(t.path), strings.Join(counts, ", ")))
+		for _, example := range t.examples {
+			lines = append(lines, "    "+example)
+		}
+	}
+	if s.leftOut > 0 {
+		lines = append(lines, fmt.Sprintf("  differences in other tables: %d", s.leftOut))
+	}
+	return lines
+}
+
+// briefPath formats a path that starts with an object's name.
+func briefPath(path []lua.LValue) string {
+	text := path[0].String()
+	for _, k := range path[1:] {
+		key := briefKey(k)
+		if !strings.HasPrefix(key, "[") {
+			text += "."
+		}
+		text += key
+	}
+	return text
+}
+
+// briefKey formats a key as a table constructor has it.
+func briefKey(k lua.LValue) string {
+	if name, ok := k.(lua.LString); ok && state.IsName(string(name)) {
+		return string(name)
+	}
+	return "[" + brief(nil, k, 0) + "]"
+}
+
+// brief formats a value on one short line, with tables to the given depth.
+func brief(view *state.Version, v lua.LValue, depth int) string {
+	switch v := v.(type) {
+	case lua.LNumber:
+		return lualib.FormatNumber(float64(v))
+	case lua.LString:
+		if len(v) > briefBytesMax {
+			return strconv.Quote(string(v[:briefBytesMax])) + "..."
+		}
+		return strconv.Quote(string(v))
+	}
+	t, ok := state.TableOf(v)
+	if !ok {
+		return v.String()
+	}
+	var entries []string
+	t.Each(view, func(k, v lua.LValue) bool {
+		if depth == 0 || len(entries) == briefEntriesMax {
+			entries = append(entries, fmt.Sprintf("... %d in all", t.Count(view)))
+			return false
+		}
+		entry := brief(view, v, depth-1)
+		if k != lua.LNumber(len(entries)+1) {
+			entry = briefKey(k) + " = " + entry
+		}
+		entries = append(entries, entry)
+		return true
+	})
+	return "{" + strings.Join(entries, ", ") + "}"
+}

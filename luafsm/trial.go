@@ -1,0 +1,116 @@
+package luafsm
+
+import (
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A Trial is the outcome of a command's dry run.
+type Trial struct {
+	Result []byte // as DryRun returns it
+	// Before and After outline the code without and with the command. They are equal unless
+	// it deploys or removes scripts, and valid until the machine applies another entry.
+	Before, After Outline
+	// Preview describes what a deploy's init and migrate methods changed, as lines for its
+	// report.
+	Preview []string
+}
+
+// Try is like DryRun, but reports more about a deploy. Trial.Preview is set only on request.
+func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
+	t := Trial{Before: m.outline()}
+	var before *Version
+	if preview {
+		before = m.Publish()
+		defer before.Release()
+	}
+	t.Result = m.dryRun(cmd, clock, nil, func() {
+		if t.After = m.outline(); preview && t.After.code != t.Before.code {
+			t.Preview = m.preview(before)
+		}
+	})
+	return t
+}
+
+// previewEntriesMax limits the entries that a preview compares, since it blocks the applier.
+const previewEntriesMax = 1 << 20
+
+// preview describes the writes of the open dry run, which started from the given version.
+func (m *Machine) preview(before *Version) []string {
+	s := &summary{before: before.state}
+	d := &previewed{differ{before: before.state, found: s.add, left: previewEntriesMax}}
+	m.store.Report(d)
+	lines := s.lines()
+	if d.left <= 0 {
+		lines = append(lines, fmt.Sprintf("  the counts are incomplete: only %d entries were compared", previewEntriesMax))
+	}
+	running, unstarted := m.store.Section(sectionMigrating), 0
+	running.Each(nil, func(name, _ lua.LValue) bool {
+		g, _ := readMigration(running, nil, name.String())
+		switch o := before.roots.named(name.String()); {
+		case o == nil || o.migrating:
+		case g.steps == 0:
+			unstarted++
+		default:
+			lines = append(lines, fmt.Sprintf("  %s: only the first step of its migration was tried; 'syncsh rehearse' runs them all", o.name))
+		}
+		return true
+	})
+	if unstarted > 0 {
+		lines = append(lines, fmt.Sprintf("  instances whose stepwise migration was not tried: %d", unstarted))
+	}
+	return lines
+}
+
+// previewed compares the values at the paths that a dry run wrote. It implements
+// state.Observer.
+type previewed struct{ differ }
+
+func (d *previewed) Wants(string) bool { return true }
+
+func (d *previewed) Changed(path []lua.LValue, value lua.LValue) {
+	d.path = append(d.path[:0], path...)
+	d.values(valueAt(d.before, path), value)
+}
+
+// An Outline describes what deployed scripts offer each other.
+type Outline struct {
+	code  *code
+	prog  *program
+	roots *roots
+}
+
+func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots} }
+
+// Scripts returns the scripts, which the caller must not modify.
+func (o Outline) Scripts() []command.Script { return o.code.scripts }
+
+// Methods returns an object's methods and the script that defines them. The map is nil if
+// there is no such object, and empty if no script defines it any more.
+func (o Outline) Methods(object string) (methods map[string]command.MethodKind, script string) {
+	found := o.roots.named(object)
+	if found == nil {
+		return nil, ""
+	}
+	methods = map[string]command.MethodKind{}
+	if d := o.prog.class(found); d != nil {
+		for name, mt := range d.methods {
+			methods[name] = mt.kind
+		}
+		script = d.script
+	}
+	return methods, script
+}
+
+// Exports reports whether a module's table has a field. The known result is false if the
+// script returns no table, or one whose metatable may supply the field.
+func (o Outline) Exports(script, field string) (has, known bool) {
+	t, ok := state.TableOf(o.prog.modules.results[script])
+	if !ok {
+		return false, false
+	}
+	return t.GetString(nil, field) != lua.LNil, t.Metatable() == nil
+}
