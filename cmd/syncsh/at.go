@@ -31,8 +31,9 @@ is read-only; '.explain CALL' shows what a call would have done.
 
 ` + aboutPast + `
 
-The index, time and digest of that state are printed to standard error. With
---json and no Lua code, they are printed to standard output as JSON instead.
+The index, time and digest of that state, and whether it is verified, are printed
+to standard error. With --json and no Lua code, they are printed to standard
+output as JSON instead.
 
 --backup saves that state as a backup, from which 'syncsh restore' can create a
 new cluster.`,
@@ -49,6 +50,7 @@ new cluster.`,
 			return usage("--backup can't be combined with a Lua argument")
 		}
 		var v *luafsm.Version
+		interactive := false
 		err := f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
 			index, err := p.moment(args[0])
 			if err != nil {
@@ -57,30 +59,30 @@ new cluster.`,
 			if backup != "" {
 				return f.backup(ctx, p, index, backup)
 			}
-			m, err := p.At(ctx, index)
+			m, verified, err := p.verifiedAt(ctx, index)
 			if err != nil {
 				return err
 			}
 			p.bar.Clear()
 			v = m.Publish()
 			if !f.json {
-				fmt.Fprintln(tty.Stderr, aboutState(v))
+				fmt.Fprintln(tty.Stderr, aboutState(v, verified))
 			}
 			switch {
 			case len(args) > 1:
-				err = f.eval(ctx, v, args[1])
+				return f.eval(ctx, v, args[1])
 			case f.json:
-				err = printJSON(momentOf(m))
-			} // The REPL handles signals itself, so it starts only after this callback returns.
-			if err != nil {
-				return err
+				return printJSON(momentOf(m, verified))
 			}
-			return p.Check(ctx, index)
+			// The REPL handles signals itself, so it starts only after this callback returns.
+			// It also starts on an inexact state, after the warning.
+			interactive = true
+			return nil
 		})
-		if err != nil || v == nil || len(args) > 1 || f.json {
+		if !interactive {
 			return err
 		}
-		return repl.Run(cmd.Context(), repl.Config{Node: f.node(v), Extra: pastCommands(f.data, uint64(v.Index()))})
+		return cmp.Or(repl.Run(cmd.Context(), repl.Config{Node: f.node(v), Extra: pastCommands(f.data, uint64(v.Index()))}), err)
 	}
 	return cmd
 }
@@ -90,14 +92,23 @@ type momentView struct {
 	Index  uint64 `json:"index"`
 	Clock  int64  `json:"clock_ms"`
 	Digest string `json:"digest"`
+	// Verified is set if a later snapshot confirms the state.
+	Verified bool `json:"verified"`
 }
 
-func momentOf(m *luafsm.Machine) momentView {
-	return momentView{uint64(m.Index()), m.Clock(), m.Digest().String()}
+func momentOf(m *luafsm.Machine, verified bool) momentView {
+	return momentView{uint64(m.Index()), m.Clock(), m.Digest().String(), verified}
 }
 
-func aboutState(v *luafsm.Version) string {
-	return fmt.Sprintf("after index %d, %s, digest %s", v.Index(), logTime(v.Clock()), v.Digest())
+func aboutState(v *luafsm.Version, verified bool) string {
+	return fmt.Sprintf("after index %d, %s, digest %s%s", v.Index(), logTime(v.Clock()), v.Digest(), unverifiedNote(verified))
+}
+
+func unverifiedNote(verified bool) string {
+	if verified {
+		return ""
+	}
+	return " (not verified by a later snapshot)"
 }
 
 // node returns a read-only node that serves v. Queries print to standard error.
@@ -125,20 +136,20 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 	if err != nil {
 		return err
 	}
-	p.bar.Clear()
-	if f.json {
-		err = printJSON(struct {
-			File  string `json:"file"`
-			Bytes uint64 `json:"bytes"`
-			momentView
-		}{file, meta.Bytes, momentOf(m)})
-	} else {
-		_, err = fmt.Fprintf(tty.Stdout, "%s: the state after index %d, %s, digest %s, %d bytes\n", file, m.Index(), logTime(m.Clock()), m.Digest(), meta.Bytes)
-	}
+	verified, err := p.Check(ctx, index)
 	if err != nil {
 		return err
 	}
-	return p.Check(ctx, index)
+	p.bar.Clear()
+	if f.json {
+		return printJSON(struct {
+			File  string `json:"file"`
+			Bytes uint64 `json:"bytes"`
+			momentView
+		}{file, meta.Bytes, momentOf(m, verified)})
+	}
+	_, err = fmt.Fprintf(tty.Stdout, "%s: the state after index %d, %s, digest %s, %d bytes\n", file, m.Index(), logTime(m.Clock()), m.Digest(), meta.Bytes)
+	return err
 }
 
 // dotAt returns the REPL's .at command for a data directory.
@@ -155,21 +166,18 @@ func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg
 		if err != nil {
 			return err
 		}
-		m, err := p.At(ctx, index)
+		m, verified, err := p.verifiedAt(ctx, index)
 		if err != nil {
 			return err
 		}
 		v := m.Publish()
-		fmt.Fprintln(c.Session, aboutState(v))
+		fmt.Fprintln(c.Session, aboutState(v, verified))
 		f := &pastFlags{data: data, json: c.Session.JSON.Load()}
 		n := f.node(v)
 		conf := c.Session.Config()
 		conf.Cluster, conf.JSON = n, f.json
 		s := shell.New(conf)
 		defer s.Close()
-		if err := repl.RunInput(ctx, repl.NewConsole(s, n, "input", nil), strings.NewReader(text)); err != nil {
-			return err
-		}
-		return p.Check(ctx, index)
+		return repl.RunInput(ctx, repl.NewConsole(s, n, "input", nil), strings.NewReader(text))
 	}
 }

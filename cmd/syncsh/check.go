@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -20,16 +21,19 @@ func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [FILE|DIR...]",
 		Short: "Check scripts without a cluster",
-		Long: `Runs the same static checks as a deploy: file names, encoding, syntax and the
-static rules. Prints each finding as 'file:line:col: message', and exits with 1
-if there are any.
+		Long: `Does what a deploy to a new cluster would: checks file names, encoding, syntax
+and the static rules, loads the scripts and runs each init. Prints each finding as
+'file:line:col: message', and exits with 1 if there are any. It has no state to run
+migrate on: use 'syncsh deploy --dry-run' or 'syncsh rehearse' for that.
 
 Invalid annotations (such as a malformed ---@param) and escapes that Lua 5.1 lacks
-(\x, \u, \z) are only warnings. However, a strict object with invalid annotations
-fails to deploy.
+(\x, \u, \z) are only warnings, except for the annotations of a strict object. So
+is exceeding a limit that a cluster may have raised.
 
 If a script uses objects from other scripts, list those scripts too. Given a
-directory (default: the current one), checks the scripts in it that define objects.`,
+directory (default: the current one), checks the scripts in it that define objects,
+and their modules. Of its other Lua files, except specs, it checks only the syntax,
+and names them. It does not search subdirectories.`,
 		Example: `  syncsh check
   syncsh check counter.lua
   syncsh check orders.lua kv.lua
@@ -41,7 +45,12 @@ directory (default: the current one), checks the scripts in it that define objec
 			if err != nil {
 				return err
 			}
-			findings, warnings := append(lint.Check(given, nil), lint.MissingModules(given)...), append(lint.Annotations(given), lint.Escapes(given)...)
+			findings, warnings := deploy.Check(given)
+			unparsed, err := checkOthers(orCurrentDir(files), given)
+			if err != nil {
+				return err
+			}
+			findings = append(findings, unparsed...)
 			if json {
 				out := make([]map[string]any, 0, len(findings)+len(warnings))
 				for i, f := range slices.Concat(findings, warnings) {
@@ -52,10 +61,7 @@ directory (default: the current one), checks the scripts in it that define objec
 				}
 				return failUnless(len(findings) == 0, printJSON(out))
 			}
-			for _, f := range warnings {
-				f.Text = "warning: " + f.Text
-				fmt.Fprintln(tty.Stdout, findingText(f))
-			}
+			writeWarnings(tty.Stdout, warnings)
 			for _, f := range findings {
 				fmt.Fprintln(tty.Stdout, findingText(f)+libraryHint(f))
 			}
@@ -67,6 +73,31 @@ directory (default: the current one), checks the scripts in it that define objec
 	}
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
 	return cmd
+}
+
+// checkOthers returns the syntax errors in the Lua files that a check of directories leaves
+// out, and names the files that have none.
+func checkOthers(paths []string, checked []command.Script) (findings []luafsm.Finding, err error) {
+	others, err := deploy.Others(paths, checked)
+	var parsed []string
+	for _, s := range others {
+		if _, f := luafsm.Parse(s); f != nil {
+			findings = append(findings, *f)
+		} else {
+			parsed = append(parsed, s.Name)
+		}
+	}
+	if len(parsed) > 0 {
+		fmt.Fprintln(tty.Stderr, "checked only the syntax of files that define no object: "+strings.Join(parsed, ", "))
+	}
+	return findings, err
+}
+
+func writeWarnings(w io.Writer, warnings []luafsm.Finding) {
+	for _, f := range warnings {
+		f.Text = "warning: " + f.Text
+		fmt.Fprintln(w, findingText(f))
+	}
 }
 
 func findingText(f luafsm.Finding) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -22,17 +23,22 @@ func newDeploy() *cobra.Command {
 		Use:   "deploy FILE...",
 		Short: "Deploy scripts to the cluster",
 		Long: `Checks the scripts, tries them against the current state on the leader, and then
-deploys all of them in one log entry. A failed deploy changes nothing. A deploy
-warns before it removes a method that pending timers call: see 'syncsh timers'.
-Required modules are read from the script's directory and deployed along with it.
-Other scripts are affected only if they require the same modules.
+deploys all of them in one log entry. A failed deploy changes nothing. Required
+modules are read from the script's directory and deployed along with it. Other
+scripts are affected only if they require the same modules.
+
+A deploy warns if it removes a method that pending timers or other scripts call,
+or raises a version without a migrate function. --dry-run exits with 1 on such a
+warning, and also shows what init and migrate would change in the state.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
 
 --previous takes names of deployed scripts and undoes their last deploy, including
-the modules that it replaced. It restores code, not data, and refuses to roll back
-if that deploy increased an object's version.`,
+the modules that it replaced. It restores code, not data. It refuses if that deploy
+increased an object's version, if a script would end up with a module that it may
+never have run with, or if a call between scripts would break. Repeating it undoes
+the rollback.`,
 		Example: `  syncsh deploy scripts/counter.lua
   syncsh deploy -c 127.0.0.1:7401 *.lua
   syncsh deploy queue lock
@@ -80,12 +86,17 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 		}
 		deployer = deploy.Over{Client: c, Read: &deployed}
 	}
+	var notes []string
 	if o.previous {
-		given, err = deploy.Previous(ctx, c, &deployed, args)
-	} else {
-		given, err = deploy.AsDeployed(ctx, c, args, given)
-	}
-	if err != nil {
+		rollback, err := deploy.Previous(ctx, c, &deployed, args)
+		if err != nil {
+			return err
+		}
+		if err := rollback.Try(ctx, c); err != nil {
+			return err
+		}
+		given, notes = rollback.Scripts, rollback.Notes
+	} else if given, err = deploy.AsDeployed(ctx, c, args, given); err != nil {
 		return err
 	}
 	out := map[string]any{}
@@ -95,18 +106,18 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 		fmt.Fprint(tty.Stdout, unifiedDiff(&deployed, given))
 	}
 	if o.dryRun {
-		return o.printDryRun(ctx, c, given, out)
-	}
-	warnings := deploy.Warnings(ctx, c, given)
-	for _, line := range warnings {
-		fmt.Fprintln(tty.Stderr, line)
+		return o.printDryRun(ctx, c, given, notes, out)
 	}
 	report, err := deploy.Run(ctx, deployer, given)
 	if err != nil {
 		return err
 	}
+	writeWarnings(tty.Stderr, lint.Warnings(given))
+	report = append(report, notes...)
 	for _, line := range report {
-		if !o.json && !slices.Contains(warnings, line) {
+		if deploy.IsWarning(line) {
+			fmt.Fprintln(tty.Stderr, line)
+		} else if !o.json {
 			fmt.Fprintln(tty.Stdout, line)
 		}
 	}
@@ -133,13 +144,15 @@ func unifiedDiff(deployed *command.Description, given []command.Script) string {
 	return string(all)
 }
 
-// printDryRun prints what a deploy would report. It fails if there are warnings, so that a
-// CI pipeline can stop before deploying.
-func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, out map[string]any) error {
+// printDryRun prints what a deploy would report. It fails if the report has warnings, so
+// that a CI pipeline can stop before deploying. The linter's warnings don't count.
+func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, notes []string, out map[string]any) error {
 	report, err := deploy.DryRun(ctx, c, given)
 	if err != nil {
 		return err
 	}
+	writeWarnings(tty.Stderr, lint.Warnings(given))
+	report = append(report, notes...)
 	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
 	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {
 		return failUnless(safe, printJSON(out))

@@ -32,16 +32,17 @@ a count of the rest.
 		return f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
 			var at [2]uint64
 			var versions [2]*luafsm.Version
+			verified := true
 			for i := range at {
 				var err error
 				if at[i], err = p.moment(args[i]); err != nil {
 					return err
 				}
-				m, err := p.At(ctx, at[i])
+				m, confirmed, err := p.verifiedAt(ctx, at[i])
 				if err != nil {
 					return err
 				}
-				versions[i] = m.Publish()
+				versions[i], verified = m.Publish(), verified && confirmed
 			}
 			changes, leftOut, err := luafsm.Compare(versions[0], versions[1], args[2:])
 			if err != nil {
@@ -56,7 +57,7 @@ a count of the rest.
 				if places == nil {
 					places = []shell.ChangedPlace{}
 				}
-				return printJSON(map[string]any{"from": at[0], "to": at[1], "changes": places, "changes_left_out": leftOut})
+				return printJSON(map[string]any{"from": at[0], "to": at[1], "changes": places, "changes_left_out": leftOut, "verified": verified})
 			}
 			w := newTable(tty.Stdout)
 			for _, c := range places {
@@ -68,11 +69,6 @@ a count of the rest.
 				fmt.Fprintf(tty.Stdout, "and %d more\n", leftOut)
 			case len(places) == 0:
 				fmt.Fprintf(tty.Stderr, "syncsh: nothing changed between indexes %d and %d\n", at[0], at[1])
-			}
-			for _, index := range at {
-				if err := p.Check(ctx, index); err != nil {
-					return err
-				}
 			}
 			return nil
 		})

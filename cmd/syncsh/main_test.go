@@ -63,7 +63,7 @@ func (m tests) Run() int {
 //	                       login, in front of the cluster
 //	cutoff FILE            removes the last byte of a file
 //
-// and those of storageCmds and codeCmds. Nothing listens at $NOBODY.
+// and those of storageCmds, codeCmds and reportCmds. Nothing listens at $NOBODY.
 func TestScripts(t *testing.T) {
 	cmds := map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"exits":   exits,
@@ -77,6 +77,7 @@ func TestScripts(t *testing.T) {
 	}
 	maps.Copy(cmds, storageCmds())
 	maps.Copy(cmds, codeCmds())
+	maps.Copy(cmds, reportCmds())
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(e *testscript.Env) error {

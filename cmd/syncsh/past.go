@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -24,7 +25,10 @@ for today), an age (10m, 2d), or now. Times without Z or an offset are
 local. Calls are timestamped by the log clock.`
 
 const aboutPast = `The command only reads a node's data directory, so the node may keep running.
-'syncsh node --history' sets how much history is retained.`
+'syncsh node --history' sets how much history is retained.
+
+The replay is verified against the node's next snapshot, if it has taken one yet.
+The command warns if that is not possible, and exits with 1 if they differ.`
 
 // pastFlags are the flags shared by the history commands: at, blame, diff and rehearse.
 type pastFlags struct {
@@ -47,6 +51,7 @@ type asked struct {
 }
 
 // with opens the history, calls the run function, and prints any caveats about the result.
+// It fails if a replay did not match a snapshot.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *asked) error) error {
 	if f.data == "" {
 		return usage("--data is required: specify a node's data directory")
@@ -63,7 +68,7 @@ func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *a
 		if errors.Is(err, context.Canceled) {
 			return asInterrupted(ctx, err)
 		}
-		return pastError(err)
+		return failUnless(!p.Inexact, pastError(err))
 	})
 }
 
@@ -91,6 +96,14 @@ func (p *asked) doubt() {
 		fmt.Fprintln(tty.Stderr, "syncsh: "+d)
 	}
 	p.Doubts = nil
+}
+
+// verifiedAt returns the state at index, and whether a snapshot confirms it.
+func (p *asked) verifiedAt(ctx context.Context, index uint64) (m *luafsm.Machine, verified bool, err error) {
+	if m, err = p.At(ctx, index); err == nil {
+		verified, err = p.Check(ctx, index)
+	}
+	return m, verified, err
 }
 
 func pastError(err error) error {

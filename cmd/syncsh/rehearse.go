@@ -6,14 +6,22 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/past"
+)
+
+// These constants limit the text report; JSON has more.
+const (
+	pathsShown  = 5  // for one difference
+	lossesShown = 10 // objects
 )
 
 func newRehearse() *cobra.Command {
@@ -25,15 +33,18 @@ func newRehearse() *cobra.Command {
 that the call originally saw. That trial is rolled back before the original call
 is replayed, so each difference comes from the scripts and never from an earlier
 difference. Results, errors (ignoring line numbers) and the resulting state are
-compared. For each method, the report shows how many calls differ and in what way,
-the first such call as an example, and the number of steps that the calls take.
+compared. For each method whose calls differ, the report shows how many and in what
+way, and the first such call as an example. It also shows methods that take notably
+more or fewer steps, and names those that were never called.
 
 Scripts that create an object, or migrate one by increasing its version, can't
 run on the original state. They run on a separate copy, which evolves from the
-deploy onward, and only results and errors are compared.
+deploy onward, and only results and errors are compared call by call. In addition,
+migrate runs on the final state. The report shows what it changes, and how the
+result differs from that copy.
 
-Exits with 1 if a call that originally succeeded now fails, or if no call could
-be compared.
+Exits with 1 if a call that originally succeeded now fails, if migrate loses data,
+or if no call could be compared.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -73,9 +84,9 @@ be compared.
 			if begin > end {
 				return usage("the start index %d is greater than the end index %d", begin, end)
 			}
-			r, err := p.Rehearse(ctx, scripts, begin, end)
+			r, err := rehearse(ctx, p, files, scripts, begin, end)
 			if err != nil {
-				return &deploy.Error{Err: err, Scripts: scripts}
+				return err
 			}
 			p.bar.Clear()
 			if f.json {
@@ -86,10 +97,49 @@ be compared.
 			if err == nil && r.Calls() == 0 {
 				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
-			return failUnless(!failsNow(r), err)
+			return failUnless(!failsNow(r) && (r.Migration == nil || len(r.Migration.Losses) == 0), err)
 		})
 	}
 	return cmd
+}
+
+// rehearse rehearses the scripts that were read from files. It names and rejects them as a
+// deploy at the end index would.
+func rehearse(ctx context.Context, p *asked, files []string, scripts []command.Script, begin, end uint64) (*past.Rehearsal, error) {
+	cluster := pastCluster{p, end}
+	scripts, err := deploy.AsDeployed(ctx, cluster, files, scripts)
+	if err != nil {
+		return nil, err
+	}
+	if err := deploy.RefuseEmpty(ctx, cluster, scripts); err != nil {
+		return nil, err
+	}
+	r, err := p.Rehearse(ctx, scripts, begin, end)
+	if err != nil {
+		return nil, &deploy.Error{Err: err, Scripts: scripts}
+	}
+	exists := func(object string) bool {
+		_, ok := r.Deployed.Object(object)
+		return ok
+	}
+	if findings := lint.Check(scripts, exists); len(findings) > 0 {
+		return nil, &shell.LuaError{Text: findingText(findings[0])}
+	}
+	return r, nil
+}
+
+// A pastCluster is a deploy.Describer for the cluster as it was at an index.
+type pastCluster struct {
+	history *asked
+	index   uint64
+}
+
+func (c pastCluster) Describe(ctx context.Context) (command.Description, error) {
+	m, err := c.history.At(ctx, c.index)
+	if err != nil {
+		return command.Description{}, err
+	}
+	return past.NewNode("", m.Publish(), nil).Describe(ctx)
 }
 
 func failsNow(r *past.Rehearsal) bool {
@@ -103,23 +153,24 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 		fmt.Fprintln(w, line)
 	}
 	differ := false
+	if g := r.Migration; g != nil {
+		writeMigration(w, g, r.To)
+		differ = len(g.Differences)+len(g.Losses) > 0
+	}
 	for _, m := range r.Methods {
+		if len(m.Differences) == 0 && !costChanges(m) {
+			continue
+		}
 		fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
 		for _, d := range m.Differences {
 			differ = true
-			command, err := shell.DecodeLogCommand(d.Command)
-			if err != nil {
+			if err := writeDifference(w, d); err != nil {
 				return err
 			}
-			text := string(d.Kind)
-			if d.Error != "" {
-				text += ": " + d.Error
-			}
-			fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), who(command), command.Text)
-			if d.Kind != past.OtherState {
-				fmt.Fprintf(w, "        was %s\n        is  %s\n", shell.ResultText(d.Was), shell.ResultText(d.Is))
-			}
 		}
+	}
+	if len(r.Uncalled) > 0 {
+		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	if !differ && r.Calls() > 0 {
@@ -129,21 +180,91 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 		fmt.Fprintf(w, "; %d more were skipped because the scripts could not run on that state, or a migration was in progress", r.Untried)
 	}
 	if r.Migrates {
-		fmt.Fprint(w, "; states are not compared because the scripts create or migrate an object")
+		fmt.Fprint(w, "; the state after each call is not compared, because the scripts create or migrate an object")
 	}
 	_, err := fmt.Fprintln(w)
+	return err
+}
+
+// costChanges reports whether a method's calls take notably more or fewer steps: at least
+// twice or at most half as many, or a quarter more or fewer if that is 1,000 per call.
+func costChanges(m *past.Method) bool {
+	low, high := min(m.Was, m.Now)/m.Calls, max(m.Was, m.Now)/m.Calls
+	return high > low && (high >= 2*low || high-low >= max(low/4, 1000))
+}
+
+func writeMigration(w io.Writer, g *past.Migration, index uint64) {
+	if len(g.Changes) == 0 {
+		fmt.Fprintf(w, "migrating the state at index %d changes nothing\n", index)
+	} else {
+		fmt.Fprintf(w, "migrating the state at index %d changes:\n%s\n", index, strings.Join(g.Changes, "\n"))
+	}
+	switch {
+	case len(g.Differences) > 0:
+		fmt.Fprintf(w, "other state than the replay with the new scripts arrives at (replayed -> migrated):\n%s\n", strings.Join(g.Differences, "\n"))
+	case g.Compared:
+		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
+	}
+	for _, l := range g.Losses[:min(len(g.Losses), lossesShown)] {
+		fmt.Fprintf(w, "migrate loses data: %s has %s before and %d after it; the replay has %d\n", l.Object, tty.Count(l.Before, "value"), l.After, l.Replayed)
+	}
+	if more := len(g.Losses) - lossesShown; more > 0 {
+		fmt.Fprintf(w, "migrate loses data in %s\n", tty.Count(more, "more object"))
+	}
+}
+
+func writeDifference(w io.Writer, d *past.Difference) error {
+	call, err := shell.DecodeLogCommand(d.Command)
+	if err != nil {
+		return err
+	}
+	text := string(d.Kind)
+	if d.Error != "" {
+		text += ": " + d.Error
+	}
+	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), who(call), call.Text)
+	const indent = "        "
+	switch {
+	case d.Kind != past.OtherState:
+		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, shell.ResultText(d.Was), indent, shell.ResultText(d.Is))
+	case d.PathsErr != nil:
+		fmt.Fprintf(w, "%sthe paths are unknown: %v\n", indent, d.PathsErr)
+	case len(d.Paths) == 0:
+		fmt.Fprintf(w, "%sonly events or timers differ\n", indent)
+	}
+	places, err := shell.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
+	for _, c := range places {
+		fmt.Fprintf(w, "%s%s  %s\n", indent, c.Name(), c.Values())
+	}
+	if more := len(d.Paths) - len(places) + int(d.PathsLeftOut); more > 0 {
+		fmt.Fprintf(w, "%sand %d more\n", indent, more)
+	}
 	return err
 }
 
 // These types are the output of `syncsh rehearse --json`.
 type (
 	rehearsedJSON struct {
-		From     uint64       `json:"from"`
-		To       uint64       `json:"to"`
-		Migrates bool         `json:"migrates"`
-		Untried  uint64       `json:"calls_untried"`
-		Report   []string     `json:"report"`
-		Methods  []methodJSON `json:"methods"`
+		From      uint64         `json:"from"`
+		To        uint64         `json:"to"`
+		Migrates  bool           `json:"migrates"`
+		Untried   uint64         `json:"calls_untried"`
+		Report    []string       `json:"report"`
+		Methods   []methodJSON   `json:"methods"`
+		Uncalled  []string       `json:"methods_uncalled"`
+		Migration *migrationJSON `json:"migration,omitempty"`
+	}
+	migrationJSON struct {
+		Changes     []string   `json:"changes"`
+		Compared    bool       `json:"compared"`
+		Differences []string   `json:"differences"` // from the replayed to the migrated state
+		Losses      []lossJSON `json:"losses"`
+	}
+	lossJSON struct {
+		Object   string `json:"object"`
+		Before   int    `json:"values_before"`
+		After    int    `json:"values_after"`
+		Replayed int    `json:"values_replayed"`
 	}
 	methodJSON struct {
 		Method      string           `json:"method"`
@@ -163,12 +284,22 @@ type (
 			shell.LogCommand
 			Was string `json:"was"`
 			Is  string `json:"is"`
+
+			Paths        []shell.ChangedPlace `json:"paths,omitempty"`
+			PathsLeftOut uint64               `json:"paths_left_out,omitempty"`
+			PathsError   string               `json:"paths_error,omitempty"`
 		} `json:"first"`
 	}
 )
 
 func rehearsedOf(r *past.Rehearsal) any {
-	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, append([]string{}, r.Report...), []methodJSON{}}
+	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), nil}
+	if g := r.Migration; g != nil {
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}}
+		for _, l := range g.Losses {
+			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
+		}
+	}
 	for _, m := range r.Methods {
 		j := methodJSON{m.Name, m.Calls, m.Was, m.Now, m.Most, []differenceJSON{}}
 		for _, d := range m.Differences {
@@ -176,6 +307,10 @@ func rehearsedOf(r *past.Rehearsal) any {
 			dj.First.Index, dj.First.Clock = d.Index, d.Clock
 			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
 			dj.First.Was, dj.First.Is = shell.ResultText(d.Was), shell.ResultText(d.Is)
+			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
+			if dj.First.PathsLeftOut = d.PathsLeftOut; d.PathsErr != nil {
+				dj.First.PathsError = d.PathsErr.Error()
+			}
 			j.Differences = append(j.Differences, dj)
 		}
 		out.Methods = append(out.Methods, j)

@@ -73,12 +73,19 @@ Any modules it requires are printed after it, with a comment line naming each fi
 			return err
 		}
 		script, err := deploy.Named(&d, args[0])
-		list := deploy.WithRequired(nil, script, func(name string) (client.Script, bool) { return deploy.Deployed(&d, name) })
-		if *previous && err == nil {
-			list, err = deploy.Previous(ctx, c, &d, args)
-		}
 		if err != nil {
 			return err
+		}
+		list := deploy.WithRequired(nil, script, func(name string) (client.Script, bool) { return deploy.Deployed(&d, name) })
+		if *previous {
+			rollback, err := deploy.Previous(ctx, c, &d, args)
+			if err != nil {
+				return err
+			}
+			if err := rollback.Err(); err != nil && !*alone {
+				fmt.Fprintf(tty.Stderr, "warning: 'syncsh deploy --previous' would fail: %v\n", err)
+			}
+			list = rollback.Scripts
 		}
 		if *alone {
 			list = list[:1]

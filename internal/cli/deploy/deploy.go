@@ -16,14 +16,19 @@ import (
 
 // Deployer is the subset of client.Client that is needed to deploy scripts.
 type Deployer interface {
-	Describe(ctx context.Context) (command.Description, error)
+	Describer
 	Deploy(ctx context.Context, scripts []command.Script) (report []string, index uint64, err error)
+}
+
+// A Describer returns the deployed scripts and their objects.
+type Describer interface {
+	Describe(ctx context.Context) (command.Description, error)
 }
 
 // Run deploys scripts and returns the leader's report of the changes. It rejects a new
 // script that neither defines an object nor is a module, which can only be a mistake.
 func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []string, err error) {
-	if err = refuseEmpty(ctx, c, scripts); err == nil {
+	if err = RefuseEmpty(ctx, c, scripts); err == nil {
 		report, _, err = c.Deploy(ctx, scripts)
 	}
 	if err != nil {
@@ -56,7 +61,8 @@ func DryRun(ctx context.Context, c *client.Client, scripts []command.Script) (re
 	return Run(ctx, dryRun{c}, scripts)
 }
 
-func refuseEmpty(ctx context.Context, c Deployer, scripts []command.Script) error {
+// RefuseEmpty returns an error if a new script neither defines an object nor is a module.
+func RefuseEmpty(ctx context.Context, c Describer, scripts []command.Script) error {
 	i := slices.IndexFunc(scripts, func(s command.Script) bool { return !namesObject(s) })
 	if i < 0 {
 		return nil
@@ -115,21 +121,3 @@ func AtStart(ctx context.Context, c *client.Client, node string, scripts []comma
 
 // IsWarning reports whether a line of a deploy's report needs attention.
 func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
-
-// Warnings returns the warnings that a deploy would report. All warnings concern pending
-// timers, so it skips the dry run if there are none. It ignores errors, because the deploy
-// itself reports them.
-func Warnings(ctx context.Context, d Deployer, scripts []command.Script) []string {
-	c, ok := d.(interface {
-		Timers(context.Context) (client.TimerList, error)
-		Check(context.Context, []command.Script) ([]string, error)
-	})
-	if !ok {
-		return nil
-	}
-	if timers, err := c.Timers(ctx); err != nil || timers.Pending == 0 {
-		return nil
-	}
-	report, _ := c.Check(ctx, scripts)
-	return slices.DeleteFunc(report, func(line string) bool { return !IsWarning(line) })
-}

@@ -74,7 +74,7 @@ func onlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObje
 
 // AsDeployed renames any modules among the given scripts to match their deployed names. The
 // scripts must be the result of ReadScripts(files).
-func AsDeployed(ctx context.Context, c Deployer, files []string, given []command.Script) ([]command.Script, error) {
+func AsDeployed(ctx context.Context, c Describer, files []string, given []command.Script) ([]command.Script, error) {
 	if !slices.ContainsFunc(given[:len(files)], onlyModule) {
 		return given, nil
 	}

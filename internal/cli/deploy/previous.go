@@ -49,36 +49,6 @@ func WithRequired(list []command.Script, s command.Script, find func(name string
 	return list
 }
 
-// Previous returns the named scripts as they were before their last deploy. It includes any
-// of their modules that the same deploy replaced. The caller must fetch d first, so that
-// Over can detect a concurrent deploy.
-func Previous(ctx context.Context, c *client.Client, d *command.Description, names []string) (scripts []command.Script, err error) {
-	list, err := c.Deployments(ctx, true)
-	if err != nil {
-		return nil, err
-	}
-	last := map[string]client.Deployment{}
-	for _, l := range list {
-		last[l.Script] = l
-	}
-	for _, name := range names {
-		s, err := Named(d, name)
-		if err != nil {
-			return nil, err
-		}
-		undone := last[s.Name]
-		if undone.Previous == "" {
-			return nil, &command.Error{Code: command.CodeNotFound, Message: "no previous source of " + s.Name +
-				" is kept: the script is new, it was deployed before machine version 3, or later deploys evicted the old source"}
-		}
-		scripts = WithRequired(scripts, command.Script{Name: s.Name, Source: undone.Previous}, func(module string) (command.Script, bool) {
-			l := last[module]
-			return command.Script{Name: module, Source: l.Previous}, l.Index == undone.Index && l.Previous != ""
-		})
-	}
-	return scripts, nil
-}
-
 // lowered matches the state machine's error for a script that lowers an object's version.
 var lowered = regexp.MustCompile(`object (\w+) has version (\d+), the script says \d+$`)
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -88,34 +87,3 @@ func suggestScript(file string) string {
 	}
 	return api.Suggest(dir+base, names)
 }
-
-// Expand replaces each directory in paths with the Lua files in it that define objects. It
-// does not descend into subdirectories. It omits test specs and client scripts, and leaves
-// modules for ReadScripts to find.
-func Expand(paths []string) (files []string, err error) {
-	for _, path := range paths {
-		entries, err := os.ReadDir(path)
-		if err != nil { // a file or a bundled script; ReadScripts reports anything else
-			files = append(files, path)
-			continue
-		}
-		before := len(files)
-		for _, e := range entries {
-			name, isLua := strings.CutSuffix(e.Name(), ".lua")
-			if !isLua || e.IsDir() || strings.HasPrefix(name, ".") || strings.HasSuffix(name, "_spec") || strings.HasSuffix(name, "_test") {
-				continue
-			}
-			file := filepath.Join(path, e.Name())
-			source, err := os.ReadFile(file)
-			if _, syntax := WordsOf(string(source)); err != nil || DefinesObjects(string(source)) || syntax != nil && definition.Match(source) {
-				files = append(files, file)
-			}
-		}
-		if len(files) == before {
-			return nil, &ArgumentError{path + ": no Lua file in this directory defines an object"}
-		}
-	}
-	return files, nil
-}
-
-var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']`)

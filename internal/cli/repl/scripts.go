@@ -124,15 +124,16 @@ func isFile(name string) bool {
 }
 
 func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []command.Script) error {
-	warnings := deploy.Warnings(ctx, c.node, scripts)
-	for _, line := range warnings {
-		fmt.Fprintln(c.err, line)
-	}
 	lines, err := deploy.Run(ctx, to, scripts)
 	if err != nil {
 		return err
 	}
-	lines = slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(warnings, line) })
+	for _, line := range lines {
+		if deploy.IsWarning(line) {
+			fmt.Fprintln(c.err, line)
+		}
+	}
+	lines = slices.DeleteFunc(lines, deploy.IsWarning)
 	lines = append(lines, "deployed "+strings.Join(deploy.ScriptNames(scripts), ", "))
 	fmt.Fprintln(c.out, strings.Join(lines, "\n"))
 	return c.Session.Refresh(ctx)

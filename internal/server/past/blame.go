@@ -1,6 +1,7 @@
 package past
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -36,6 +37,10 @@ type Changed struct {
 func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo uint64, n int) ([]Changed, error) {
 	p.expect(upTo)
 	found, err := p.changes(ctx, object, path, raft.Index(upTo), n)
+	if ctx.Err() == nil { // changes verifies all intervals but the newest
+		_, stopped := p.Check(ctx, upTo)
+		err = cmp.Or(stopped, err)
+	}
 	found = found[:min(n, len(found))]
 	for i := range found {
 		found[i].Command = commandOf(found[i].entry, raft.Index(found[i].Index))

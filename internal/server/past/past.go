@@ -18,8 +18,11 @@ type Past struct {
 	// Progress, if set, is called with the number of indexes replayed and an estimated
 	// total.
 	Progress func(done, total uint64)
-	// Doubts holds a warning for each point where a replay did not match a snapshot.
+	// Doubts holds a warning for each point where a replay did not match a snapshot, or
+	// could not be compared with it.
 	Doubts []string
+	// Inexact is set once a replay has not matched a snapshot.
+	Inexact bool
 
 	files *persist.Past
 	last  raft.Index // last index in the log
@@ -104,13 +107,24 @@ func (p *Past) reach() string {
 	return fmt.Sprintf(": it starts at index %d; try another node, or keep more history with 'syncsh node --history'", p.files.Snapshots[0].Index)
 }
 
-func (p *Past) restore(s raft.SnapshotMeta) (*luafsm.Machine, error) {
+// restore loads a snapshot. If it can't, it also adds a warning to Doubts.
+func (p *Past) restore(s raft.SnapshotMeta) (m *luafsm.Machine, err error) {
 	r, err := p.files.OpenSnapshot(s)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		defer r.Close()
+		m, err = luafsm.Restore(r, luafsm.Options{Memo: p.memo})
 	}
-	defer r.Close()
-	return luafsm.Restore(r, luafsm.Options{Memo: p.memo})
+	if err != nil {
+		p.doubt("could not verify the replay against the snapshot at index %d: %v", s.Index, err)
+	}
+	return m, err
+}
+
+// doubt adds a warning to Doubts, unless it is there already.
+func (p *Past) doubt(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Doubts, text) {
+		p.Doubts = append(p.Doubts, text)
+	}
 }
 
 // nothing discards a result.
@@ -249,59 +263,6 @@ func (p *Past) First() (uint64, error) {
 }
 
 func byIndex(s raft.SnapshotMeta, index raft.Index) int { return cmp.Compare(s.Index, index) }
-
-// Check replays the interval between snapshots that contains index, and adds any digest
-// mismatch to Doubts.
-func (p *Past) Check(ctx context.Context, index uint64) error {
-	i := slices.IndexFunc(p.files.Snapshots, func(s raft.SnapshotMeta) bool { return uint64(s.Index) >= index })
-	if i < 0 {
-		return nil // nothing to compare with
-	}
-	next := p.files.Snapshots[i]
-	want, err := p.restore(next)
-	if err != nil {
-		return nil // the snapshot was deleted concurrently
-	}
-	if next.Index == 0 {
-		return nil
-	}
-	m, err := p.start(next.Index - 1)
-	if err != nil {
-		return nil // missing history is not a mismatch
-	}
-	from := m.Index()
-	p.expect(uint64(next.Index - from))
-	if err := p.play(ctx, m, next.Index, nil); err != nil {
-		return ctx.Err() // a gap in the log is not a mismatch either
-	}
-	p.compare(from, m, want.Digest())
-	return nil
-}
-
-// compare adds a warning to Doubts if m does not have the expected digest.
-func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) {
-	if got := m.Digest(); got != want {
-		p.Doubts = append(p.Doubts, fmt.Sprintf("replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
-			from, m.Index(), want, got))
-	}
-}
-
-// checked returns a callback for play. The callback compares m with each snapshot that the
-// replay reaches, until the first mismatch.
-func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
-	from := m.Index()
-	return func(raft.Entry) error {
-		i, found := slices.BinarySearchFunc(p.files.Snapshots, m.Index(), byIndex)
-		if !found || len(p.Doubts) > 0 {
-			return nil
-		}
-		if want, err := p.restore(p.files.Snapshots[i]); err == nil { // otherwise it was deleted concurrently
-			p.compare(from, m, want.Digest())
-			from = m.Index()
-		}
-		return nil
-	}
-}
 
 // clockOf returns the leader's timestamp in e, or 0 if there is none.
 func clockOf(e raft.Entry) int64 {

@@ -264,8 +264,11 @@ func TestMissingInBetween(t *testing.T) {
 		if gone := index > from && index < first; gone && !errors.As(err, &missing) || !gone && (err != nil || m.Digest() != w.digests[index]) {
 			t.Fatalf("at %d, missing are %d to %d: %v", index, from+1, first-1, err)
 		}
-		if err := p.Check(ctx, index); err != nil || len(p.Doubts) > 0 {
-			t.Fatalf("check at %d: %v %v", index, err, p.Doubts)
+		// The gap lies between the last states before it and their next snapshot.
+		p.Doubts = nil
+		verified, err := p.Check(ctx, index)
+		if unverifiable := index >= from-1 && index < first; err != nil || p.Inexact || verified == unverifiable || verified == (len(p.Doubts) > 0) {
+			t.Fatalf("check at %d, missing are %d to %d: %v %v %v", index, from+1, to, verified, err, p.Doubts)
 		}
 		then, err := p.IndexAt(began + 1000*int64(index))
 		if gone := index >= from && index <= to; gone && !errors.As(err, &missing) || !gone && (err != nil || then != index) {
@@ -426,10 +429,10 @@ func TestDoubts(t *testing.T) {
 	w.snapshot()
 	w.commit(call("counter", "inc"))
 	p := open(t, "n1", fs)
-	if err := p.Check(context.Background(), 2); err != nil || len(p.Doubts) > 0 {
+	if verified, err := p.Check(context.Background(), 2); err != nil || !verified || len(p.Doubts) > 0 {
 		t.Errorf("in front of it: %v %v", err, p.Doubts)
 	}
-	if err := p.Check(context.Background(), first); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], "not exact after index 2:") {
+	if verified, err := p.Check(context.Background(), first); err != nil || verified || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], "not exact after index 2:") {
 		t.Errorf("where it is: %v %v", err, p.Doubts)
 	}
 	p.Doubts = nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -18,8 +19,15 @@ import (
 type Rehearsal struct {
 	From, To uint64 // the log interval (From, To]
 	// Migrates is set if the scripts migrate the state. The calls then ran on a separate,
-	// migrated copy, and states were not compared.
+	// migrated copy, and states were compared only at the end, in Migration.
 	Migrates bool
+	// Migration is set if the scripts raise the version of an existing object.
+	Migration *Migration
+	// Deployed describes the objects and scripts at the end, with the scripts deployed.
+	Deployed command.Description
+	// Uncalled lists the replicated methods of which no call was compared, in the scripts and
+	// in those that require them.
+	Uncalled []string
 	Untried  uint64    // calls skipped because the scripts could not run yet or an object was migrating
 	Report   []string  // deploy report for the scripts at the end of the interval
 	Methods  []*Method // sorted by name
@@ -65,11 +73,17 @@ type Difference struct {
 	Clock   int64
 	Command []byte
 	Was, Is []byte // encoded results
+	// Paths lists where the example leaves the objects in another state, if Kind is
+	// OtherState. It is empty if only events or timers differ, and PathsErr is set if the
+	// paths could not be determined.
+	Paths        []command.Changed
+	PathsLeftOut uint64
+	PathsErr     error
 }
 
 // Rehearse replays the calls between two indexes, and also runs each call with the given
 // scripts. Modules that they require are taken from the state at the end index. Rehearse
-// fails if the scripts can't be deployed on that state, or if their migrations fail.
+// also deploys the scripts on that state, and fails if the deploy or a migration does.
 func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to uint64) (*Rehearsal, error) {
 	end, err := p.At(ctx, to)
 	if err != nil {
@@ -83,9 +97,14 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		return nil, err
 	}
 	r.Migrates = !end.Fits()
-	if err := deployWhole(ctx, end, scripts); err != nil {
+	final, err := migrate(ctx, end, scripts)
+	if err != nil {
 		return nil, err
 	}
+	if r.Deployed, err = NewNode("", end.Publish(), nil).Describe(ctx); err != nil {
+		return nil, err
+	}
+	affected := withDependents(r.Deployed.Scripts, scripts)
 	scripts = slices.Concat(scripts, end.Modules(scripts))
 	m, err := p.At(ctx, r.From)
 	if err != nil {
@@ -103,10 +122,17 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			methodOf(methods, c).add(index, m.Clock(), cmd, *now, was, !r.Migrates)
 		}
 	}
+	var replayed *luafsm.Machine
 	if r.Migrates {
-		err = p.beside(ctx, m, scripts, raft.Index(to), compare)
+		replayed, err = p.beside(ctx, m, scripts, raft.Index(to), compare)
 	} else if err = m.Rehearse(scripts, compare); err == nil {
 		err = p.play(ctx, m, raft.Index(to), p.checked(m))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if final != nil {
+		r.Migration = final.compare(replayed)
 	}
 	for _, method := range methods {
 		slices.SortFunc(method.Differences, func(a, b *Difference) int {
@@ -115,7 +141,16 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		r.Methods = append(r.Methods, method)
 	}
 	slices.SortFunc(r.Methods, func(a, b *Method) int { return strings.Compare(a.Name, b.Name) })
-	return r, err
+	for _, method := range r.Methods {
+		for _, d := range method.Differences {
+			if d.Kind == OtherState {
+				d.PathsErr = p.findPaths(ctx, scripts, d)
+			}
+		}
+	}
+	r.Uncalled = uncalled(&r.Deployed, affected, methods)
+	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
+	return r, cmp.Or(err, ctx.Err())
 }
 
 func fired(tick luafsm.Outcome) bool {
@@ -126,16 +161,27 @@ func fired(tick luafsm.Outcome) bool {
 // postponed reports whether a call was rejected because of a stepwise migration.
 func postponed(call luafsm.Outcome) bool { return decode(call.Result).Code == command.CodeOverloaded }
 
+// tryDeploy returns the report that a deploy of the scripts would have.
 func tryDeploy(m *luafsm.Machine, scripts []command.Script) (report []string, err error) {
-	return reportOf(m.DryRun(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), nil))
+	trial := m.Try(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), false)
+	if report, err = command.ReadReport(decode(trial.Result)); err != nil {
+		return nil, err
+	}
+	return append(lint.BrokenCalls(&trial), report...), nil
+}
+
+// deployNow deploys scripts at the next index.
+func deployNow(m *luafsm.Machine, scripts []command.Script) (err error) {
+	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
+	results := luafsm.Results{Each: func(_ int, result []byte) { err = decode(result).Err() }}
+	m.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results)
+	return err
 }
 
 // deployWhole deploys scripts and runs their stepwise migrations to completion, because the
 // recorded log has no ticks that would advance them.
-func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (err error) {
-	data := command.AppendBatch(nil, command.BatchHead{Clock: m.Clock()}, command.AppendDeploy(nil, 0, 0, scripts))
-	results := luafsm.Results{Each: func(_ int, result []byte) { err = decode(result).Err() }}
-	if m.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results); err != nil {
+func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Script) error {
+	if err := deployNow(m, scripts); err != nil {
 		return err
 	}
 	return m.FinishMigrations(scripts, ctx.Err)
@@ -182,11 +228,12 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 
 // beside replays the log both on m and on a copy of m with the new scripts deployed. Early
 // history may lack the machine version or the objects that the scripts need, so the copy is
-// made at the first index where the deploy succeeds.
-func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) error {
+// made at the first index where the deploy succeeds. It returns that copy, or nil if there was
+// no such index.
+func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) (*luafsm.Machine, error) {
 	second, err := p.deployedCopy(ctx, m, scripts)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
@@ -203,7 +250,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		}
 	}
 	check, results := p.checked(m), luafsm.Results{Each: nothing}
-	return p.play(ctx, m, to, func(e raft.Entry) (err error) {
+	err = p.play(ctx, m, to, func(e raft.Entry) (err error) {
 		defer clear(real)
 		before := migrating
 		migrating, _ = m.Migrations()
@@ -217,6 +264,7 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		}
 		return cmp.Or(err, check(e))
 	})
+	return second, err
 }
 
 // changesCode reports whether e contains a command that could let a rejected deploy
@@ -258,17 +306,6 @@ func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.O
 	}
 	e.Data = command.AppendBatch(nil, batch.BatchHead, commands...)
 	return e
-}
-
-func reportOf(result []byte) (report []string, err error) {
-	r := decode(result)
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-	d := codec.NewDecoder(r.Values)
-	rd := d.Reader()
-	report = codec.List(rd, (*codec.Reader).String)
-	return report, rd.End()
 }
 
 func methodOf(methods map[string]*Method, c command.Command) *Method {

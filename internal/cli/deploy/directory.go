@@ -1,0 +1,94 @@
+package deploy
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// Expand replaces each directory in paths with the Lua files in it that define objects. It
+// does not descend into subdirectories. It omits test specs and client scripts, and leaves
+// modules for ReadScripts to find.
+func Expand(paths []string) (files []string, err error) {
+	for _, path := range paths {
+		found, err := luaFiles(path)
+		if err != nil { // a file or a bundled script; ReadScripts reports anything else
+			files = append(files, path)
+			continue
+		}
+		found = slices.DeleteFunc(found, func(file string) bool {
+			source, err := os.ReadFile(file)
+			return isSpec(file) || err == nil && !meantForDeploy(string(source))
+		})
+		if len(found) == 0 {
+			return nil, &ArgumentError{path + ": no Lua file in this directory defines an object"}
+		}
+		files = append(files, found...)
+	}
+	return files, nil
+}
+
+// Others returns the Lua files in the directories among paths that are not specs, and that
+// are not among the scripts that were read from those paths. Each is named by its path.
+func Others(paths []string, read []command.Script) (others []command.Script, err error) {
+	for _, path := range paths {
+		files, _ := luaFiles(path) // none if it is not a directory
+		for _, file := range slices.DeleteFunc(files, isSpec) {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				return nil, &ArgumentError{err.Error()}
+			}
+			if !slices.ContainsFunc(read, func(s command.Script) bool { return s.Source == string(source) }) {
+				others = append(others, command.Script{Name: file, Source: string(source)})
+			}
+		}
+	}
+	return others, nil
+}
+
+// luaFiles returns the paths of the Lua files in a directory, except hidden ones.
+func luaFiles(dir string) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if name := e.Name(); strings.HasSuffix(name, ".lua") && !e.IsDir() && !strings.HasPrefix(name, ".") {
+			files = append(files, filepath.Join(dir, name))
+		}
+	}
+	return files, err
+}
+
+func isSpec(file string) bool {
+	return strings.HasSuffix(file, "_spec.lua") || strings.HasSuffix(file, "_test.lua")
+}
+
+var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']`)
+
+// meantForDeploy is like DefinesObjects, but also recognises a script whose call to "object"
+// is unusual or misspelt, by the methods that it defines.
+func meantForDeploy(source string) bool {
+	if DefinesObjects(source) {
+		return true
+	}
+	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
+	if err != nil {
+		return definition.MatchString(source)
+	}
+	return slices.ContainsFunc(stmts, func(stmt ast.Stmt) bool {
+		def, ok := stmt.(*ast.FuncDefStmt)
+		if !ok {
+			return false
+		}
+		if receiver, ok := def.Name.Receiver.(*ast.AttrGetExpr); ok {
+			key, _ := receiver.Key.(*ast.StringExpr)
+			return key != nil && (key.Value == "replicated" || key.Value == "query")
+		}
+		return (def.Name.Method == "init" || def.Name.Method == "migrate") && !IsClient(source)
+	})
+}

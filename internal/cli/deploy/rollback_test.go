@@ -1,0 +1,67 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// A rollback restores sources that have run together, or is refused. In each history, deploys
+// are separated by commas and numbered from 1. The scripts shop and bank require money, which
+// requires round. "shop2" is the second source of shop.
+func TestRollbackIsConsistent(t *testing.T) {
+	const first = "shop1 money1 round1, "
+	for _, c := range []struct{ history, names, want string }{
+		{first + "shop2", "shop", "shop1"},
+		{first + "shop2 money2", "shop", "shop1 money1"},
+		{first + "shop2 round2", "shop", "shop1 round1; money.lua also requires round.lua"},
+		{first + "money2, shop2", "shop", "shop1"},
+		{first + "money2", "money", "money1; shop.lua also requires money.lua"},
+		{first + "bank1, shop2 money2", "shop", "shop1 money1; bank.lua also requires money.lua"},
+		{first + "bank1, shop2 bank2 money2", "shop bank", "shop1 money1 bank1"},
+
+		{first + "shop2 money2, money3", "shop", "refused: money.lua was deployed again at index 3"},
+		{first + "shop2, round2", "shop", "refused: round.lua was deployed again at index 3"},
+		{first + "shop2 money2", "money", "refused: shop.lua changed in the same deploy"},
+		{first + "bank1, shop2 bank2 money2", "shop", "refused: bank.lua changed in the same deploy"},
+		{first + "shop2 money2, bank1", "shop", "refused: bank.lua was deployed again at index 3"},
+		{first + "shop2 money2 bank1", "shop", "refused: bank.lua was deployed along with it"},
+		{first + "shop2, money2", "shop money", "shop1 money1; warning: shop.lua requires money.lua"},
+	} {
+		var d command.Description
+		var deployments []client.Deployment
+		for i, deploy := range strings.Split(c.history, ", ") {
+			for word := range strings.FieldsSeq(deploy) {
+				name := word[:len(word)-1]
+				s := command.Script{Name: name + ".lua", Source: "-- " + word + "\n"}
+				if module := map[string]string{"shop": "money", "bank": "money", "money": "round"}[name]; module != "" {
+					s.Source += `require("` + module + `")`
+				}
+				old, _ := Deployed(&d, s.Name)
+				d.Scripts = append(slices.DeleteFunc(d.Scripts, func(s command.Script) bool { return s == old }), s)
+				deployments = append(deployments, client.Deployment{Script: s.Name, Index: uint64(i + 1), Previous: old.Source})
+			}
+		}
+		r, err := planRollback(&d, deployments, strings.Fields(c.names))
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		if reason, refused := strings.CutPrefix(c.want, "refused: "); refused || r.Err() != nil {
+			if !refused || r.Err() == nil || !strings.Contains(r.Err().Error(), reason) {
+				t.Errorf("%+v: error %v", c, r.Err())
+			}
+			continue
+		}
+		var restored []string
+		for _, s := range r.Scripts {
+			restored = append(restored, strings.Fields(s.Source)[1])
+		}
+		scripts, note, _ := strings.Cut(c.want, "; ")
+		if notes := strings.Join(r.Notes, "\n"); strings.Join(restored, " ") != scripts || !strings.HasPrefix(notes, note) || note == "" && notes != "" {
+			t.Errorf("%+v: restores %v with notes %q", c, restored, notes)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package past
+
+import (
+	"context"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// findPaths runs the example of a difference with both the old and the new scripts, and
+// records where the resulting states differ.
+func (p *Past) findPaths(ctx context.Context, scripts []command.Script, d *Difference) error {
+	was, err := p.At(ctx, d.Index)
+	if err != nil {
+		return err
+	}
+	is, err := p.At(ctx, d.Index-1)
+	if err != nil {
+		return err
+	}
+	if err := deployNow(is, scripts); err != nil {
+		return err
+	}
+	err = p.files.Entries(raft.Index(d.Index-1), func(e raft.Entry, _ bool) error {
+		batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
+		e.Index, e.Span, e.Data = raft.Index(d.Index), 1, command.AppendBatch(nil, batch.BatchHead, d.Command)
+		is.Apply(e, &luafsm.Results{Each: nothing})
+		return errEnough
+	})
+	if err = ignore(err, errEnough); err != nil {
+		return err
+	}
+	before, after := was.Publish(), is.Publish()
+	defer before.Release()
+	defer after.Release()
+	d.Paths, d.PathsLeftOut, err = luafsm.Compare(before, after, nil)
+	return err
+}

@@ -1,0 +1,78 @@
+package past
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// Check reports whether the state at index is confirmed by a snapshot: the replay that leads
+// to it, continued to the next readable snapshot, has that snapshot's digest. If not, Doubts
+// has the reason, except for the usual one that no later snapshot exists yet. The only error
+// is that of ctx.
+func (p *Past) Check(ctx context.Context, index uint64) (verified bool, err error) {
+	at := raft.Index(index)
+	if at == 0 {
+		return true, nil // nothing was replayed
+	}
+	for _, next := range p.files.Snapshots {
+		if next.Index < at {
+			continue
+		}
+		if snapshot, err := p.restore(next); err == nil {
+			return p.checkAgainst(ctx, at, next.Index, snapshot.Digest())
+		}
+	}
+	return false, nil
+}
+
+// checkAgainst replays from the snapshot before the given index to the one at next.
+func (p *Past) checkAgainst(ctx context.Context, at, next raft.Index, want luafsm.Digest) (verified bool, err error) {
+	m, err := p.start(min(at, next-1))
+	if err == nil {
+		from := m.Index()
+		p.expect(uint64(next - from))
+		if err = p.play(ctx, m, next, nil); err == nil {
+			return p.compare(from, m, want), nil
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case at == next && errors.As(err, new(*MissingError)):
+		return true, nil // the state is the snapshot itself, and no log leads to it
+	}
+	p.doubt("could not verify the state at index %d against the snapshot at index %d: %v", at, next, err)
+	return false, nil
+}
+
+// compare reports whether m has the expected digest, and adds a warning to Doubts if not.
+func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) bool {
+	got := m.Digest()
+	if got != want {
+		p.Inexact = true
+		p.doubt("replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
+			from, m.Index(), want, got)
+	}
+	return got == want
+}
+
+// checked returns a callback for play. The callback compares m with each snapshot that the
+// replay reaches, until the first mismatch.
+func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
+	from, exact := m.Index(), true
+	return func(raft.Entry) error {
+		i, found := slices.BinarySearchFunc(p.files.Snapshots, m.Index(), byIndex)
+		if !found || !exact {
+			return nil
+		}
+		if want, err := p.restore(p.files.Snapshots[i]); err == nil {
+			exact = p.compare(from, m, want.Digest())
+			from = m.Index()
+		}
+		return nil
+	}
+}
