@@ -1,6 +1,8 @@
-# Only Go is needed. race tests also want a C compiler and are left out without one.
+# Only Go is needed. A test target ends with what it skipped, and fails if nothing ran. With
+# CI=true, it also fails if a tool is missing.
 
 GO          ?= go
+TEST        := $(GO) run ./internal/test/gotest
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
@@ -12,8 +14,12 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/...
 RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|VMAgreesWithVersion2)$$
 
+# $(call positive,NAME...) fails if one of these variables is set to anything but a positive
+# number. With a count of 0, a target would pass without testing anything.
+positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
+
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare site screenshots docs man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -43,14 +49,15 @@ quick test check warm: export GOMEMLIMIT := 2GiB
 SLOW := /cmd/syncsh$$ /internal/test/(e2e|chaos)$$ /internal/server/(node|web)$$ /internal/generate$$ /internal/webui/page$$ /gossip$$ /syncsh/syncsh$$
 
 quick: ## run the tests that need no processes, with fewer seeds
-	$(GO) test -vet=off -short -timeout 5m $$($(GO) list ./... | grep -Ev $(foreach pattern,$(SLOW),-e '$(pattern)'))
+	$(TEST) -vet=off -short -timeout 5m $$($(GO) list ./... | grep -Ev $(foreach pattern,$(SLOW),-e '$(pattern)'))
 
 # Twice as many packages at a time as there are cores, the longest first: tests of clusters
 # mostly wait.
 test: ## run all tests
-	$(GO) test -vet=off -timeout 20m -p $$((2 * $(CORES))) ./internal/test/e2e ./internal/server/node ./luafsm ./...
+	$(TEST) -vet=off -timeout 20m -p $$((2 * $(CORES))) ./internal/test/e2e ./internal/server/node ./luafsm ./...
 
 loaded: ## make test beside four busy loops, RUNS=10 times in a row
+	@$(call positive,RUNS)
 	@for i in 1 2 3 4; do (while kill -0 $$$$; do :; done) 2>/dev/null & done; \
 	runs=$$(seq $${RUNS:-10}) && for run in $$runs; do \
 		began=$$(date +%s); \
@@ -63,12 +70,16 @@ check: ## gofmt, vet, staticcheck, Python and TypeScript linters, imports, time 
 	if [ -n "$$unformatted" ]; then echo "gofmt: run gofmt -w on"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
-	.ci/lint
-	$(GO) test ./internal/test/arch
-	$(GO) test ./luafsm -run '^TestHostile' -timed
+	$(TEST) ./internal/test/arch
+	$(TEST) ./luafsm -run '^TestHostile' -timed
 	GOOS=js GOARCH=wasm $(GO) build ./internal/webui/play
-	@$(MAKE) --no-print-directory race
 	$(GO) run ./internal/test/simulator -mutants $(MUTANTS_SHORT) -seeds 50
+ifeq ($(CC_FOUND),)
+	@.ci/missing "make race" "a C compiler"
+else
+	@$(MAKE) --no-print-directory race
+endif
+	.ci/lint --optional
 
 # .ci/run does this at low priority, in the time that cluster tests spend waiting.
 warm: ## fill the build caches for check, upgrade and distcheck
@@ -94,61 +105,69 @@ upgrade: ## compare the public Go API with that of each release, and upgrade a c
 		$(APIDIFF) -m -incompatible "$$old/src-$$release/api" "$$old/new.api" >"$$old/report" 2>/dev/null; \
 		if grep -v -f internal/test/release/testdata/apidiff-allowed "$$old/report"; then echo "apidiff: incompatible with $$release"; exit 1; fi; \
 	done; \
-	RELEASES="$$old" $(GO) test -count=1 -timeout 20m -run 'Release' ./internal/test/e2e
+	RELEASES="$$old" $(TEST) -count=1 -timeout 20m -run 'Release' ./internal/test/e2e
 
 race: ## race tests of the packages with goroutines
 ifeq ($(CC_FOUND),)
-	@echo "race tests skipped: no C compiler"
+	@echo "FAIL: no test ran: the race detector requires a C compiler" >&2; exit 1
 else
-	CGO_ENABLED=1 GOGC=100 $(GO) test -vet=off -race -short -timeout 10m $(RACE)
-	CGO_ENABLED=1 GOGC=100 $(GO) test -vet=off -race -short -run '$(RACE_LUAFSM)' ./luafsm/...
+	CGO_ENABLED=1 GOGC=100 $(TEST) -vet=off -race -short -timeout 10m $(RACE)
+	CGO_ENABLED=1 GOGC=100 $(TEST) -vet=off -race -short -run '$(RACE_LUAFSM)' ./luafsm/...
 endif
 
 model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000
-	$(GO) test -count=1 -timeout 240m -run '^TestModel$$' ./internal/test/model -seeds $${SEEDS:-1000}
+	@$(call positive,SEEDS)
+	$(TEST) -count=1 -timeout 240m -run '^TestModel$$' ./internal/test/model -seeds $${SEEDS:-1000}
 
 sim: ## long simulation: SEEDS=10000 clusters, PROGRAMS=10000 generated scripts, LUA=100000 against real Lua
-	SYNCSH_SIM_SEEDS=$${SEEDS:-10000} $(GO) test -count=1 -timeout 240m -v -run '^TestSeeds$$' ./internal/test/simulator
-	SYNCSH_PROGRAMS=$${PROGRAMS:-10000} $(GO) test -count=1 -timeout 60m -run '^TestGeneratedPrograms' ./luafsm
-	SYNCSH_PROGRAMS=$${LUA:-100000} $(GO) test -count=1 -timeout 240m -v -run '^TestPrograms$$' ./internal/lua/luatest
+	@$(call positive,SEEDS PROGRAMS LUA)
+	SYNCSH_SIM_SEEDS=$${SEEDS:-10000} $(TEST) -count=1 -timeout 240m -v -run '^TestSeeds$$' ./internal/test/simulator
+	SYNCSH_PROGRAMS=$${PROGRAMS:-10000} $(TEST) -count=1 -timeout 60m -run '^TestGeneratedPrograms' ./luafsm
 	@$(MAKE) --no-print-directory specs SEEDS=200
+	SYNCSH_PROGRAMS=$${LUA:-100000} $(TEST) -count=1 -timeout 240m -v -run '^TestPrograms$$' ./internal/lua/luatest
 
 # Bugs that the first few seeds find; make mutants plants all.
 MUTANTS_SHORT := vote-twice,vote-log-unchecked,learner-counts,no-step-down,resend-on-stall
 
 specs: build ## the specs of the object library: SEEDS=200 simulated clusters for each test
+	@$(call positive,SEEDS)
 	bin/syncsh test scripts/spec --seeds $${SEEDS:-200}
 
 mutants: ## plant bugs one after the other; the simulator must find each (MUTANTS=all SEEDS=2000)
+	@$(call positive,SEEDS)
 	$(GO) run ./internal/test/simulator -mutants $${MUTANTS:-all} -seeds $${SEEDS:-2000}
 
 helpers: ## the clients' locks, queues and subscriptions under faults, for a minute: HELPERS='-helpers.seed 7'
-	$(GO) test -count=1 -v -timeout 60m -run '^TestHelpers$$' ./internal/test/e2e -helpers 1 $(HELPERS)
+	$(TEST) -count=1 -v -timeout 60m -run '^TestHelpers$$' ./internal/test/e2e -helpers 1 $(HELPERS)
 
 appservers: ## the Python client under gunicorn, gevent, uWSGI and Celery (Linux): SERVERS=regexp picks some
-	$(GO) test -count=1 -v -timeout 30m -run '^TestAppServers$$' ./internal/test/e2e -appservers "$${SERVERS:-.}" $(APPSERVERS)
+	$(TEST) -count=1 -v -timeout 30m -run '^TestAppServers$$' ./internal/test/e2e -appservers "$${SERVERS:-.}" $(APPSERVERS)
 
 chaos: ## real processes under faults, then ten rounds of make helpers: CHAOS_DURATION=2m, CHAOS_NODES=3,5, CHAOS_SEED, CHAOS_LEASES=1, CHAOS_WAN=1
 	CHAOS_DURATION=$${CHAOS_DURATION:-2m} CHAOS_NODES=$${CHAOS_NODES:-3,5} \
-	$(GO) test -count=1 -v -timeout 60m -run '^TestChaos$$' ./internal/test/chaos
+	$(TEST) -count=1 -v -timeout 60m -run '^TestChaos$$' ./internal/test/chaos
 	@$(MAKE) --no-print-directory helpers HELPERS='-helpers 10 $(HELPERS)'
 
+alerts: ## each fault of make chaos must raise one of the shipped alerts (needs promtool); FAULT=disk picks faults
+	$(TEST) -count=1 -v -timeout 30m -parallel 4 -run "^TestAlerts$$/$$FAULT" ./internal/test/chaos -alerts
+
 wan: ## three nodes behind slow links, against their targets: WAN=failover picks rows, WAN_OLD=binary mixes a release in
-	$(GO) test -timeout 60m -run '^$$' -bench "WAN/$$WAN" -benchtime 1x ./internal/test/chaos
+	$(TEST) -v -timeout 60m -run '^$$' -bench "WAN/$$WAN" -benchtime 1x ./internal/test/chaos
 
 unattended: ## replace machines, fill the quota, skew a clock and restore from S3, under load (needs SeaweedFS)
-	$(GO) test -count=1 -v -run '^TestUnattended$$' ./internal/test/e2e -unattended
+	$(TEST) -count=1 -v -run '^TestUnattended$$' ./internal/test/e2e -unattended
 
 memory: ## overload each memory holder of three nodes with 512 MiB (Linux); PHASES=regexp picks phases
-	$(GO) test -count=1 -v -timeout 15m -run '^TestMemory$$' ./internal/test/e2e -memory "$${PHASES:-.}"
+	$(TEST) -count=1 -v -timeout 15m -run '^TestMemory$$' ./internal/test/e2e -memory "$${PHASES:-.}"
 
 million: build ## examples/ledger on three nodes with ACCOUNTS=1000000: import, migrate, fail over, export
+	@$(call positive,ACCOUNTS)
 	examples/ledger/million $${ACCOUNTS:-1000000}
 
 storage: ## storage exhaustively: each byte cut, each bit flipped, each prefix of operations
 	@mkdir -p bin
-	@$(GO) test -count=1 -timeout 60m -v -run '^Test(Storage|SnapshotEveryDamage|FlipEveryBit|CutEveryByte)' ./persist -everything >bin/storage.txt; \
-	status=$$?; grep -v -e '^=== ' -e '^ *--- PASS: .*/' bin/storage.txt; exit $$status
+	@$(TEST) -count=1 -timeout 60m -v -run '^Test(Storage|SnapshotEveryDamage|FlipEveryBit|CutEveryByte)' ./persist -everything >bin/storage.txt; \
+	status=$$?; grep -v '^ *--- PASS: .*/' bin/storage.txt; exit $$status
 
 # The machine must give the same on every architecture: the generated programs that
 # make test runs, or the first ARCH_PROGRAMS, and the tables of cases of its library,
@@ -159,14 +178,16 @@ ARCH_DIR      := bin/arch
 ARCH_LIB_RUN  := ^Test(Golden|.*Math|.*Number|.*Format|.*Pattern|.*JSON|.*Table|.*String)
 
 arch: ## the machine as arm64 and s390x, compared with this one (needs qemu-user-static)
+	@$(call positive,ARCH_PROGRAMS)
+	@command -v qemu-aarch64-static >/dev/null || command -v qemu-s390x-static >/dev/null || \
+		{ echo "FAIL: no test ran: install qemu-user-static" >&2; exit 1; }
 	@mkdir -p $(ARCH_DIR)
 	@CGO_ENABLED=0 $(GO) test -c -o $(ARCH_DIR)/machine.test ./luafsm
 	@cd luafsm && SYNCSH_PROGRAMS=$(ARCH_PROGRAMS) SYNCSH_PROGRAMS_OUT=$(CURDIR)/$(ARCH_DIR)/programs.txt \
 		$(CURDIR)/$(ARCH_DIR)/machine.test -test.run '^TestProgramsWritten$$' -test.timeout 60m >/dev/null
-	@for arch in arm64:aarch64 s390x:s390x; do \
+	@set -e; missing=; for arch in arm64:aarch64 s390x:s390x; do \
 		go=$${arch%%:*}; qemu=qemu-$${arch##*:}-static; \
-		if ! command -v $$qemu >/dev/null 2>&1; then echo "arch $$go skipped: no $$qemu (apt-get install qemu-user-static)"; continue; fi; \
-		set -e; \
+		if ! command -v $$qemu >/dev/null 2>&1; then missing=$$qemu; continue; fi; \
 		CGO_ENABLED=0 GOARCH=$$go $(GO) test -c -o $(ARCH_DIR)/machine.$$go.test ./luafsm; \
 		CGO_ENABLED=0 GOARCH=$$go $(GO) test -c -o $(ARCH_DIR)/lib.$$go.test ./internal/lua/lualib; \
 		(cd luafsm && SYNCSH_PROGRAMS=$(ARCH_PROGRAMS) SYNCSH_PROGRAMS_OUT=$(CURDIR)/$(ARCH_DIR)/programs.$$go.txt \
@@ -174,14 +195,15 @@ arch: ## the machine as arm64 and s390x, compared with this one (needs qemu-user
 		(cd internal/lua/lualib && $$qemu $(CURDIR)/$(ARCH_DIR)/lib.$$go.test -test.short -test.run '$(ARCH_LIB_RUN)' -test.timeout 60m); \
 		cmp $(ARCH_DIR)/programs.txt $(ARCH_DIR)/programs.$$go.txt; \
 		echo "arch $$go: $$(wc -l <$(ARCH_DIR)/programs.txt) programs equal"; \
-	done
+	done; \
+	[ -z "$$missing" ] || .ci/missing "one architecture" $$missing
 
 bench: ## run the Go benchmarks, except those of make wan; bin/syncsh bench loads a cluster
-	$(GO) test -run '^$$' -bench . -skip '^BenchmarkWAN$$' -benchmem ./...
+	$(TEST) -v -run '^$$' -bench . -skip '^BenchmarkWAN$$' -benchmem ./...
 
-RECORDS = $(GO) test ./internal/test/e2e -count=1 -timeout 1h -v -run '^TestRecords$$' -records
+RECORDS = $(TEST) ./internal/test/e2e -count=1 -timeout 1h -v -run '^TestRecords$$' -records
 bench-records: ## time and memory at 100,000, 1 M and 10 M records; Linux, 10 GiB of memory
-	$(GO) test ./luafsm -run '^$$' -bench RecordMemory -benchtime 1x
+	$(TEST) -v ./luafsm -run '^$$' -bench RecordMemory -benchtime 1x
 	$(RECORDS) 100000
 	$(RECORDS) 1000000
 	$(RECORDS) 10000000 -records.nodes 1
@@ -211,7 +233,7 @@ site: ## write the playground to bin/site: files for any web server
 
 screenshots: build ## write docs/screenshots: the REPL and top, driven in a terminal, and the page
 	docs/screenshots/make.sh
-	$(GO) test ./internal/webui/page -count=1 -run '^Test(Pictures|Console)$$/^(light)?$$' -pictures $(CURDIR)/docs/screenshots
+	$(TEST) ./internal/webui/page -count=1 -run '^Test(Pictures|Console)$$/^(light)?$$' -pictures $(CURDIR)/docs/screenshots
 
 docs: ## write docs/OBJECTS.md from scripts/, and the definitions in the comments of client/types.go
 	$(GO) test ./scripts -run TestPageIsFresh -update

@@ -8,7 +8,8 @@ INSTALL ?= install
 prefix = $(DESTDIR)$(PREFIX:~%=$(HOME)%)
 
 COMPLETIONS := bash:bash-completion/completions/syncsh zsh:zsh/site-functions/_syncsh fish:fish/vendor_completions.d/syncsh.fish
-TARGETS     := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64
+ALL_TARGETS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64
+TARGETS     := $(ALL_TARGETS)
 
 # GoReleaser takes minutes to compile, so an installed copy is preferred. .ci/run installs this version.
 GORELEASER_VERSION := 2.11.2
@@ -44,6 +45,7 @@ uninstall: ## remove what make install installed
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
 dist: share ## write archives, Debian packages and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
+	$(if $(filter-out $(ALL_TARGETS),$(or $(TARGETS),none)),$(error TARGETS=$(TARGETS): expected some of $(ALL_TARGETS)))
 	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md at https://github.com/syncsh/syncsh.\n\n -- %s  %s\n' \
 		$(PACKAGE_VERSION) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
 	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
@@ -51,9 +53,8 @@ dist: share ## write archives, Debian packages and SHA256SUMS to dist/; TARGETS=
 
 distcheck: ## on Linux: test each way to install, and type-check the other platforms
 	@$(MAKE) --no-print-directory dist TARGETS=linux_$$($(GO) env GOARCH)
-	$(GO) test -count=1 ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
-	$(GO) test -count=1 ./internal/test/arch -run '^TestTargets$$' -targets '$(TARGETS)'
+	$(TEST) -count=1 ./internal/test/arch -run '^TestTargets$$' -targets '$(TARGETS)'
+	$(TEST) -count=1 ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
 
 platforms: ## on Linux, as root: Kubernetes, the image's layout, systemd, Compose, arm64 and Windows; ONLY=Windows picks one
-	@$(GO) test -count=1 -v -timeout 60m -parallel 1 ./internal/test/e2e -run '^TestPlatform$(ONLY)' -platforms | awk \
-		'/^(--- )?FAIL|^panic/ {failed = 1} !/^(=== |--- SKIP)/ {print; fflush()} /^ok/ {ok = 1} END {exit failed || !ok}'
+	$(TEST) -count=1 -v -timeout 60m -parallel 1 ./internal/test/e2e -run '^TestPlatform$(ONLY)' -platforms

@@ -184,10 +184,14 @@ func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
 	}
-	s := newStrain(t)
+	var s *strain
+	var selected []func()
+	var skipped []string
 	phase := func(name string, run func()) {
-		if regexp.MustCompile(*memoryPhases).MatchString(name) && !t.Failed() {
-			s.phase(name, run)
+		if regexp.MustCompile(*memoryPhases).MatchString(name) {
+			selected = append(selected, func() { s.phase(name, run) })
+		} else {
+			skipped = append(skipped, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {
@@ -237,6 +241,18 @@ func TestMemory(t *testing.T) {
 			loads["versions"](s, s.limits["versions"]*2)
 		}
 	})
+	if len(selected) == 0 {
+		t.Fatalf("PHASES=%s matches none of: %s", *memoryPhases, strings.Join(skipped, " "))
+	}
+	s = newStrain(t)
+	for _, run := range selected {
+		if !t.Failed() {
+			run()
+		}
+	}
+	if len(skipped) > 0 {
+		t.Logf("phases that PHASES=%s skipped: %s", *memoryPhases, strings.Join(skipped, " "))
+	}
 }
 
 // newStrain starts the nodes and fills their quota, but for room for a few timers.

@@ -1,0 +1,43 @@
+// Command gotest runs "go test" with the given arguments, for the Makefile. Unlike go test,
+// it ends with a list of the tests that were skipped, and fails if no test or benchmark ran.
+// If the variable CI is "true", it also fails if a test was skipped for lack of a tool.
+//
+// The message passed to t.Skip determines how a skipped test is listed:
+//
+//	t.Skip("tmux is not installed")       a missing tool
+//	t.Skip("takes minutes: make memory")  a test with a target of its own
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "FAIL:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	// "go run" puts its own toolchain first on the PATH.
+	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	r := newReport(os.Stdout, slices.Contains(args, "-v"))
+	readErr := r.read(events)
+	if err := cmd.Wait(); err != nil {
+		readErr = fmt.Errorf("go test: %w", err)
+	}
+	return cmp.Or(readErr, r.finish(os.Getenv("CI") == "true"))
+}

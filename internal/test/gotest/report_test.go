@@ -1,0 +1,71 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The report passes a run only if something ran, and lists what did not. The events come
+// from a real test binary.
+func TestReport(t *testing.T) {
+	sample := filepath.Join(t.TempDir(), "sample.test")
+	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", sample, "./testdata/sample").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for name, c := range map[string]struct {
+		run, bench    string
+		ci            bool
+		want, wantErr string
+	}{
+		"a pass":                     {run: "Passes", want: "1 passed, 0 failed, 0 skipped"},
+		"a misspelt test":            {run: "Typo", wantErr: "no test ran"},
+		"a misspelt subtest":         {run: "Passes/typo", wantErr: "no test ran"},
+		"only skipped subtests":      {run: "Tool", wantErr: "no test ran"},
+		"a missing tool":             {run: "Passes|Tool", want: "a tool is missing:\n  sample.TestTool/row (frobnicator is not installed)\n1 passed"},
+		"a missing tool in CI":       {run: "Passes|Tool", ci: true, wantErr: "a tool is missing"},
+		"a test with its own target": {run: "Passes|Long", ci: true, want: "another target runs them:\n  sample.TestLong (takes minutes: make long)\n"},
+		"a failure":                  {run: "Passes|Fails", want: "detail of a failing test"},
+		"a test that never ends":     {run: "Exits", want: "last words", wantErr: "no test ran"},
+		"a benchmark":                {bench: "Rows/row", want: "1 passed"},
+		"a misspelt benchmark":       {bench: "Rows/typo", wantErr: "no test ran"},
+	} {
+		events, _ := exec.Command("go", "tool", "test2json", "-p", "sample", sample, "-test.v=test2json",
+			"-test.run", cmp.Or(c.run, "^$"), "-test.bench", c.bench, "-test.benchtime", "1x").Output() // some of the tests fail
+		var out strings.Builder
+		r := newReport(&out, false)
+		if err := r.read(bytes.NewReader(events)); err != nil {
+			t.Fatal(err)
+		}
+		err := r.finish(c.ci)
+		if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("%s: error %v, want %q", name, err, c.wantErr)
+		}
+		if !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "detail of a passing test") {
+			t.Errorf("%s: want %q, and no output of passing tests, in\n%s", name, c.want, &out)
+		}
+	}
+}
+
+func TestClassify(t *testing.T) {
+	for message, want := range map[string]skipKind{
+		"tmux is not installed":                                  missingTool,
+		"no browser: apt-get install chromium":                   missingTool,
+		"needs nginx":                                            missingTool,
+		`exec: "dpkg-deb": executable file not found in $PATH`:   missingTool,
+		"needs node, python3 and 'npm install --prefix .ci'":     missingTool,
+		"needs the released binaries: make upgrade":              ownTarget,
+		"run by make distcheck":                                  ownTarget,
+		"make unattended runs it":                                ownTarget,
+		"requires root":                                          otherReason,
+		"skipped: mounting a small tmpfs needs root on Linux":    otherReason,
+		"the short tests run under the race detector, which ...": otherReason,
+	} {
+		if got := classify(message); got != want {
+			t.Errorf("%q is listed as %q", message, skipHeadings[got])
+		}
+	}
+}
