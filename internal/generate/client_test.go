@@ -114,7 +114,7 @@ function Shop.query:search(kind, limit) end
 `
 
 // An ignore comment is an error under --strict unless the line has that error.
-const shadowsProgram = `from syncsh import Cluster, Order, Shop
+const shadowsProgram = `from syncsh import Cluster, Dict, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
@@ -122,22 +122,38 @@ count: int = len(Shop(Cluster()).submit.search("list", 1).result())
 wrong: int = Shop(Cluster()).submit.search("list", 1).result()  # type: ignore[assignment]
 enough: Order = {"customer": "ann"}
 lacking: Order = {"id": 1}  # type: ignore[typeddict-item]
+prices = Dict(Cluster())
+print(len(prices), [prices[key] for key in prices if key in prices])
 `
 
-func TestPythonPassesMypy(t *testing.T) {
-	if _, err := exec.LookPath("mypy"); err != nil {
-		t.Skip("needs mypy")
-	}
+// The Python client of the whole library, and a program that uses it, pass both type checkers.
+func TestPythonPassesTypeCheckers(t *testing.T) {
 	d := describe(t, command.Script{Name: "shop.lua", Source: shadows})
-	mypy := exec.Command("mypy", "--strict", "--cache-dir", os.DevNull, "app.py")
-	mypy.Dir = t.TempDir()
+	dir := t.TempDir()
 	for name, text := range map[string][]byte{"syncsh.py": Python(d.Objects, signature.Read(&d)), "app.py": []byte(shadowsProgram)} {
-		if err := os.WriteFile(filepath.Join(mypy.Dir, name), text, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if out, err := mypy.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	pyright, err := filepath.Abs("../../.ci/node_modules/.bin/pyright")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{
+		{"mypy", "--strict", "--cache-dir", os.DevNull, "app.py"},
+		{pyright, "--warnings", "--pythonversion", "3.9", "app.py", "syncsh.py"},
+	} {
+		t.Run(filepath.Base(args[0]), func(t *testing.T) {
+			if _, err := exec.LookPath(args[0]); err != nil {
+				t.Skip("needs " + filepath.Base(args[0]))
+			}
+			t.Parallel()
+			checker := exec.Command(args[0], args[1:]...)
+			checker.Dir = dir
+			if out, err := checker.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
 	}
 }
 
