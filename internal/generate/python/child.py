@@ -18,9 +18,10 @@ _STOP = 15.0  # seconds for a clean stop, which a node limits to 10
 class _Child:
     """A process that ends when its input does. Only the process that started it can stop it."""
 
-    def __init__(self, command: list[Any], read: typing.Callable[[str], bool], quiet: bool = False):
+    def __init__(self, command: list[Any], read: typing.Callable[[str], bool], on_exit: typing.Callable[[str], object], quiet: bool):
         """read: gets each line of its output, and returns whether that shows it to be ready
-        quiet: withhold its log until then
+        on_exit: gets the reason if it ends after that, without stop()
+        quiet: withhold its log until it is ready
         """
         env = {name: value for name, value in os.environ.items() if not name.startswith("SYNCSH_")}
         pipe = subprocess.PIPE
@@ -36,7 +37,7 @@ class _Child:
         self._ready = self._stopping = False
         self._settled, self._ended = threading.Event(), threading.Event()  # the first: it is ready or has ended
         self._threads = [_spawn(self._copy_log)]
-        self._threads.append(_spawn(self._read_output, read))
+        self._threads.append(_spawn(self._read_output, read, on_exit))
 
     def send(self, line: str) -> None:
         with contextlib.suppress(OSError):  # it has ended, and says why
@@ -47,16 +48,6 @@ class _Child:
             raise RuntimeError(f"the node did not start: it was not ready after {seconds} s")
         if not self._ready:
             raise RuntimeError(f"the node did not start: {self._reason}")
-
-    def on_exit(self, callback: typing.Callable[[str], object]) -> None:
-        """Calls callback(reason) on a thread if it ends without stop(), or has already."""
-
-        def wait() -> None:
-            self._ended.wait()
-            if not self._stopping and self._owner == os.getpid():
-                _shielded(callback, self._reason)
-
-        _spawn(wait)
 
     def stop(self, command: str) -> None:
         """Sends a last line, because a forked child may keep the input open, and waits for the end."""
@@ -89,7 +80,7 @@ class _Child:
                 with contextlib.suppress(OSError, ValueError):  # this process's stderr is closed
                     print(line, file=sys.stderr)
 
-    def _read_output(self, read: typing.Callable[[str], bool]) -> None:
+    def _read_output(self, read: typing.Callable[[str], bool], on_exit: typing.Callable[[str], object]) -> None:
         for line in self._lines(self.process.stdout):
             if read(line):
                 self._ready, self._log = True, None
@@ -100,3 +91,5 @@ class _Child:
             self._reason = "\n".join(self._log or []) or self._reason or (f"signal {-code}" if code < 0 else f"exit code {code}")
             self._settled.set()
             self._ended.set()
+            if self._ready and not self._stopping:
+                _shielded(on_exit, self._reason)

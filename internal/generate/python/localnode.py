@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import logging
 import os
@@ -54,6 +53,7 @@ class _LocalNode(Cluster):
         flags = _node_flags(name=name, addr=addr, join=peers, expect=expect, data=data, key_file=key_file, **options)
         if flags and not peers and expect is None:
             flags.append("--expect=1")
+        self._on_exit = on_exit or logging.getLogger("syncsh").error
         self._children: list[_Child] = []
         self._members: list[str] = []  # its own address first
         self._proxy = ""  # the target, if there is one
@@ -75,8 +75,6 @@ class _LocalNode(Cluster):
         self._learn_members()
         self._node = self._children[0].process
         self.address, self.pid = self._members[0], self._node.pid
-        for child, what in zip(self._children, ["the node", "the proxy of the node"]):
-            child.on_exit(functools.partial(_report_exit, on_exit, f"{what} at {self.address}"))
 
     def close(self) -> None:
         """Closes the client and stops the node cleanly. A member keeps its data."""
@@ -86,8 +84,12 @@ class _LocalNode(Cluster):
             self._stop_children()
 
     def _start_child(self, command: list[Any], read: typing.Callable[[str], bool], seconds: float | None) -> None:
-        throwaway = command[1] == "dev"
-        self._children.append(child := _Child(command, read, quiet=throwaway))
+        throwaway, what = command[1] == "dev", "the proxy of the node" if self._children else "the node"
+
+        def report(reason: str) -> None:
+            self._on_exit(RuntimeError(f"{what} at {self._members[0]} has ended: {reason}"))
+
+        self._children.append(child := _Child(command, read, report, quiet=throwaway))
         if throwaway:
             child.send(".status")
         child.wait_until_ready(seconds)
@@ -119,7 +121,3 @@ def _node_flags(**options: Any) -> list[str]:
     """Turns options into flags of the command, which rejects those that it doesn't know."""
     given = {name: os.fspath(value) if isinstance(value, os.PathLike) else value for name, value in options.items() if value is not None}
     return [f"--{name.replace('_', '-')}={value}" for name, value in given.items()]
-
-
-def _report_exit(on_exit: typing.Callable[[RuntimeError], object] | None, what: str, reason: str) -> None:
-    (on_exit or logging.getLogger("syncsh").error)(RuntimeError(f"{what} has ended: {reason}"))
