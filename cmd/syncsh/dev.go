@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 // devNodesMax is the maximum number of nodes that `syncsh dev` runs in one process.
@@ -54,7 +54,7 @@ scripts and their modules are redeployed when you save them; the state is kept.`
 			}
 			return repl.Run(cmd.Context(), repl.Config{
 				Node: d.Client, Prints: &d.Prints, Extra: d.Commands(), JSON: json, Files: files, Reload: append([]string{}, paths...),
-				Banner: banner(fmt.Sprintf("%d nodes in this process", nodes), given, report),
+				Banner: banner(tty.Count(nodes, "node")+" in this process", given, report),
 			})
 		},
 	}
