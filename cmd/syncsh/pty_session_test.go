@@ -75,9 +75,11 @@ func TestSavingRestoresDroppedObject(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	const script = "local N = object 'n'\nfunction N.query:six() return 6 end\n"
-	save(t, dir+"/n.lua", script)
+	save(t, dir+"/n.lua", "object 'n'\n")
 	p, cmd := sit(t, "dev", "--nodes", "1", dir)
 	p.sees("> ")
+	save(t, dir+"/n.lua", script)
+	p.sees("deployed n.lua\n")
 	p.types(".drop n\r")
 	p.sees("[y/N] ")
 	p.enters("y", "dropped n\n")
