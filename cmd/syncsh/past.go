@@ -84,7 +84,7 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	}
 	if bar != nil {
 		p.Progress = func(done, total uint64) {
-			bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d calls", done, total))
+			bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %s", done, tty.Count(int(total), "call")))
 		}
 	}
 	return &asked{p, bar}, nil

@@ -220,7 +220,7 @@ func health(v *top.View, why string) string {
 	} else {
 		text += ":"
 	}
-	return fmt.Sprintf("%s %s is the leader. The cluster has %s, tolerates %s and is serving %.0f calls per second.", text, v.Leader, tty.Count(v.Voters, "voter"), tty.Count(v.Tolerates, "failure"), v.CallsPerSecond)
+	return fmt.Sprintf("%s %s is the leader. The cluster has %s, tolerates %s and is serving %s per second.", text, v.Leader, tty.Count(v.Voters, "voter"), tty.Count(v.Tolerates, "failure"), tty.Count(int(v.CallsPerSecond+0.5), "call"))
 }
 
 func nodeOf(n *top.Node) play.Node {
