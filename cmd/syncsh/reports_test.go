@@ -23,10 +23,10 @@ import (
 //	                                    CODE, and their output must match TEXT and JSON. "=" repeats TEXT
 //	history DIR FAULT...                writes a data directory with 41 entries; see writeHistory
 func reportCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
-	return map[string]func(ts *testscript.TestScript, neg bool, args []string){"reports": reports, "history": writeHistory}
+	return map[string]func(ts *testscript.TestScript, neg bool, args []string){"reports": reportsBothWays, "history": writeHistory}
 }
 
-func reports(ts *testscript.TestScript, neg bool, args []string) {
+func reportsBothWays(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 {
 		ts.Fatalf("usage: reports CODE TEXT JSON COMMAND...")
 	}
