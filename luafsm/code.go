@@ -2,11 +2,13 @@ package luafsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -14,13 +16,36 @@ import (
 type code struct {
 	scripts  []command.Script
 	compiled []*compiled // parallel to scripts
+	// since holds the machine version under which each script got its present source. A
+	// script may be missing if that version had quirkLenientAnnotations. For recompiled
+	// scripts, the map is nil until they are first loaded, which precedes any sharing.
+	since map[string]int
 }
+
+// readSince completes recompiled code from the state that its scripts were deployed to.
+func (c *code) readSince(store *state.Store) {
+	if c.since != nil || len(c.scripts) == 0 {
+		return
+	}
+	c.since = map[string]int{}
+	store.Section(sectionScripts).Each(nil, func(_, v lua.LValue) bool {
+		if t, ok := state.TableOf(v); ok {
+			c.since[textOf(t, nil, "name")] = int(numberOf(t, nil, "since"))
+		}
+		return true
+	})
+}
+
+// rules returns the quirks that apply to a script's annotations. An upgrade must neither
+// reject a deployed script nor change its meaning, so they last until its source changes.
+func (c *code) rules(script string) *limits { return &limits{version: c.since[script]} }
 
 // compiled is a compiled script. It is immutable, so all programs in a process can share
 // it: compiling takes hundreds of times as long as running the chunk.
 type compiled struct {
-	src   *Source // the source, without its tokens and statements
-	proto *lua.FunctionProto
+	src     *Source // the source, without its tokens and statements
+	proto   *lua.FunctionProto
+	version int // the machine version that it was compiled for
 }
 
 func (s *Source) compile(lim *limits) (*compiled, *Finding) {
@@ -32,7 +57,7 @@ func (s *Source) compile(lim *limits) (*compiled, *Finding) {
 		}
 		return nil, f
 	}
-	return &compiled{&Source{Name: s.Name, docs: s.docs}, proto}, nil
+	return &compiled{&Source{Name: s.Name, docs: s.docs}, proto, lim.version}, nil
 }
 
 // Compile compiles a parsed script and returns the error, if any.
@@ -81,15 +106,19 @@ func recompile(scripts []command.Script, version int, memo *Memo) (*code, error)
 	if len(faults) > 0 {
 		return nil, refusal(faults)
 	}
-	return &code{scripts, list}, nil
+	return &code{scripts: scripts, compiled: list}, nil
 }
 
 // with returns the code that results from deploying scripts on top of c. list holds their
 // compiled forms. A deployed script is replaced if a new one has the same name.
 func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
-	out := &code{slices.Clone(c.scripts), slices.Clone(c.compiled)}
+	out := &code{slices.Clone(c.scripts), slices.Clone(c.compiled), map[string]int{}}
+	maps.Copy(out.since, c.since)
 	for k, s := range scripts {
 		i := slices.IndexFunc(out.scripts, func(o command.Script) bool { return o.Name == s.Name })
+		if i < 0 || out.scripts[i] != s {
+			out.since[s.Name] = list[k].version
+		}
 		if i >= 0 {
 			out.scripts[i], out.compiled[i] = s, list[k]
 		} else {
@@ -116,5 +145,5 @@ func (c *code) source(name string) (source string, ok bool) {
 
 func (c *code) without(name string) *code {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
-	return &code{slices.Delete(slices.Clone(c.scripts), i, i+1), slices.Delete(slices.Clone(c.compiled), i, i+1)}
+	return &code{slices.Delete(slices.Clone(c.scripts), i, i+1), slices.Delete(slices.Clone(c.compiled), i, i+1), c.since}
 }

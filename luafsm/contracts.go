@@ -5,12 +5,15 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/lua/signature/machine3"
+	lua "github.com/yuin/gopher-lua"
 )
 
 // readContracts attaches contracts to the methods of strict objects, with a budget of
 // chunkSteps per script.
 func (p *program) readContracts(c *code) error {
+	c.readSince(p.x.store)
 	strict := map[string][]*definition{}
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		if d := p.defs[name]; d.strict {
@@ -57,9 +60,85 @@ func (p *program) readScript(c *code, script string, defs []*definition, others 
 			return err
 		}
 	}
-	return p.readLeniently(sources, script, methods, others)
+	if c.rules(script).has(quirkLenientAnnotations) {
+		return p.readLeniently(sources, script, methods, others)
+	}
+	return p.readAnnotations(sources, script, methods, others)
 }
 
+func (p *program) readAnnotations(sources []command.Script, script string, methods, others []*method) error {
+	annotations, err := signature.ReadStrict(sources)
+	if err != nil {
+		return err
+	}
+	charged := 0
+	charge := func() error {
+		steps := annotations.Steps() - charged
+		charged += steps
+		return p.x.Steps(1 + steps)
+	}
+	var all []signature.Method
+	wrappers := wrappers{L: p.x.L, annotations: annotations, charge: charge, seen: map[*lua.LFunction]bool{}}
+	for _, m := range methods {
+		method := signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind, Strict: true}
+		if m.kind != kindLocal {
+			method.Params = m.arguments()
+		}
+		read, err := annotations.Contract(method)
+		if err == nil {
+			err = charge()
+		}
+		if err == nil && m.kind != kindLocal {
+			m.contract = &contract{read, annotations.Types}
+			if !annotations.Names(m.script, m.line, m.name) {
+				err = wrappers.unwrap(m.fn)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		all = append(all, method)
+	}
+	for _, m := range others {
+		all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})
+	}
+	if err := annotations.Strays(script, all, wrappers.wrapped); err != nil {
+		return err
+	}
+	return charge()
+}
+
+// wrappers finds the functions that methods wrap, as in X.replicated.m = logged(f). The
+// annotations of f would not apply to the method.
+type wrappers struct {
+	L           *lua.LState
+	annotations *signature.Strict
+	charge      func() error
+	seen        map[*lua.LFunction]bool
+	wrapped     []signature.Method
+}
+
+// unwrap adds the functions that wrapper knows by another name than their own, and those
+// that they wrap in turn. A helper, in contrast, is called by the name that it was given.
+func (w *wrappers) unwrap(wrapper *lua.LFunction) error {
+	for todo := []*lua.LFunction{wrapper}; len(todo) > 0; todo = todo[1:] {
+		for i := range todo[0].Upvalues {
+			if err := w.charge(); err != nil {
+				return err
+			}
+			name, v := w.L.GetUpvalue(todo[0], i+1)
+			f, ok := v.(*lua.LFunction)
+			if !ok || f.IsG || w.seen[f] || w.annotations.Names(f.Proto.SourceName, f.Proto.LineDefined, name) {
+				continue
+			}
+			w.seen[f], todo = true, append(todo, f)
+			w.wrapped = append(w.wrapped, signature.Method{Script: f.Proto.SourceName, Line: f.Proto.LineDefined})
+		}
+	}
+	return nil
+}
+
+// readLeniently is readAnnotations under quirkLenientAnnotations.
 func (p *program) readLeniently(sources []command.Script, script string, methods, others []*method) error {
 	annotations, err := machine3.ReadStrict(sources)
 	if err != nil {

@@ -207,7 +207,7 @@ func (u *upgrade) deploys(script string) bool {
 }
 
 func (u *upgrade) run(next *code) error {
-	if err := u.m.writeScripts(next.scripts); err != nil {
+	if err := u.m.writeScripts(next); err != nil {
 		return err
 	}
 	var created []*object
@@ -345,15 +345,20 @@ func (p *program) method(o *object, mt *method, args ...lua.LValue) error {
 	})
 }
 
-func (m *Machine) writeScripts(scripts []command.Script) error {
+func (m *Machine) writeScripts(c *code) error {
 	t := m.store.Section(sectionScripts)
-	for i, s := range scripts {
+	for i, s := range c.scripts {
 		e := m.store.NewTable(0, 2)
+		if !c.rules(s.Name).has(quirkLenientAnnotations) {
+			if err := e.SetString("since", lua.LNumber(c.since[s.Name])); err != nil {
+				return err
+			}
+		}
 		if err := cmp.Or(e.SetString("name", lua.LString(s.Name)), e.SetString("source", lua.LString(s.Source)), t.SetIndex(i+1, e.UserData())); err != nil {
 			return err
 		}
 	}
-	for i := t.Len(nil); i > len(scripts); i-- {
+	for i := t.Len(nil); i > len(c.scripts); i-- {
 		if err := t.SetIndex(i, lua.LNil); err != nil {
 			return err
 		}
@@ -444,7 +449,7 @@ func (m *Machine) drop(b []byte, name string) []byte {
 	if next != m.code && !m.limits.has(quirkNoDeployHistory) {
 		sure(m.store.Section(sectionDeploys).SetString(m.prog.defs[name].script, lua.LNil))
 	}
-	err := cmp.Or(m.store.Root().SetString(name, lua.LNil), m.store.Section(sectionMeta).SetString(name, lua.LNil), m.writeScripts(next.scripts))
+	err := cmp.Or(m.store.Root().SetString(name, lua.LNil), m.store.Section(sectionMeta).SetString(name, lua.LNil), m.writeScripts(next))
 	p := m.prog
 	if err == nil && next != m.code {
 		p, err = reload(m.store, m.limits, m.opts.Print, next)

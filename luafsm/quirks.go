@@ -117,6 +117,9 @@ const (
 	quirkPermissionWording quirk = 4
 	// A user can be given a permission that can never match, such as call:counter:inc.
 	quirkUncheckedPermissions quirk = 4
+	// A strict object ignores near misses such as --@private, and misreads some annotations:
+	// see package machine3. A script keeps this quirk until it changes: see code.rules.
+	quirkLenientAnnotations quirk = 4
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -72,7 +72,7 @@ func TestStrictArguments(t *testing.T) {
 		{"[string, integer]", []any{args("a", 1)}, [][2]any{{args(1, "a"), "[1]: expected string, got number"}, {args("a", 1, 2), "[3]: unknown field"}}},
 		{"table<integer, string>", []any{pairsOf(7, "a")}, [][2]any{
 			{pairsOf("7", "a"), `["7"]: expected a key of type integer, got string`}, {pairsOf(7, 7), "[7]: expected string, got number"}}},
-		{"T\n---@generic T", nil, nil}, // declared too late
+		{"T\n---@generic T: string", []any{"a"}, [][2]any{{1, ": expected string, got number"}}},
 		{"Loop", []any{"a"}, [][2]any{{1, ": expected Loop|Loop|string, got number"}}},
 	} {
 		r := newRig(t)

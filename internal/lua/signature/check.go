@@ -46,7 +46,9 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		for _, f := range own {
 			c.function(f)
 		}
-		if slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }) {
+		// Only loading a script shows for certain which functions are methods. That decides
+		// for a strict object, so there is no need to guess.
+		if slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }) && !slices.ContainsFunc(own, func(f Method) bool { return f.Strict }) {
 			c.strays(s, own)
 		}
 		slices.SortStableFunc(c.faults[from:], func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })

@@ -23,3 +23,12 @@ func TestManyClasses(t *testing.T) {
 		t.Errorf("%d fields, %d of them in the first class; want at most %d and %d", fields, n, workMax, fieldsMax)
 	}
 }
+
+// Comparing scopes is bounded, even if a class is declared thousands of times in each.
+func TestManyDeclarations(t *testing.T) {
+	source := strings.Repeat("---@class C\n---@field next C\n", 5000)
+	r := newResolver(readProject([]command.Script{{Name: "a.lua", Source: source}, {Name: "b.lua", Source: source}}))
+	if r.same(r.scopeOf(r.scripts[0]), r.scopeOf(r.scripts[1]), "C", map[meaning]bool{}); r.lookups > 2*lookupsMax {
+		t.Errorf("%d lookups", r.lookups)
+	}
+}

@@ -96,14 +96,14 @@ type meaning struct {
 // same reports whether a name means the same in two scopes. It skips the comparisons in
 // assumed, which are finished or in progress, since types may be recursive.
 func (r *resolver) same(a, b *scope, name string, assumed map[meaning]bool) bool {
-	if a == b {
-		return true
+	if a == b || r.lookups > lookupsMax {
+		return a == b
 	}
 	a, b = r.home(a, name), r.home(b, name)
 	switch {
 	case a == b, assumed[meaning{a, b, name}]:
 		return true
-	case a == nil, b == nil, r.lookups > lookupsMax:
+	case a == nil, b == nil:
 		return false
 	}
 	assumed[meaning{a, b, name}] = true

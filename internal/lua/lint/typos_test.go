@@ -1,0 +1,90 @@
+package lint
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// spellings returns a word with each kind of typo.
+func spellings(word string) []string {
+	n := len(word) / 2
+	return slices.DeleteFunc([]string{
+		word[:len(word)-1], word + "s", strings.ToUpper(word[:1]) + word[1:], word[:n] + "q" + word[n+1:],
+		word[:max(n-1, 0)] + word[n:n+1] + word[max(n-1, 0):n] + word[n+1:],
+	}, func(typo string) bool { return typo == word || typo == "" })
+}
+
+// typos lists what to misspell: the first group of each pattern.
+var typos = []struct {
+	pattern  *regexp.Regexp
+	misspell func(string) []string
+}{
+	{regexp.MustCompile(`---@(\w+)`), spellings},
+	{regexp.MustCompile(`(---@)`), func(string) []string { return []string{"--@", "-- @", "----@", "---"} }},
+	{regexp.MustCompile(`---@param (\w+)`), spellings},
+	{regexp.MustCompile(`---@(?:(?:param|field) \S+|return) (\w+)`), spellings},
+	{regexp.MustCompile(`object\(.*\b(strict) =`), spellings},
+	{regexp.MustCompile(`object\(.*\b(version) =`), spellings},
+	{regexp.MustCompile(`object\(.*\b(stepwise) =`), spellings},
+	{regexp.MustCompile(`function \w+:(init|migrate)\(`), spellings},
+	{regexp.MustCompile(`function \w+\.(replicated|query):`), spellings},
+}
+
+// Every typo in the examples' annotations, options and special names is reported. In an
+// annotation that a strict object enforces, it fails the deploy.
+func TestTypos(t *testing.T) {
+	files, _ := filepath.Glob("../../../examples/*/*.lua")
+	more, _ := filepath.Glob("../../../examples/*/*/*.lua")
+	known := func(name string) bool { return name == strings.ToLower(name) } // other examples' objects
+	mutants := 0
+	for _, file := range slices.Concat(files, more) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source := string(text)
+		if !regexp.MustCompile(`(?m)^local \w+ = object\b`).MatchString(source) {
+			continue
+		}
+		as := func(source string) []command.Script { return []command.Script{{Name: "s.lua", Source: source}} }
+		if got := texts(slices.Concat(Check(as(source), known), Warnings(as(source)), Results(as(source)))) + loadError(t, as(source)); got != "" {
+			t.Errorf("%s: %s", file, got)
+			continue
+		}
+		for _, typo := range typos {
+			for _, at := range typo.pattern.FindAllStringSubmatchIndex(source, -1) {
+				line, _, _ := strings.Cut(source[at[0]:], "\n")
+				enforced := strings.Contains(source, "strict = true") && strings.HasPrefix(line, "---@") && !strings.HasPrefix(line, "---@return")
+				for _, wrong := range typo.misspell(source[at[2]:at[3]]) {
+					mutants++
+					mutant := as(source[:at[2]] + wrong + source[at[3]:])
+					if enforced && loadError(t, mutant) == "" || !enforced && len(Warnings(mutant)) == 0 && len(Check(mutant, known)) == 0 {
+						t.Errorf("%s: %q with %q in place of %q is accepted", file, line, wrong, source[at[2]:at[3]])
+					}
+				}
+			}
+		}
+	}
+	if mutants < 500 {
+		t.Errorf("only %d mutants", mutants)
+	}
+	t.Log(mutants, "mutants")
+}
+
+// loadError returns the error of deploying scripts without the linter, or "".
+func loadError(t *testing.T, scripts []command.Script) string {
+	d := codec.NewDecoder(luafsm.NewCurrent(luafsm.Options{}).DryRun(command.AppendDeploy(nil, 0, 0, scripts), 0, nil))
+	r, err := command.DecodeResult(&d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.Message
+}

@@ -1,0 +1,323 @@
+package luafsm
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	osexec "os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// forms are annotations that lua-language-server accepts without a warning. Each describes
+// a parameter x, and comes with values in Lua. A strict object takes the good ones, as does
+// the language server; both reject the bad ones, and only the strict object the worse ones.
+var forms = []struct {
+	comment          string
+	good, bad, worse []string
+}{
+	{"---@param x integer", vals("1"), vals(`"1"`), vals("0.5")},
+	{"--- @param x integer # spaced", vals("1"), vals(`"1"`), nil},
+	{"---@param\tx\tinteger\t-- tabs", vals("1"), vals(`"1"`), nil},
+	{"---@param x integer []", vals("{1}"), vals("1"), vals(`{"a"}`)},
+	{"---@param x integer ?", vals("1", "nil"), vals(`"1"`), nil},
+	{"---@param x ? integer", vals("1", "nil"), vals(`"1"`), nil},
+	{"---@param x integer[][]", vals("{{1}}"), vals("1"), vals("{1}")},
+	{"---@param x (string | integer)[]", vals(`{1, "a"}`), vals("1"), vals("{true}")},
+	{"---@param x table <string, integer>", vals("{a = 1}"), vals("1"), vals(`{a = "b"}`)},
+	{"---@param x [string, integer?]", vals(`{"a", 1}`, `{"a"}`), vals("1"), vals(`{"a", "b"}`)},
+	{`---@param x "a\"b"|'c\n'|"'d'"`, vals(`'a"b'`, `"c\n"`, `"d"`), vals(`"a"`), nil},
+	{"---@param x -1|0|true", vals("-1", "true"), vals("1", "false"), nil},
+
+	{"---@class Priced\n---@field sku string\n---@field [\"unit price\"] number\n---@field ['end']? boolean\n\n---@param x Priced",
+		vals(`{sku = "a", ["unit price"] = 2.5}`, `{sku = "a", ["unit price"] = 1, ["end"] = true}`), vals("1"), vals(`{sku = "a"}`, `{sku = "a", ["unit price"] = "1"}`)},
+	{"---@class Pair\n---@field [1] string\n---@field [2] number\n\n---@param x Pair", vals(`{"a", 2.5}`), vals("1"), vals(`{"a"}`, `{1, 2}`, `{"a", 1, 2}`)},
+	{"---@class Mixed\n---@field name string\n---@field [1] integer\n---@field [true]? string\n\n---@param x Mixed",
+		vals(`{7, name = "a"}`, `{7, name = "a", [true] = "b"}`), vals("1"), vals(`{name = "a"}`, `{name = "a", ["[1]"] = 7}`, `{7, name = "a", [true] = 1}`)},
+	{"---@class Open\n---@field [string] boolean\n---@field [integer] string\n\n---@param x Open", vals(`{"a", b = true}`), vals("1"), vals(`{true}`, `{b = "a"}`)},
+	{`---@param x {[1]: string, [2]: integer}`, vals(`{"a", 1}`), vals("1"), vals(`{"a"}`)},
+	{`---@param x {["a b"]: string; n?: integer,}`, vals(`{["a b"] = "a"}`), vals("1"), vals(`{n = 1}`)},
+	{"---@class Post\n---@field public boolean\n---@field package string\n---@field private owner? string\n---@field protected number? integer\n\n---@param x Post",
+		vals(`{public = true, package = "a"}`, `{public = true, package = "a", owner = "b", number = 1}`), vals(`{package = "a"}`, `{public = 1, package = "a"}`), nil},
+	{"---@class Address\n---@field line-1 string\n\n---@param x Address", vals(`{["line-1"] = "a"}`), vals("{}"), nil},
+	{"---@class Größe\n---@field höhe number\n\n---@param x Größe", vals(`{["höhe"] = 1}`), vals("{}"), nil},
+	{"---@class Noted\n---@field a integer\n-- A note.\n--- More.\n---@field b integer\n\n---@param x Noted", vals("{a = 1, b = 2}"), vals("{a = 1}"), nil},
+	{"--[[\n---@class Tag\n---@field old integer\n]]\nlocal _ = [==[\n---@class Tag\n---@field older integer\n]==]\n---@class Tag\n---@field new integer\n\n---@param x Tag",
+		vals("{new = 1}"), vals("{}"), vals("{new = 1, old = 1}")},
+	{"local _ = '--[[' .. \"\\\"--[[\"\n---@class (exact) Quoted\n---@field a integer\n\n---@param x Quoted", vals("{a = 1}"), vals("{}"), nil},
+
+	{"---@param x {\n---  id: string, -- its name\n---  inner: {\n---    n: integer,\n---  },\n--- }", vals(`{id = "a", inner = {n = 1}}`), vals("1"), vals(`{id = "a", inner = {}}`)},
+	{"---@alias Lines [\n--- string,\n--- integer,\n--- ]\n\n---@param x Lines", vals(`{"a", 1}`), vals("1"), vals(`{1, 1}`)},
+	{"---@param x\n---| \"left\" # one\n--- The other one.\n---|>\"right\"", vals(`"left"`, `"right"`), vals(`"up"`), nil},
+	{"---@param x integer\n---|+'\"all\"'", vals("1", `"all"`), vals(`"up"`), nil},
+	{"---@class Door\n---@field state\n---| \"open\"\n---| \"shut\"\n---@field n? integer\n\n---@param x Door", vals(`{state = "shut"}`), vals(`{state = "ajar"}`), nil},
+	{"---@param x string\n---@return\n---| \"yes\"\n---| \"no\"", vals(`"a"`), vals("1"), nil},
+
+	{"---@class Page<T>\n---@field first T\n---@field rest? Page<T>\n\n---@param x Page<integer>", vals("{first = 1, rest = {first = 2}}"), nil, vals(`{first = "a"}`, `{first = 1, rest = {first = "a"}}`)},
+	{"---@class Box<T>\n---@field item T\n\n---@class Crate: Box<string>\n\n---@param x Crate", vals(`{item = "a"}`), vals("1"), vals("{item = 1}")},
+	{"---@alias Many<T> T[]\n\n---@param x Many<boolean>", vals("{true}"), nil, vals("{1}")},
+	{"---@generic T: string\n---@param x T", vals(`"a"`), nil, vals("1")},
+	{"---@class Id: string\n\n---@param x Id", vals(`"a"`), vals("1"), vals("{}")},
+	{"---@class Point: {x: number}\n---@field y number\n\n---@param x Point", vals("{x = 1, y = 2}"), vals("1"), vals("{y = 2}")},
+	{"---@class Node\n---@field leaf? Leaf\n---@field id integer\n\n---@class Leaf: Node\n\n---@param x Node", vals("{id = 1, leaf = {id = 2}}"), vals("{}"), vals("{id = 1, leaf = {}}")},
+	{"---@class Hooks\n---@field a async fun(n: integer): ok: boolean, why: string\n---@field b fun<K>(k: K, ...): (K, ...)\n---@field c userdata\n\n---@param x string\n---@return ...", vals(`"a"`), vals("1"), nil},
+}
+
+func vals(list ...string) []string { return list }
+
+// formScript returns a script whose method put has the comment, and whose method value
+// returns its nth value.
+func formScript(comment string, values []string) string {
+	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", comment, strings.Join(values, ", "))
+}
+
+// put calls the method put of a formScript with its value i.
+func (r *rig) put(i int) command.Result {
+	value := r.query(command.AppendQuery(nil, "s", "value", args(i+1)))
+	if value.Code != command.CodeOK {
+		r.t.Fatal(show(value))
+	}
+	return r.apply(command.AppendCall(nil, 0, 0, "s", "put", value.Values))[0]
+}
+
+func TestStrictReadsLanguageServerForms(t *testing.T) {
+	for _, form := range forms {
+		r, values := newRig(t), slices.Concat(form.good, form.bad, form.worse)
+		if res := r.deploy("s.lua", formScript(form.comment, values)); res.Code != command.CodeOK {
+			t.Errorf("%s\n%s", form.comment, show(res))
+			continue
+		}
+		r.m = restored(t, r.m)
+		for i, value := range values {
+			want := command.CodeBadArgument
+			if i < len(form.good) {
+				want = command.CodeOK
+			}
+			if res := r.put(i); res.Code != want {
+				t.Errorf("%s\nwith %s: %q, want %v", form.comment, value, show(res), want)
+			}
+		}
+	}
+}
+
+// The language server warns about the calls with bad values, and about nothing else.
+func TestLanguageServerAgrees(t *testing.T) {
+	program, err := osexec.LookPath("lua-language-server")
+	if err != nil {
+		t.Skip("lua-language-server is not installed: conda-forge has it")
+	}
+	var lines []string
+	bad := map[int]string{} // by zero-based line
+	for _, form := range forms {
+		lines = append(append(lines, strings.Split("do\n"+form.comment, "\n")...), `local function put(x) error(x) end`)
+		for i, value := range slices.Concat(form.good, form.bad) {
+			if i >= len(form.good) {
+				bad[len(lines)] = form.comment
+			}
+			lines = append(lines, "put("+value+")")
+		}
+		lines = append(lines, "end", "")
+	}
+	dir, report := t.TempDir(), filepath.Join(t.TempDir(), "report.json")
+	if err := os.WriteFile(filepath.Join(dir, "forms.lua"), []byte(strings.Join(lines, "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// It exits with 1 because of the bad values.
+	out, _ := osexec.Command(program, "--check="+dir, "--checklevel=Warning", "--check_format=json", "--check_out_path="+report, "--logpath="+t.TempDir()).CombinedOutput()
+	var files map[string][]struct {
+		Message string
+		Range   struct{ Start struct{ Line int } }
+	}
+	if text, err := os.ReadFile(report); err != nil || json.Unmarshal(text, &files) != nil {
+		t.Fatalf("no report: %v\n%s%s", err, text, out)
+	}
+	warned := map[int]bool{}
+	for _, warnings := range files {
+		for _, w := range warnings {
+			if warned[w.Range.Start.Line] = true; bad[w.Range.Start.Line] == "" {
+				t.Errorf("%s: %s", lines[w.Range.Start.Line], w.Message)
+			}
+		}
+	}
+	for line, comment := range bad {
+		if !warned[line] {
+			t.Errorf("%s\naccepts %s", comment, lines[line])
+		}
+	}
+}
+
+const (
+	putMethod = "\nfunction S.replicated:put(x) end"
+	logged    = "local function logged(f) return function(self, ...) return f(self, ...) end end\n"
+)
+
+// misses are scripts that follow the declaration of a strict object S, each with the start
+// of the error that it gets, if any.
+var misses = [][2]string{
+	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
+	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},
+	{"----@private" + putMethod, "2:4: @private: has no effect"},
+	{"---private" + putMethod, "2:4: @private: has no effect"},
+	{"--@Privat" + putMethod, "2:3: @private: has no effect"},
+	{"--[[@private]]" + putMethod, "2:5: @private: has no effect"},
+	{"--[[\n  @private\n]]" + putMethod, "3:1: @private: has no effect"},
+	{"--- Wipes it. @private" + putMethod, "2:4: @private: has no effect"},
+	{"function S.replicated:put(x) ---@private\nend", "2:33: @private: has no effect"},
+	{"function S.replicated:put(x)\n---@private\nself.x = x end", "3:1: @private applies to nothing"},
+	{"---@protected" + putMethod, "2:4: @protected has no effect: write ---@private"},
+	{"---@package" + putMethod, "2:4: @package has no effect"},
+	{"---@Private\n" + putMethod, "2:4: @Private: unknown annotation; did you mean @private?"},
+	{"---@private\nfunction S:put() end", "2:4: @private has no effect on a local method"},
+	{"---@private", "2:1: @private applies to nothing"},
+	{logged + "---@private\nlocal function wipe(self) end\nS.replicated.put = logged(wipe)", "3:1: @private applies to nothing"},
+	{logged + "local R = S.replicated\n---@private\nR.put = logged(function(self) end)", "4:1: @private applies to nothing"},
+	{logged + "local function define(name, f) S.replicated[name] = logged(f) end\n--@private\ndefine('put', function(self) end)", "4:1: @private applies to nothing"},
+	{"local R, all = S.replicated, {}\n---@private\nfunction all.put(self) end\nfor k in pairs(all) do R[k] = function(self) return all[k](self) end end", "3:1: @private applies to nothing"},
+	{"local R = S.replicated\nlocal function put(self) end\n---@private\nR.put = put", "4:1: @private applies to nothing"},
+
+	{"--@param x integer" + putMethod, "2:3: @param: has no effect"},
+	{"--[[@param x integer]]" + putMethod, "2:5: @param: has no effect"},
+	{"---param x integer" + putMethod, "2:4: @param: has no effect"},
+	{"function S.replicated:put(x --[[@param x integer]]) end", "2:33: @param: has no effect"},
+	{"function S.replicated:put(x)\n---@param x integer\nself.x = x end", "3:1: @param applies to nothing"},
+	{"---@param x integer\nlocal LIMIT = 5" + putMethod, "2:1: @param applies to nothing"},
+	{"---@param x integer, y integer\nfunction S.replicated:put(x, y) end", "2:4: @param: parameter 'y' needs a ---@param line"},
+	{"---@type fun(self, x: integer)" + putMethod, "2:4: @type: a strict object can't check it"},
+	{"---@overload fun(x: integer)" + putMethod, "2:4: @overload: a strict object can't check it"},
+	{logged + "---@param x integer\nlocal function set(self, x) end\nS.replicated.put = logged(logged(set))", "3:1: @param applies to nothing"},
+	{logged + "local R = S.replicated\n---@param x integer\nR.put = logged(function(self, x) end)", "4:1: @param applies to nothing"},
+
+	{"---@param x table<string>" + putMethod, "2:13: @param: table takes a key type and a value type"},
+	{"---@param x string<integer>" + putMethod, "2:13: @param: string takes no type arguments"},
+	{"---@param x []string" + putMethod, "2:15: @param: a type is missing before []"},
+	{"---@param x string|userdata" + putMethod, "2:13: @param: a strict object can't check userdata"},
+	{"---@param x self" + putMethod, "2:13: @param: a strict object can't check self"},
+	{"---@param x {a: string, a: integer}" + putMethod, "2:13: @param: field 'a' is declared twice"},
+	{"---@alias A\n---@param x A" + putMethod, "2:12: @alias: a type is missing"},
+	{"---@alias A string\n---@alias A any\n---@param x A" + putMethod, "4:13: @param: A is declared twice, at s.lua:2 and s.lua:3"},
+	{"---@class A<T>\n---@param x A<string, string>" + putMethod, "3:13: @param: A takes 1 type arguments, not 2"},
+	{"---@class A<T>\n---@field next? A<{a: T, b: T}>\n---@param x A<string>" + putMethod, "4:13: @param: the types are too large"},
+	{"---@class A\n---@field a table<string>\n---@param x A[]" + putMethod, "4:13: @param: table takes a key type"},
+	{"---@class A\n---@field a any\n---@field a string\n---@param x A" + putMethod, "5:13: @param: field 'a' of A is declared twice"},
+	{"---@class A: string\n---@field a any\n---@param x A" + putMethod, "4:13: @param: class A has fields"},
+	{"---@class A: table\n--@field a string\n---@param x A" + putMethod, "3:3: @field: has no effect"},
+	{"---@class A: table\n---@feild a string\n\n---@param x A" + putMethod, "3:4: @feild: unknown annotation; did you mean @field?"},
+	{"---@class A: table\n\n---@field a string\n\n---@param x A" + putMethod, "4:4: @field: belongs to no class"},
+
+	{"-- ---@private\n-----@private\n--[[\n---@private\n]]" + putMethod, ""},
+	{"-- @author someone\n-- @package shop\n-- @return nothing\n--- return nil if the field is private\n--- param x is a number" + putMethod, ""},
+	{"-- @param n the count\nlocal function helper(n) end" + putMethod, ""},
+	{"local H = {}\n---@private\n---@param n integer\nfunction H:put(n) end" + putMethod, ""},
+	{"---@param x integer < 100\n--- | a | b |\n---@overload fun(x: 1): string" + putMethod, ""},
+	{"---@class A\n---@field public boolean whether it is listed\n---@field package string[] # names\n---@param x A" + putMethod, ""},
+	{"---@param n integer\nlocal function note(n) end\n---@param f function\nlocal function noted(f)\nreturn function(self) note(1) f(self) end end\nS.replicated.put = noted(function() end)", ""},
+	{"local text = [[\n---@private\n]]" + putMethod, ""},
+}
+
+const strictObject = "local S = object('s', {strict = true})\n"
+
+func TestStrictRejectsNearMisses(t *testing.T) {
+	for _, c := range misses {
+		source, want := c[0], c[1]
+		got := show(newRig(t).deploy("s.lua", strictObject+source))
+		if want == "" && !strings.HasPrefix(got, "s: new") || want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want) {
+			t.Errorf("%s\n got %s\nwant %s", source, got, want)
+		}
+	}
+}
+
+// A module may use other tools' comments, but must not annotate a function that is wrapped.
+func TestStrictNearMissesInModules(t *testing.T) {
+	const module = "local M = {}\n-- @param n the count\n-- @field a thing\n---@private\nM.count = 0\n---@param x integer\nfunction M.set(self, x) end\nreturn M"
+	for method, want := range map[string]string{
+		"M.set":         "s: new",
+		"logged(M.set)": "bad_argument: m.lua:6:1: @param applies to nothing",
+	} {
+		got := newRig(t).deployAll("m.lua", module, "s.lua", "local M = require('m')\n"+strictObject+logged+"S.replicated.put = "+method)
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %s, want %s", method, got, want)
+		}
+	}
+}
+
+func newRigV3(t *testing.T) *rig {
+	r := newRigV1(t)
+	r.apply(command.AppendUpgrade(nil, 3))
+	return r
+}
+
+// Under machine version 3, all these scripts have the results, charges and digests that
+// release 0.3 recorded. After an upgrade and a restart, their calls have the same results.
+func TestVersion3Annotations(t *testing.T) {
+	var b strings.Builder
+	try := func(source string, values int) {
+		r := newRigV3(t)
+		res := r.deploy("s.lua", source)
+		fmt.Fprintf(&b, "%q\n", show(res))
+		var results []string
+		for i := 0; i < values && res.Code == command.CodeOK; i++ {
+			results = append(results, show(r.put(i)))
+		}
+		fmt.Fprintf(&b, "\t%q %+v %v\n", results, r.m.Charged(), r.m.Digest())
+		r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")
+		r.mustDeploy("other.lua", "object('other', {strict = true})")
+		r.m = restored(t, r.m)
+		for i, want := range results {
+			r.expect(source, show(r.put(i)), want)
+		}
+	}
+	for _, form := range forms {
+		values := slices.Concat(form.good, form.bad, form.worse)
+		try(formScript(form.comment, values), len(values))
+	}
+	for _, c := range misses {
+		try(strictObject+"function S.query:value(n) return 1 end\n"+c[0], 1)
+	}
+	want, err := os.ReadFile("testdata/annotations-v3.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Split(b.String(), "\n"); b.String() != string(want) {
+		for i, line := range strings.Split(string(want), "\n") {
+			if i >= len(got) || got[i] != line {
+				t.Fatalf("line %d differs; all results:\n%s", i+1, b.String())
+			}
+		}
+	}
+}
+
+// A script keeps the rules that it was deployed under until its source changes.
+func TestAnnotationRulesFollowTheSource(t *testing.T) {
+	const old = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
+	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}" // version 3 does not require the field
+	r := newRigV3(t)
+	r.deployAll("m.lua", module, "s.lua", old, "first.lua", "object 'first'")
+	r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")
+	expect := func(when, want string) {
+		t.Helper()
+		r.expect(when, show(r.call("s", "put", pairsOf())), want)
+		r.m = restored(t, r.m)
+		r.expect(when+" and a restart", show(r.call("s", "put", pairsOf())), want)
+	}
+	expect("after the upgrade", "")
+	r.mustDeploy("s.lua", old)
+	expect("after deploying the same source", "")
+	r.mustDeploy("m.lua", module+"\n")
+	expect("after changing its module", "")
+	if got := show(r.deploy("s.lua", old+"\n")); !strings.Contains(got, "@private: has no effect") {
+		t.Errorf("a changed source: %s", got)
+	}
+	fixed := strings.Replace(old, "--@private", "", 1)
+	r.m.DryRun(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "s.lua", Source: fixed}}), r.clock, nil)
+	r.mustDeploy("other.lua", "object 'other'")
+	expect("after a failed deploy and a dry run", "")
+	r.mustDeploy("s.lua", fixed)
+	const missing = `bad_argument: s:put: x["a b"]: expected integer, got nil`
+	expect("after a change", missing)
+	r.expect("drop", r.cmd(command.AppendDrop(nil, 0, 0, "first")), "")
+	expect("after dropping an earlier script", missing)
+}
