@@ -28,7 +28,8 @@ migrate on: use 'syncsh deploy --dry-run' or 'syncsh rehearse' for that.
 
 Invalid annotations (such as a malformed ---@param) and escapes that Lua 5.1 lacks
 (\x, \u, \z) are only warnings, except for the annotations of a strict object. So
-is exceeding a limit that a cluster may have raised.
+is exceeding a limit that a cluster may have raised, and a method that returns more
+results than it declares with ---@return.
 
 If a script uses objects from other scripts, list those scripts too. Given a
 directory (default: the current one), checks the scripts in it that define objects,

@@ -17,7 +17,8 @@ import (
 // Check returns the reasons why a new cluster would reject a deploy of the scripts, and the
 // warnings about them. It needs no cluster: it runs the deploy on an empty state machine.
 func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
-	findings, warnings = append(lint.Check(scripts, nil), lint.MissingModules(scripts)...), lint.Warnings(scripts)
+	findings = append(lint.Check(scripts, nil), lint.MissingModules(scripts)...)
+	warnings = append(lint.Warnings(scripts), lint.Results(scripts)...)
 	if len(findings) > 0 {
 		return findings, warnings
 	}

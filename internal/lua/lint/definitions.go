@@ -38,6 +38,16 @@ func (c *checker) define(o *checked, kind command.MethodKind, name string, value
 	c.defined = append(c.defined, d)
 }
 
+// shorthand returns the object and method kind that R denotes after "local R = X.replicated".
+func (c *checker) shorthand(e ast.Expr) (*checked, command.MethodKind) {
+	if id, ok := e.(*ast.IdentExpr); ok {
+		if l := c.find(id.Value); l != nil && l.kind != 0 {
+			return l.methodsOf, l.kind
+		}
+	}
+	return nil, 0
+}
+
 // definitions returns what the scripts define. It skips those that fail to parse, which
 // Check reports.
 func definitions(scripts []command.Script) (all []defined, parsed []command.Script) {
@@ -46,6 +56,11 @@ func definitions(scripts []command.Script) (all []defined, parsed []command.Scri
 		if src, f := luafsm.Parse(s); f == nil {
 			c := &checker{src: src, objects: objects, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
 			c.collect()
+			for _, o := range objects {
+				if o.script == s.Name && !o.complete() { // stands for the methods that can't be tracked
+					c.defined = append(c.defined, defined{src: src, object: o, kind: command.Replicated})
+				}
+			}
 			all, parsed = append(all, c.defined...), append(parsed, s)
 		}
 	}

@@ -71,6 +71,7 @@ func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
 // checked is an object that the scripts define.
 type checked struct {
 	name      string
+	script    string // the first that defines it
 	prototype string
 	methods   map[string]command.MethodKind
 	fields    map[string]bool // fields of self that are assigned
@@ -97,6 +98,9 @@ type local struct {
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.
 	builtin string
+	// These are set if the variable holds X.replicated or X.query:
+	methodsOf *checked
+	kind      command.MethodKind
 }
 
 // A checkedFunc is a function in the script, or the top-level chunk.
@@ -400,6 +404,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		l.holds = held[i]
 		l.builtin = builtins[i]
 		if i < len(s.Exprs) {
+			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
 				dry := c.dry
 				c.dry = true // any problems were already reported with the call
@@ -438,7 +443,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	}
 	o := c.objects[name.Value]
 	if o == nil {
-		o = &checked{name: name.Value, methods: map[string]command.MethodKind{}, fields: map[string]bool{}, options: map[string]ast.Expr{}}
+		o = &checked{name: name.Value, script: c.src.Name, methods: map[string]command.MethodKind{}, fields: map[string]bool{}, options: map[string]ast.Expr{}}
 		c.objects[name.Value] = o
 	}
 	if len(call.Args) < 2 {
@@ -512,8 +517,9 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 	if o == nil {
 		key := &ast.StringExpr{Value: s.Name.Method}
 		key.SetLine(s.Line())
-		c.change(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}, s.Func)
-		c.define(nil, 0, s.Name.Method, s.Func, true)
+		c.change(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}, nil)
+		o, kind = c.shorthand(s.Name.Receiver)
+		c.define(o, kind, s.Name.Method, s.Func, true)
 		c.function(s.Func, &checkedFunc{}, true)
 		return
 	}

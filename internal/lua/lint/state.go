@@ -104,6 +104,9 @@ func (c *checker) change(e, value ast.Expr) {
 		return
 	}
 	if isField && c.dry {
+		if o, kind := c.shorthand(a.Object); o != nil {
+			c.define(o, kind, k.Value, value, false)
+		}
 		c.fields[k.Value] = true
 	}
 	p := c.placeOf(a.Object)
