@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import collections
 import contextlib
 import math
@@ -149,7 +150,7 @@ class _Dispatcher:
         while self._held and self._pid == os.getpid():
             try:
                 ended = self._held.popleft()
-            except IndexError:  # another thread was faster
+            except builtins.IndexError:  # another thread was faster
                 return
             self._finish(ended)
 
@@ -162,7 +163,7 @@ class _Dispatcher:
 
     def _refuse(self) -> None:
         """Fails the calls that have raced with the end of run()."""
-        with contextlib.suppress(IndexError):
+        with contextlib.suppress(builtins.IndexError):
             while call := self._inbox.popleft():
                 call.fail({"code": "closed", "detail": "the client was closed", "happened": False, "status": 409}, False)
                 _wake([call])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import os
 import typing
 from typing import Any
 
@@ -39,14 +40,24 @@ class _Listener:
         self._callback, self._on_error, self._loop, self._seen = callback, on_error, loop, seen
         self._pending: dict[object, object] = {}  # has the loop or notifier on which a call is scheduled or running
         self._task: object = None  # the loop keeps only a weak reference
+        self._pid = os.getpid()
         self.cancelled = False
 
-    def open_loop(self) -> asyncio.AbstractEventLoop | None:
+    def inherit(self) -> None:
+        """Adapts to a forked child. It moves to a thread, unless it is part of an event loop that the parent is running."""
+        loop = self._loop
+        if loop is not None and self._pid != os.getpid():
+            self.cancelled, self._loop = self.cancelled or loop.is_running(), None
+
+    def needs_thread(self) -> bool:
+        return not self.cancelled and self._open_loop() is None
+
+    def _open_loop(self) -> asyncio.AbstractEventLoop | None:
         return None if self._loop is None or self._loop.is_closed() else self._loop
 
     def notify(self, source: _Source) -> None:
         """Schedules a call if there is something new. Any thread may call it."""
-        place, claim = self.open_loop() or source.notifier, object()
+        place, claim = self._open_loop() or source.notifier, object()
         if source.version not in (self._seen, None) and not self.cancelled and self._pending.setdefault(place, claim) is claim:
             with contextlib.suppress(RuntimeError):  # the loop has just closed; the next heartbeat notifies again
                 place.call_soon_threadsafe(self._call, source, place)

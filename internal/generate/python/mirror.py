@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import contextlib
 import inspect
 import math
@@ -132,7 +133,7 @@ class _Mirror:
             inherited = [s.copy for s in self._streams.copy().values() if s.copy.pid != pid]
             if inherited:
                 copy.version = copy.error = inherited[-1].error
-                self._listeners[:] = [listener for listener in self._listeners if not listener.open_loop()]  # that is the parent's
+                self._inherit_listeners()
             begun = any(parent.index for parent in inherited)
             stream = self._streams.setdefault(pid, _Stream(self._nodes, copy, self._path, max(min(self._limit / 4, 1), 0.1), begun))
         return stream
@@ -152,10 +153,15 @@ class _Mirror:
             copy.notifier.start()
 
     def _has_thread_listeners(self) -> bool:
-        return any(not listener.open_loop() for listener in self._listeners.copy())
+        return any(listener.needs_thread() for listener in self._listeners.copy())
+
+    def _inherit_listeners(self) -> None:
+        for listener in self._listeners.copy():
+            listener.inherit()
 
     def _after_fork(self) -> None:
         self._show(_UNREADABLE)
+        self._inherit_listeners()
         if self._has_thread_listeners():  # the child may rely on them without using the mirror
             _start_in_child(self._copy)
 
@@ -178,7 +184,7 @@ class _UnlimitedMirror(_Mirror):
 
     def _show(self, view: tuple[Any, float]) -> None:
         if view is _UNREADABLE:
-            with contextlib.suppress(AttributeError):
+            with contextlib.suppress(builtins.AttributeError):
                 del self.value
         elif _UWSGI is None:
             self.value = view[0]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import concurrent.futures
 import contextlib
 import threading
@@ -121,7 +122,7 @@ class _Sender:
         """Sends a call on the caller's thread."""
         try:
             lane = self._spare.pop()
-        except IndexError:
+        except builtins.IndexError:
             lane = _Lane(self._kind)
         try:
             lane.send([call])
@@ -135,7 +136,7 @@ class _Sender:
 
     def _close_spare(self, keep: int) -> None:
         while len(self._spare) > keep:
-            with contextlib.suppress(IndexError):  # another thread was faster
+            with contextlib.suppress(builtins.IndexError):  # another thread was faster
                 self._spare.pop(0).link.close()
 
     def _run_dispatcher(self) -> None:

@@ -7,6 +7,7 @@ threads without taking a lock, and every step of that is either atomic or safe t
 from __future__ import annotations
 
 import asyncio
+import builtins
 import collections
 import concurrent.futures
 import math
@@ -158,6 +159,6 @@ class _Worker:
         while self._work and self._pid == os.getpid():
             try:
                 work = self._work.popleft()
-            except IndexError:  # a caller has taken it
+            except builtins.IndexError:  # a caller has taken it
                 return
             _shielded(*work)

@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import multiprocessing
 import os
+import pathlib
 import pickle
 import queue
 import signal
@@ -38,23 +39,27 @@ def code(function):
 
 @contextlib.contextmanager
 def paused_node():
-    os.kill(int(os.environ["NODE_PID"]), signal.SIGSTOP)
+    pid = int(os.environ["NODE_PID"])
+    os.kill(pid, signal.SIGSTOP)
     try:
+        eventually(lambda: all(") T " in stat.read_text() for stat in pathlib.Path(f"/proc/{pid}/task").glob("*/stat")))
         yield
     finally:
-        os.kill(int(os.environ["NODE_PID"]), signal.SIGCONT)
+        os.kill(pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager
 def interrupted(exception):
-    """Raises an exception from a signal handler in the block, which must wait for that, and checks that it comes out."""
+    """Raises an exception from a signal handler while the block waits in the client, and checks that it comes out."""
 
-    def handler(*_):
-        raise exception
+    def handler(_, frame):
+        if any(caller.f_globals is vars(syncsh) for caller, _ in traceback.walk_stack(frame)):
+            raise exception
+        signal.setitimer(signal.ITIMER_REAL, 0.05)
 
     signal.signal(signal.SIGALRM, handler)
+    signal.setitimer(signal.ITIMER_REAL, 0.05)
     try:
-        signal.setitimer(signal.ITIMER_REAL, 0.05)
         yield
     except type(exception) as e:
         assert e is exception
@@ -186,13 +191,32 @@ def check_a_child_has_callbacks_and_subscriptions_of_its_own(cluster):
     cluster.mirror("kv", "data", "forked").on_change(seen.put)
 
     def follow():
-        assert seen.get() == "changed" and next(events)["values"][0] == "forked"
+        while seen.get() != "changed":  # a child first gets the value that it has loaded
+            pass
+        assert next(events)["values"][0] == "forked"
 
     child = in_child(follow)
     cluster.call("kv", "set", "forked", "changed")
     Lock(cluster).try_acquire("forked", "ann", 600)
     follow()
     assert succeeds(child)
+
+
+def check_a_child_takes_over_the_callbacks_of_an_idle_event_loop(cluster):
+    seen, loop = queue.SimpleQueue(), asyncio.new_event_loop()
+
+    async def setup():
+        (await cluster.mirror("kv", "data", "idle")).on_change(seen.put)
+
+    def follow():
+        while seen.get() != "changed":
+            pass
+
+    loop.run_until_complete(setup())
+    child = in_child(follow)
+    cluster.call("kv", "set", "idle", "changed")
+    assert succeeds(child)
+    loop.close()
 
 
 def check_callbacks_outlive_their_event_loop_and_may_be_async(cluster):
