@@ -40,6 +40,9 @@ func emit(L *lua.LState) int {
 	if o := x.owner(); o != nil {
 		name = o.name
 	}
+	if name == "" { // in a chunk; subscribers' permissions depend on an event's object
+		throwf(L, "emit: no object's method is running")
+	}
 	x.events = append(x.events, Event{Index: raft.Index(x.index), Object: name, Topic: topic, Values: b})
 	return 0
 }

@@ -394,6 +394,8 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	case command.Call:
 		m.current.call = cmd[d.Offset():]
 		return m.call(b, d)
+	case command.Exec:
+		return m.execChunk(b, d)
 	case command.Open:
 		return m.openSession(b, h)
 	case command.Tick:

@@ -144,14 +144,20 @@ func (p *program) load(c *code) (err error) {
 	if p.broken {
 		p.renew()
 	}
-	if m, ok := p.x.interpreter.(*vm); ok {
-		clear(m.routines) // drop the decoded functions: they were decoded before p.names was complete
-	}
+	p.forgetRoutines() // they were decoded before p.names was complete
 	p.x.mode = 0
 	if err := p.finish(); err != nil {
 		return err
 	}
 	return p.readContracts(c)
+}
+
+// forgetRoutines drops the functions that the interpreter has decoded. It decodes them again
+// when they are next called.
+func (p *program) forgetRoutines() {
+	if m, ok := p.x.interpreter.(*vm); ok {
+		clear(m.routines)
+	}
 }
 
 // run is like protect, but converts the error to a *failure.

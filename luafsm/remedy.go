@@ -22,6 +22,7 @@ const (
 	remedyCall   = "raise the setting instructions, or split the work into several calls"
 	remedyQuery  = "raise the setting query_instructions, or read a part with table.range"
 	remedyLoad   = "the top level of a script has a fixed budget: move the work to a method"
+	remedyExec   = "raise the setting deploy_instructions, or split the work into several chunks"
 	remedyDeploy = "raise the setting deploy_instructions, or migrate in steps with the option stepwise"
 )
 

@@ -234,6 +234,10 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			dst, err = q.keys(v, d, dst)
 		case command.Explain, command.ExplainAs:
 			dst, err = q.explain(v, kind, d, dst)
+		case command.ExecReadOnly:
+			dst, err = q.readOnlyChunk(v, d, dst)
+		case command.ExecDryRun:
+			dst, err = q.dryRunChunk(v, d, dst)
 		default:
 			return q.method(v, d, dst)
 		}
@@ -303,14 +307,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		f = errPrivate(o, mt)
 		return refuse(f.code, "%s", f.text)
 	}
-	x := q.prog.x
-	x.lend = q.Lend
-	x.start(modeQuery, q.limits.instructions)
-	if x.yield = q.Yield; q.Yield != nil {
-		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
-	}
-	// The seed depends only on the version, so random() is the same on every node.
-	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), o.name, 0, q.User.Name
+	x := q.begin(v, o.name)
 	if q.run.object, q.run.method, q.run.out = o, mt, command.AppendOKHead(dst, uint64(v.index)); q.body == nil {
 		q.body = q.runMethod
 	}
@@ -325,6 +322,19 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	}
 	q.prog.report(q.Failed, Failure{User: q.User.Name}, request.Rest(), out[len(dst):])
 	return out
+}
+
+// begin sets the budget, clock and caller for a query of the named object.
+func (q *Querier) begin(v *Version, object string) *exec {
+	x := q.prog.x
+	x.lend = q.Lend
+	x.start(modeQuery, q.limits.instructions)
+	if x.yield = q.Yield; q.Yield != nil {
+		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
+	}
+	// The seed depends only on the version, so random() is the same on every node.
+	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), object, 0, q.User.Name
+	return x
 }
 
 // runMethod is the part of Querier.method that may raise a Lua error.

@@ -25,7 +25,7 @@ const (
 	None   Right = iota // granted to every user; enough to request the status
 	Read                // query, watch and list objects
 	Call                // call replicated methods
-	Deploy              // deploy, check, create and drop
+	Deploy              // deploy, check, create, drop and exec
 	Admin               // users, members, settings, leadership, snapshots, backups
 	Nobody              // never granted to a user
 )
@@ -268,7 +268,7 @@ func OfCommand(kind command.Kind, fields []byte) (Need, error) {
 		return onMethod(Call, fields)
 	case command.Open:
 		return Need{Right: Call, Any: true}, nil
-	case command.Deploy, command.Startup, command.Replace, command.Create, command.Drop, command.Timers:
+	case command.Deploy, command.Startup, command.Replace, command.Create, command.Drop, command.Timers, command.Exec:
 		return Need{Right: Deploy}, nil
 	case command.Setting, command.SetUser:
 		return Need{Right: Admin}, nil
@@ -289,6 +289,8 @@ func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 		return Need{Right: Read, Any: true}, nil
 	case command.Explain, command.ListTimers, command.ListMigrations, command.Deployments: // these reveal data from any object
 		return Need{Right: Read}, nil
+	case command.ExecReadOnly, command.ExecDryRun: // they run the user's own code
+		return Need{Right: Deploy}, nil
 	case command.Users, command.ExplainAs: // ExplainAs also reveals users and their permissions
 		return Need{Right: Admin}, nil
 	}

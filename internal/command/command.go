@@ -31,6 +31,8 @@ const (
 	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips scripts replaced by a later deploy
 	Timers  Kind = 12 // [12, session, serial, action, id]: retries or discards failed timers
 	Replace Kind = 13 // [13, session, serial, [[name, source]...], [[name, hash]...]]: a Deploy that applies only if the deployed scripts have these hashes
+	// Kind 14 is Demoted.
+	Exec Kind = 15 // [15, session, serial, source, [arg...]]: runs a chunk of Lua as one call
 )
 
 func (k Kind) String() string {
@@ -42,7 +44,7 @@ func (k Kind) String() string {
 
 var kindNames = map[Kind]string{
 	Call: "call", Deploy: "deploy", Create: "create", Drop: "drop", Setting: "setting", Tick: "tick", Open: "open", Upgrade: "upgrade",
-	SetUser: "user", By: "by", Startup: "startup", Timers: "timers", Replace: "replace",
+	SetUser: "user", By: "by", Startup: "startup", Timers: "timers", Replace: "replace", Exec: "exec",
 }
 
 // Deploys reports whether commands of this kind carry scripts and so need a dry run.
@@ -55,6 +57,8 @@ const Warning = "warning: "
 // the command, so a leader must not propose it while one of them is in effect.
 func (k Kind) Since() int {
 	switch {
+	case k == Exec:
+		return 4
 	case k == Replace:
 		return 3
 	case k > By:
@@ -85,6 +89,9 @@ const (
 
 	ExplainAs   QueryKind = 14 // [14, user, object, method, [arg...]]: Explain for another user
 	Deployments QueryKind = 15 // [15, with previous sources]: the last deploy of each script (see Deployment)
+
+	ExecReadOnly QueryKind = 16 // [16, source, [arg...]]: runs a chunk of Lua as a query method
+	ExecDryRun   QueryKind = 17 // [17, source, [arg...]]: what an Exec would do (see Explanation)
 )
 
 // Head is the header of a command. It is encoded as [kind, session, serial, ...]. If the
@@ -208,7 +215,7 @@ func AppendIn(b, cmd []byte, session, serial, acked uint64) []byte {
 }
 
 // lengths holds the array length of each kind of command outside a session.
-var lengths = [...]int{Call: 6, Deploy: 4, Create: 5, Drop: 4, Setting: 5, Tick: 3, Open: 3, SetUser: 7, Startup: 5, Timers: 5, Replace: 5}
+var lengths = [...]int{Call: 6, Deploy: 4, Create: 5, Drop: 4, Setting: 5, Tick: 3, Open: 3, SetUser: 7, Startup: 5, Timers: 5, Replace: 5, Exec: 5}
 
 // DecodeHead decodes a command's header and leaves d at the next field.
 func DecodeHead(d *codec.Decoder) (Head, error) {
@@ -237,7 +244,7 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 }
 
 // queryLengths holds the minimum array length of each kind of query.
-var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2}
+var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2, ExecReadOnly: 3, ExecDryRun: 3}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
 // the field after the kind.

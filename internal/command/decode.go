@@ -14,7 +14,8 @@ type Command struct {
 
 	Object    string // Call, Create, Drop
 	Method    string // Call
-	Args      []byte // Call: a msgpack array, not validated
+	Args      []byte // Call, Exec: a msgpack array, not validated
+	Source    string // Exec
 	Prototype string // Create
 
 	Scripts  []Script // Deploy, Startup, Replace
@@ -65,6 +66,10 @@ func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 	switch h.Kind {
 	case Call:
 		c.Object, c.Method = r.String(), r.String()
+		c.Args = d.Rest()
+		return c, r.Err()
+	case Exec:
+		c.Source = r.String()
 		c.Args = d.Rest()
 		return c, r.Err()
 	case Deploy, Startup, Replace:

@@ -39,6 +39,10 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		var args []lua.LValue
 		args, err = decodeValues(c.Args)
 		l.Args, l.Text = plainList(args), fmt.Sprintf("%s:%s(%s)", c.Object, c.Method, formatList(args))
+	case command.Exec:
+		var args []lua.LValue
+		args, err = decodeValues(c.Args)
+		fields(append([]lua.LValue{lua.LString(c.Source)}, args...)...)
 	case command.Deploy, command.Startup, command.Replace:
 		var sizes []string
 		for _, s := range c.Scripts {

@@ -92,6 +92,9 @@ func commandTarget(kind command.Kind, fields *codec.Reader) string {
 	if kind == command.Timers {
 		return fmt.Sprint(map[command.TimerAction]string{command.RetryTimers: "retry ", command.DiscardTimers: "discard "}[command.TimerAction(fields.Uint())], fields.Uint())
 	}
+	if kind == command.Exec { // the source may contain data; 'syncsh log cat' shows it at the logged index
+		return fmt.Sprintf("%d bytes of Lua", len(fields.Bytes()))
+	}
 	if kind.Deploys() {
 		return list(func() string {
 			fields.Array(2)

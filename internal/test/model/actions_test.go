@@ -39,10 +39,14 @@ var actions = []action{
 		return g.call("arm", pick(g, "ring", "ring", "ring", "ring", "grow", "cross", "flaky", "optional"), 250*g.IntN(12))
 	}},
 	{"disarm", 1, func(g *generator) []byte { return g.call("disarm") }},
+	{"exec", 4, func(g *generator) []byte {
+		source := fmt.Sprintf("%s:churn(...) %s.repaired = index() %s", pick(g, objects...), pick(g, objects...), pick(g, "", "", "error('no')"))
+		return g.maybeInSession(command.AppendExec(nil, source, must(client.EncodeArgs(1+g.IntN(8)))))
+	}},
 	{"repeat", 2, func(g *generator) []byte { return pick(g, g.sent[max(len(g.sent)-4, 0):]...) }},
 	{"tick", 40, func(*generator) []byte { return command.AppendTick(nil) }},
 	{"retry timers", 1, func(*generator) []byte { return command.AppendTimers(nil, command.RetryTimers, 0) }},
-	{"discard timer", 1, func(g *generator) []byte {
+	{"discard timer", 3, func(g *generator) []byte {
 		return command.AppendTimers(nil, command.DiscardTimers, pick(g, append(failedTimers(g.m), 1)...))
 	}},
 	{"create", 5, func(g *generator) []byte {
@@ -94,9 +98,13 @@ func (g *generator) next() action {
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// call calls a method of a random object, half of the time in a session.
+// call calls a method of a random object.
 func (g *generator) call(method string, args ...any) []byte {
-	cmd := call(pick(g, objects...), method, args...)
+	return g.maybeInSession(call(pick(g, objects...), method, args...))
+}
+
+// maybeInSession puts half of all commands in the session.
+func (g *generator) maybeInSession(cmd []byte) []byte {
 	if g.IntN(2) == 0 {
 		g.serial++
 		cmd = command.AppendIn(nil, cmd, session, g.serial, max(g.serial, 5)-5)
