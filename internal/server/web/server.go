@@ -148,6 +148,7 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("GET /v1/mirror/{object}/{path...}", s.asUser(s.getMirror, "heartbeat"))
 	mux.Handle("POST /v1/sync/{stream}", s.asUser(s.postSync, "index"))
 	mux.Handle("POST /v1/calls", s.asUser(s.postCalls))
+	mux.Handle("POST /v1/exec", s.asUser(s.postExec))
 	mux.Handle("POST /v1/session", s.asUser(s.postSession))
 	mux.Handle("PUT /v1/scripts/{name}", s.asUser(s.putScript))
 	mux.Handle("POST /v1/scripts", s.asUser(s.postScripts))
