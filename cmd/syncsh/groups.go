@@ -14,8 +14,8 @@ func addCommands(root *cobra.Command) {
 		}
 		root.AddCommand(commands...)
 	}
-	group("Use objects", newREPL(), newCall(), newEval(), newRun(), newWatch(), newImport(), newExport())
-	group("Develop and deploy", newDev(), newInit(), newCheck(), newTest(), newDeploy(), newGenerate(), newScripts(), newDrop(), newPlay())
+	group("Use objects", newREPL(), newCall(), newEval(), newRun(), newExec(), newWatch(), newImport(), newExport())
+	group("Develop and deploy", newDev(), newInit(), newCheck(), newTest(), newDeploy(), newGenerate(), newScripts(), newCreate(), newDrop(), newPlay())
 	group("Run a cluster", newNode(), newMembers(), newMemberCommand(), newTransfer(), newSettings(), newTimers())
 	group("Monitor", newStatus(), newTop(), newWeb(), newDoctor(), newBench())
 	group("Control access", newLogin(), newUser(), newKeygen())

@@ -51,6 +51,7 @@ type Console struct {
 	ranUntil int     // line number at which the previous Lua input ended
 	returned bool    // the current line ended the script with a return statement
 
+	chunk  bool              // the pending lines are an incomplete .exec command
 	script bool              // the pending lines define objects, and continue until a .deploy line
 	drafts map[string]draft  // edits that could not be deployed, by script name
 	files  map[string]string // source file paths, by script name
@@ -77,7 +78,8 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		switch {
 		case isDot(trimmed):
 			c.line++
-			return false, c.dot(ctx, trimmed)
+			err := c.dot(ctx, trimmed)
+			return c.chunk, err
 		case strings.HasPrefix(trimmed, "??"):
 			c.line++
 			return false, c.showSource(ctx, strings.TrimSpace(trimmed[2:]))
@@ -100,6 +102,9 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		}
 	}
 	c.pending = append(c.pending, line)
+	if c.chunk {
+		return c.continueChunk(ctx)
+	}
 	if c.script {
 		if strings.TrimSpace(line) != deployLine {
 			return true, nil
@@ -147,5 +152,5 @@ func (c *Console) Source() string { return c.source }
 
 func (c *Console) reset() {
 	c.line += len(c.pending)
-	c.pending, c.script = nil, false
+	c.pending, c.script, c.chunk = nil, false, false
 }

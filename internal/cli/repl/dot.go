@@ -41,6 +41,7 @@ func init() { // a direct initialiser would form a cycle, because dotHelp lists 
 		{".page", "", "show the last results in $PAGER (default less)", dotPage},
 		{".history", "[N|TEXT]", "list the last N inputs (default 20), or those containing TEXT", dotHistory},
 		{".explain", "CALL", "dry-run a call such as counter:inc(5); prefix it with 'as USER' to run as that user", dotExplain},
+		{".exec", "LUA", "run Lua in the cluster as one atomic call; put several lines between do and end", dotExec},
 		{".watch", "[PERIOD] EXPR", "show an expression's value repeatedly, every 1s by default", dotWatch},
 		{".stop", "", "stop all timers and watches, including .watch", dotStop},
 		{".time", "on|off", "show how long each input takes, and where the time goes", onOff(".time", func(s *shell.Session) *atomic.Bool { return &s.Timing })},

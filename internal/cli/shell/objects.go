@@ -152,8 +152,8 @@ func (s *Session) assignError(l *lua.LState, name, path string) error {
 			calls = append(calls, fmt.Sprintf("%s:%s(%s)", name, m.Name, strings.Join(m.Params, ", ")))
 		}
 	}
-	hint := "this object has no replicated methods"
-	if marked := s.asReplicated(l); marked != "" {
+	hint, marked := "this object has no replicated methods: add one", s.asReplicated(l)
+	if marked != "" {
 		hint = marked
 	} else if i := slices.IndexFunc(calls, func(c string) bool { return strings.HasPrefix(c, name+":set(") }); i >= 0 {
 		hint = "call " + calls[i]
@@ -163,6 +163,11 @@ func (s *Session) assignError(l *lua.LState, name, path string) error {
 			calls = append(calls[:shown:shown], fmt.Sprintf("one of %d others", n))
 		}
 		hint = "call " + strings.Join(calls, " or ")
+	}
+	if marked == "" && s.conf.Pretty != nil {
+		hint += ", or repair the data with .exec"
+	} else if marked == "" {
+		hint += ", or repair the data with 'syncsh exec'"
 	}
 	return fmt.Errorf("%s can't be assigned directly: only replicated methods can change state; %s", path, hint)
 }

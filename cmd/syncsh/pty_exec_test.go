@@ -1,0 +1,22 @@
+//go:build unix
+
+package main
+
+import "testing"
+
+// At a terminal, .exec shows the changes and applies them only after confirmation.
+func TestPromptExecAsksFirst(t *testing.T) {
+	p, cmd := sit(t)
+	p.sees(prompt)
+	p.enters("counter.value = 5", "or repair the data with .exec\n")
+	for _, c := range []struct{ answer, value string }{{"n", "0"}, {"y", "5"}} {
+		p.types(".exec counter.value = 5\r")
+		p.sees("counter.value  0 -> 5")
+		p.sees("[y/N] ")
+		p.types(c.answer + "\r")
+		p.sees(prompt)
+		p.enters("counter:get()", "\n"+c.value+"\n")
+	}
+	p.enters(".exec return counter.value + 1", "nothing was changed\n") // there is nothing to confirm
+	p.leave(cmd)
+}

@@ -1,0 +1,92 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// A Chunk is Lua code that runs in the cluster, with the arguments that it receives as "...".
+type Chunk struct {
+	Source string
+	Args   []lua.LValue
+}
+
+// Incomplete reports whether the chunk's source ends in the middle of a statement.
+func (c Chunk) Incomplete() bool {
+	_, err := parseChunk(c.Source, command.ChunkName)
+	return errors.Is(err, ErrIncomplete)
+}
+
+// Exec runs a chunk as one replicated call, and prints its results.
+func (s *Session) Exec(ctx context.Context, c Chunk) error {
+	return s.sendChunk(ctx, c, 0, s.printChunkResults)
+}
+
+// ExecReadOnly runs a chunk as a query, and prints its results.
+func (s *Session) ExecReadOnly(ctx context.Context, c Chunk) error {
+	return s.sendChunk(ctx, c, command.ExecReadOnly, s.printChunkResults)
+}
+
+// ExecDryRun prints what Exec would do, as Explain does, and reports whether that is anything
+// besides returning values. If the chunk would fail, it returns that error instead.
+func (s *Session) ExecDryRun(ctx context.Context, c Chunk) (hasEffects bool, err error) {
+	err = s.sendChunk(ctx, c, command.ExecDryRun, func(r command.Result) error {
+		e, result, err := command.DecodeDryRun(r.Values)
+		if err != nil {
+			return fmt.Errorf("invalid response from the cluster: %w", err)
+		}
+		if err := result.Err(); err != nil {
+			return err
+		}
+		x, err := explained(r)
+		if err != nil {
+			return fmt.Errorf("invalid response from the cluster: %w", err)
+		}
+		hasEffects = len(e.Changes)+len(e.Events)+len(e.Timers) > 0 || e.LeftOut+e.Cancelled > 0
+		if s.JSON.Load() {
+			return api.WriteJSON(s, x)
+		}
+		return s.printLine(strings.Join(x.lines, "\n"))
+	})
+	return hasEffects, err
+}
+
+// sendChunk sends a chunk as a query of the given kind, or as a command if the kind is 0. It
+// passes a successful result to show.
+func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind, show func(command.Result) error) error {
+	return s.do(ctx, func(t *task) error {
+		args, err := appendArgs(nil, c.Args)
+		if err != nil {
+			return err
+		}
+		var r command.Result
+		if kind == 0 {
+			r, err = s.request(t.thread, wire.OpPropose, wire.Linearizable, command.AppendExec(nil, c.Source, args))
+		} else {
+			r, err = s.request(t.thread, wire.OpQuery, s.mode(), command.AppendExecQuery(nil, kind, c.Source, args))
+		}
+		if err != nil {
+			return command.ExecError(err)
+		}
+		return show(r)
+	})
+}
+
+func (s *Session) printChunkResults(r command.Result) error {
+	values, err := decodeValues(r.Values)
+	if err != nil {
+		return fmt.Errorf("invalid response from the cluster: %w", err)
+	}
+	if s.JSON.Load() && len(values) == 0 {
+		return s.printLine("null")
+	}
+	return s.printResults(values)
+}
