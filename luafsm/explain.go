@@ -180,7 +180,7 @@ type explained struct {
 	before *Version
 	view   *state.Version // the fork's view
 	e      *command.Explanation
-	bytes  int // total size of the reported values
+	bytes  int // total size of the reported values and long paths
 }
 
 func (s *explained) Wants(string) bool { return true }
@@ -191,9 +191,13 @@ func (s *explained) Changed(path []lua.LValue, value lua.LValue) {
 
 // add records a change, or only counts it once the limit is reached.
 func (s *explained) add(path []lua.LValue, old, value lua.LValue) {
-	if len(s.e.Changes) >= explainChangesMax {
+	size := pathSize(path)
+	if len(s.e.Changes) >= explainChangesMax || size > shortPathBytes && size > explainBytesMax-s.bytes {
 		s.e.LeftOut++
 		return
+	}
+	if size > shortPathBytes {
+		s.bytes += size
 	}
 	s.e.Changes = append(s.e.Changes, command.Changed{Path: pathBytes(path), Old: s.seen(old, s.before.state), New: s.seen(value, s.view)})
 }

@@ -135,7 +135,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		return
 	}
 	r.cmd = nil
-	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Tick {
+	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Exec && c.Kind != command.Tick {
 		return
 	}
 	r.index, r.cmd = index, cmd

@@ -368,10 +368,7 @@ func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
 // admitPath counts a long path against the entry's limit, and reports whether it fits. Writes
 // below a long key are not charged for that key, yet each of their changes repeats it.
 func (w *watches) admitPath(path []lua.LValue) bool {
-	size := 0
-	for _, k := range path {
-		size += keyBytes(k)
-	}
+	size := pathSize(path)
 	if size <= shortPathBytes {
 		return true
 	}
@@ -380,6 +377,14 @@ func (w *watches) admitPath(path []lua.LValue) bool {
 	}
 	w.bytes += size
 	return true
+}
+
+// pathSize returns the total length of a path's string keys.
+func pathSize(path []lua.LValue) (size int) {
+	for _, k := range path {
+		size += keyBytes(k)
+	}
+	return size
 }
 
 // keyBytes returns the length of a string key, and 0 for any other key.

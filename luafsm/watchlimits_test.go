@@ -1,6 +1,10 @@
 package luafsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
 
 // A long key is part of the path of every change below it. Those paths count against the
 // limit of a log entry, or a few thousand writes would take gigabytes.
@@ -20,5 +24,8 @@ function T.replicated:fill(n) local t = self[LONG] for i = 1, n do t[i] = n end 
 		if bytes == 0 || bytes > 2*changesBytesMax || tooLarge != wantTooLarge {
 			t.Errorf("%d writes: paths of %d bytes, too large: %v", writes, bytes, tooLarge)
 		}
+	}
+	if res := r.query(command.AppendExplain(nil, "t", "fill", args(999))); res.Code != command.CodeOK || len(res.Values) > 2*explainBytesMax {
+		t.Errorf("an explanation of %d bytes: %v", len(res.Values), res.Err())
 	}
 }

@@ -310,8 +310,11 @@ func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.O
 
 func methodOf(methods map[string]*Method, c command.Command) *Method {
 	name := "timers"
-	if c.Kind == command.Call {
+	switch c.Kind {
+	case command.Call:
 		name = c.Object + ":" + c.Method
+	case command.Exec:
+		name = command.ChunkName
 	}
 	m := methods[name]
 	if m == nil {
