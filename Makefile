@@ -19,7 +19,7 @@ RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|V
 positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
 
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare site screenshots docs man clean
+.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare site screenshots docs zones man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -238,6 +238,11 @@ screenshots: build ## write docs/screenshots: the REPL and top, driven in a term
 docs: ## write docs/OBJECTS.md from scripts/, and the definitions in the comments of client/types.go
 	$(GO) test ./scripts -run TestPageIsFresh -update
 	$(GO) test ./client -run TestAliases -update
+
+zones: ## update the time zone rules of syncsh.cron from the Go toolchain's
+	@mkdir -p bin
+	$(GO) run ./scripts/genzones "$$($(GO) env GOROOT)" >bin/zones.lua
+	mv bin/zones.lua scripts/lib/zones.lua
 
 clean: ## delete what was built
 	rm -rf bin dist man

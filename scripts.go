@@ -37,6 +37,7 @@ func (c *Config) scripts() (all []client.Script, err error) {
 		}
 		all = append(all, s)
 	}
+	all = scripts.WithCron(all)
 	if findings := lint.Check(all, nil); len(findings) > 0 {
 		return nil, &node.ConfigError{Field: "Scripts", Text: findings[0].String()}
 	}

@@ -56,10 +56,31 @@ func Standalone(s command.Script) command.Script {
 	return s
 }
 
-// Module returns a module that the library's source files require, such as lib.guard.
+// Cron is the name of the module for schedules and local time.
+const Cron = "syncsh.cron"
+
+// Module returns a module of the library. That is Cron, or one that the library's source
+// files require, such as lib.guard.
 func Module(name string) (s command.Script, ok bool) {
+	if name == Cron {
+		s, ok = Module("lib.cron")
+		return command.Script{Name: Cron + ".lua", Source: inline(s.Source)}, ok
+	}
 	source, err := files.ReadFile(strings.ReplaceAll(name, ".", "/") + ".lua")
 	return command.Script{Name: name + ".lua", Source: string(source)}, err == nil && strings.HasPrefix(name, "lib.")
+}
+
+var requiresCron = regexp.MustCompile(`\brequire\s*\(?\s*["']syncsh\.cron["']`)
+
+// WithCron returns the scripts with the module Cron appended, if one of them requires it and
+// it is not among them.
+func WithCron(given []command.Script) []command.Script {
+	module, _ := Module(Cron)
+	needed := slices.ContainsFunc(given, func(s command.Script) bool { return requiresCron.MatchString(s.Source) })
+	if !needed || slices.ContainsFunc(given, func(s command.Script) bool { return s.Name == module.Name }) {
+		return given
+	}
+	return append(slices.Clip(given), module)
 }
 
 var required = regexp.MustCompile(`require\("(lib\.\w+)"\)`)

@@ -44,6 +44,14 @@ func WithModules(given []command.Script, script command.Script, dir string) ([]c
 	return given, nil
 }
 
+// LibraryModule returns the named module if it is one that syncsh provides in Lua.
+func LibraryModule(name string) (command.Script, bool) {
+	if name != scripts.Cron {
+		return command.Script{}, false
+	}
+	return scripts.Module(name)
+}
+
 // nameModules renames each of the given modules to the name under which it is required or
 // deployed. For example, lib/money.lua must become lib.money.lua to replace the module
 // lib.money. For each script, it returns the directory to search for modules.

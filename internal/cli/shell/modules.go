@@ -7,6 +7,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -32,7 +33,13 @@ func (s *Session) builtinModule(l *lua.LState, name string) *lua.LTable {
 func (s *Session) openModules(l *lua.LState) {
 	loaders := l.GetField(l.GetGlobal("package"), "loaders").(*lua.LTable)
 	loaders.Append(l.NewFunction(func(l *lua.LState) int {
-		t := s.builtinModule(l, l.CheckString(1))
+		name := l.CheckString(1)
+		if module, ok := deploy.LibraryModule(name); ok {
+			proto, err := CompileScript(module.Name, module.Source)
+			s.must(l, err)
+			return Return(l, l.NewFunctionFromProto(proto))
+		}
+		t := s.builtinModule(l, name)
 		if t == nil {
 			return Return(l, lua.LNil)
 		}

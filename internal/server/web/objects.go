@@ -85,6 +85,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, o *o
 	for i, script := range given {
 		given[i] = scripts.Standalone(script)
 	}
+	given = scripts.WithCron(given)
 	j := &job{op: wire.OpDeploy, payload: command.AppendDeploy(nil, 0, 0, given), by: time.Now().Add(o.timeout)}
 	o.key.stamp(j, 0)
 	res, err := a.wait(r.Context(), j)

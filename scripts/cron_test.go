@@ -1,0 +1,177 @@
+package scripts_test
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// cronMachine has an object whose queries call syncsh.cron, with a call's default budget.
+type cronMachine struct {
+	t       *testing.T
+	version *luafsm.Version
+	querier *luafsm.Querier
+}
+
+func newCronMachine(t *testing.T) *cronMachine {
+	deploy := command.AppendDeploy(nil, 0, 0, scripts.WithCron([]command.Script{{Name: "t.lua", Source: `local cron = require "syncsh.cron"
+local T = object "t"
+function T.query:next(...) return (cron.next(...)) end
+function T.query:release() return cron.release end
+function T.query:date(...)
+  local d = cron.date(...)
+  return ("%04d-%02d-%02d %02d:%02d:%02d %d %d %d"):format(d.year, d.month, d.day, d.hour, d.min, d.sec, d.wday - 1, d.yday, d.offset)
+end
+function T.query:offset(...) return (cron.offset(...)) end`}}))
+	m := luafsm.NewCurrent(luafsm.Options{})
+	m.Apply(raft.Entry{Index: 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, command.BatchHead{}, deploy)}, &luafsm.Results{})
+	return &cronMachine{t, m.Publish(), luafsm.NewQuerier()}
+}
+
+// query returns a query's only value, or its error message.
+func (c *cronMachine) query(method string, args ...any) any {
+	query, err := client.EncodeQuery("t", method, args...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	d := codec.NewDecoder(c.querier.Query(c.version, query, nil))
+	res, _ := command.DecodeResult(&d)
+	if res.Code != command.CodeOK {
+		return res.Message
+	}
+	values, err := client.DecodeValues(res.Values)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return values[0]
+}
+
+func TestCronNext(t *testing.T) {
+	c := newCronMachine(t)
+	for _, step := range []struct {
+		name, spec, zone, from string
+		want                   []string // consecutive matches
+	}{
+		{"strictly after", "0 9 * * *", "UTC", "2027-01-15T09:00:00Z", []string{"2027-01-16T09:00:00Z"}},
+		{"follows summer time", "0 9 * * *", "Europe/Berlin", "2027-03-27T00:00:00Z", []string{"2027-03-27T09:00:00+01:00", "2027-03-28T09:00:00+02:00"}},
+		{"a skipped time runs when the gap ends", "30 2 * * *", "Europe/Berlin", "2027-03-27T12:00:00Z", []string{"2027-03-28T03:00:00+02:00", "2027-03-29T02:30:00+02:00"}},
+		{"several skipped times run once", "*/30 * * * *", "Europe/Berlin", "2027-03-28T01:30:00+01:00", []string{"2027-03-28T03:00:00+02:00", "2027-03-28T03:30:00+02:00"}},
+		{"a repeated time runs once", "30 2 * * *", "Europe/Berlin", "2027-10-30T12:00:00Z", []string{"2027-10-31T02:30:00+02:00", "2027-11-01T02:30:00+01:00"}},
+		{"even if asked in the repeated hour", "* * * * *", "Europe/Berlin", "2027-10-31T02:00:00+01:00", []string{"2027-10-31T03:00:00+01:00"}},
+		{"a whole day was skipped", "0 12 * * *", "Pacific/Apia", "2011-12-29T13:00:00-10:00", []string{"2011-12-31T00:00:00+14:00", "2011-12-31T12:00:00+14:00"}},
+		{"the weekday is local", "0 1 * * 7", "Pacific/Kiritimati", "2027-01-15T00:00:00Z", []string{"2027-01-17T01:00:00+14:00"}},
+		{"either day is enough", "0 0 20 * 1", "Asia/Kathmandu", "2027-01-15T00:00:00Z", []string{"2027-01-18T00:00:00+05:45", "2027-01-20T00:00:00+05:45"}},
+		{"the longest search fits in a call", "0 0 29 2 *", "Asia/Gaza", "2096-03-01T00:00:00Z", []string{"2104-02-29T00:00:00+02:00"}},
+	} {
+		at := unix(t, step.from)
+		for _, want := range step.want {
+			if got := c.query("next", step.spec, at, step.zone); got != unix(t, want) {
+				t.Errorf("%s: got %v, want %s (%d)", step.name, got, want, unix(t, want))
+			}
+			at = unix(t, want)
+		}
+	}
+	for want, args := range map[string][]any{
+		"t.lua:3: cron.next: unknown time zone 'Europe/Berln'": {"0 9 * * *", 2e9, "Europe/Berln"},
+		"unknown time zone 'Eire,Europe/Dublin'":               {"0 9 * * *", 2e9, "Eire,Europe/Dublin"},
+		"unknown time zone ''":                                 {"0 9 * * *", 2e9, ""},
+		"zone must be a string":                                {"0 9 * * *", 2e9, 1},
+		"time must be a number":                                {"0 9 * * *", "Europe/Berlin"},
+		"time must be a number of seconds":                     {"0 9 * * *", 2e12}, // milliseconds
+		"known only from 2010":                                 {"0 9 * * *", 0, "Europe/Berlin"},
+		"bad hour '24'":                                        {"0 24 * * *", 2e9},
+		"have five fields":                                     {"0 0 9 * * *", 2e9},
+		"is never due":                                         {"0 0 30 2 *", 2e9},
+	} {
+		if got := fmt.Sprint(c.query("next", args...)); !strings.Contains(got, want) {
+			t.Errorf("%v: got %s, want %s", args, got, want)
+		}
+	}
+}
+
+func unix(t *testing.T, text string) int64 {
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at.Unix()
+}
+
+// In every zone, the local time agrees with Go's on both sides of each change up to 2040, and
+// of those in a much later year.
+func TestCronZonesAgreeWithGo(t *testing.T) {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, dir := newCronMachine(t), filepath.Join(strings.TrimSpace(string(root)), "lib", "time")
+	if script, _ := os.ReadFile(filepath.Join(dir, "update.bash")); !strings.Contains(string(script), fmt.Sprintf("\nDATA=%s\n", c.query("release"))) {
+		t.Skipf("this Go toolchain does not have release %s of the time zone database; run make zones if its release is newer", c.query("release"))
+	}
+	archive, err := zip.OpenReader(filepath.Join(dir, "zoneinfo.zip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	compared := 0
+	for i, file := range archive.File {
+		if testing.Short() && i%10 != 0 {
+			continue
+		}
+		data, err := fs.ReadFile(archive, file.Name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		zone, err := time.LoadLocationFromTZData(file.Name, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, years := range [][2]int{{2010, 2040}, {2100, 2101}} {
+			for at := time.Date(years[0], 1, 2, 0, 0, 0, 0, zone); !at.IsZero() && at.Year() < years[1]; at = nextChange(at) {
+				for _, side := range []time.Time{at.Add(-time.Second), at} {
+					_, offset := side.Zone()
+					want := fmt.Sprintf("%s %d %d %d", side.Format(time.DateTime), side.Weekday(), side.YearDay(), offset)
+					if got := c.query("date", side.Unix(), file.Name); got != want {
+						t.Fatalf("%s at %d: got %v, want %s", file.Name, side.Unix(), got, want)
+					}
+					compared++
+				}
+			}
+		}
+	}
+	if got := c.query("offset", 2e9, "America/St_Johns"); got != int64(-9000) || compared < 1000 {
+		t.Errorf("the offset is %v after %d comparisons", got, compared)
+	}
+}
+
+// nextChange returns the next time at which the offset changes. It may return an earlier time,
+// and returns zero if the offset never changes again.
+func nextChange(at time.Time) time.Time {
+	_, offset := at.Zone()
+	for next := at; ; {
+		_, end := next.ZoneBounds()
+		if end.IsZero() {
+			return end
+		}
+		if !end.After(next) { // ZoneBounds ends a leap year a day early
+			end = next.Add(24 * time.Hour)
+		}
+		if _, changed := end.Zone(); changed != offset || end.Year() > at.Year()+1 {
+			return end
+		}
+		next = end
+	}
+}

@@ -1,0 +1,233 @@
+-- Cron schedules and local time. Scripts require this module as "syncsh.cron". It is deployed
+-- like any other, so all replicas use the same time zone rules, whatever their hosts have.
+local calendar = require("lib.calendar")
+local zones = require("lib.zones")
+local cron = {}
+
+local day_seconds = 86400
+local days_max = 3000                        -- how far ahead a match is sought: 29 February may be 8 years away
+local offset_max = 15 * 3600                 -- no zone is this far ahead of UTC
+local time_max = 253402300799                -- the end of the year 9999
+
+local function numbers_in(text)
+  local list = {}
+  for n in text:gmatch("%S+") do
+    list[#list + 1] = tonumber(n)
+  end
+  return list
+end
+
+-- Returns a zone's history and yearly rule, as lib.zones describes them, or nil and a message.
+local function zone_named(name)
+  if name == nil or name == "UTC" then
+    return {history = {0}, rule = {}, since = -math.huge}
+  elseif type(name) ~= "string" then
+    return nil, "zone must be a string such as 'Europe/Berlin'"
+  end
+  local at = #name <= 64 and name:find("^[%w_/+-]+$") and zones.lines:find("," .. name .. ",", 1, true)
+  if not at then
+    return nil, "unknown time zone '" .. name:sub(1, 64) .. "'; expected a name such as 'Europe/Berlin'"
+  end
+  local history, rule = zones.lines:match("^[^|]*|([^|]*)|([^\n]*)", at)
+  return {history = numbers_in(history), rule = numbers_in(rule), since = zones.since}
+end
+
+-- Returns when the yearly change that starts at rule[i] happens in a year.
+local function change_in(rule, i, year, offset_before)
+  local month, week, weekday, minute = unpack(rule, i, i + 3)
+  local first = calendar.first_day(year, month)
+  local day = first + (weekday - calendar.weekday(first)) % 7 + 7 * (week - 1)
+  if day >= calendar.first_day(year, month + 1) then -- week 5 means the last
+    day = day - 7
+  end
+  return day * day_seconds + 60 * (minute - offset_before)
+end
+
+-- Returns a zone's offset from UTC at a time, in seconds, and when it may next change.
+local function period(zone, time)
+  local history, rule = zone.history, zone.rule
+  local offset, changed = history[1], zone.since
+  for i = 2, #history, 2 do
+    changed = changed + 60 * history[i]
+    if changed > time then
+      return 60 * offset, changed
+    end
+    offset = history[i + 1]
+  end
+  if #rule == 0 then
+    return 60 * offset, math.huge
+  end
+  local this_year, latest, soonest = calendar.date(math.floor(time / day_seconds)), -math.huge, math.huge
+  for year = this_year - 1, this_year + 1 do
+    for i = 1, 6, 5 do
+      local at = change_in(rule, i, year, rule[i == 1 and 10 or 5])
+      if at > time then
+        soonest = math.min(soonest, at)
+      elseif at > latest then
+        latest, offset = at, rule[i + 4]
+      end
+    end
+  end
+  return 60 * offset, soonest
+end
+
+-- Returns when a zone's clocks first reach a local time. That is the end of the gap for a time
+-- that they skip, and the first occurrence for one that they repeat.
+local function first_reached(zone, local_time)
+  local from = local_time - offset_max
+  while true do
+    local offset, ends = period(zone, from)
+    if local_time - offset < ends then
+      return math.max(local_time - offset, from)
+    end
+    from = ends
+  end
+end
+
+-- Returns the named zone if it covers a time, or nil and a message.
+local function zone_at(name, time)
+  local zone, problem = zone_named(name)
+  if not zone then
+    return nil, problem
+  elseif type(time) ~= "number" or not (math.abs(time) <= time_max) then
+    return nil, "time must be a number of seconds since 1970, such as now()"
+  elseif time < zone.since then
+    return nil, "time zone rules are known only from " .. calendar.date(zone.since / day_seconds) .. " on"
+  end
+  return zone
+end
+
+local fields = {{"minute", 0, 59}, {"hour", 0, 23}, {"day of month", 1, 31}, {"month", 1, 12}, {"day of week", 0, 7}}
+
+-- Returns the set of numbers in a field such as 5, 1-5, */15, 8-18/2 or a list of those, or nil
+-- if the field is invalid.
+local function parse_field(text, low, high)
+  local out = {}
+  for part in (text .. ","):gmatch("([^,]*),") do
+    local range, step = part:match("^(.-)/(%d+)$")
+    range, step = range or part, tonumber(step or 1)
+    local from, to = range:match("^(%d+)%-(%d+)$")
+    if range == "*" then
+      from, to = low, high
+    elseif not from then
+      from = range:match("^%d+$")
+      to = part == range and from or high
+    end
+    from, to = tonumber(from), tonumber(to)
+    if not from or from < low or to > high or from > to or step < 1 or step > high then
+      return nil
+    end
+    for n = from, to, step do
+      out[n] = true
+    end
+  end
+  out.open = text:sub(1, 1) == "*"
+  return out
+end
+
+-- Returns the five sets of a schedule, or nil and a message.
+local function parse(spec)
+  local sets = {}
+  for text in (type(spec) == "string" and #spec <= 256 and spec or ""):gmatch("%S+") do
+    local field = fields[#sets + 1]
+    local set = field and parse_field(text, field[2], field[3])
+    if field and not set then
+      return nil, "bad " .. field[1] .. " '" .. text .. "' in '" .. spec .. "'; from " .. field[2] .. " to " .. field[3]
+    end
+    sets[#sets + 1] = set or {}
+  end
+  if #sets ~= #fields then
+    return nil, "spec must have five fields: minute, hour, day of month, month, day of week"
+  end
+  sets[5][0] = sets[5][0] or sets[5][7]      -- Sunday has two numbers
+  return sets
+end
+
+-- As in cron, if both the day of the month and the day of the week are restricted, either is
+-- enough.
+local function day_matches(sets, days)
+  local _, month, day = calendar.date(days)
+  local by_date, by_weekday = sets[3][day], sets[5][calendar.weekday(days)]
+  if not sets[4][month] then
+    return false
+  elseif sets[3].open or sets[5].open then
+    return by_date and by_weekday
+  end
+  return by_date or by_weekday
+end
+
+local function first_match(sets, zone, time)
+  local first_minute = math.floor((time + period(zone, time)) / 60) + 1
+  local first_day = math.floor(first_minute / 1440)
+  for days = first_day, first_day + days_max do
+    if day_matches(sets, days) then
+      for minute = math.max(first_minute - days * 1440, 0), 1439 do
+        if sets[2][math.floor(minute / 60)] and sets[1][minute % 60] then
+          local due = first_reached(zone, days * day_seconds + minute * 60)
+          if due > time then                 -- otherwise the clocks were set back, and it has run already
+            return due
+          end
+        end
+      end
+    end
+  end
+end
+
+-- Is like cron.next, but returns nil and a message instead of raising an error.
+---@param spec string
+---@param time number
+---@param zone? string
+---@return number? due
+---@return string? problem
+function cron.find(spec, time, zone)
+  local sets, bad_spec = parse(spec)
+  local rules, bad_zone = zone_at(zone, time)
+  if not (sets and rules) then
+    return nil, bad_spec or bad_zone
+  end
+  local due = first_match(sets, rules, time)
+  if not due then
+    return nil, "'" .. spec .. "' is never due"
+  end
+  return due
+end
+
+-- Returns the first time after the given one that matches a schedule, such as "0 9 * * 1-5".
+---@param spec string
+---@param time number
+---@param zone? string
+---@return number due
+function cron.next(spec, time, zone)
+  local due, problem = cron.find(spec, time, zone)
+  return due or error("cron.next: " .. problem, 2)
+end
+
+-- Returns a zone's offset from UTC at a time, in seconds.
+---@param time number
+---@param zone? string
+---@return integer
+function cron.offset(time, zone)
+  local rules, problem = zone_at(zone, time)
+  return (period(rules or error("cron.offset: " .. problem, 2), time))
+end
+
+-- Returns the local date of a time, with the fields of syncsh.time's date and the offset.
+---@param time number
+---@param zone? string
+---@return table<string, integer>
+function cron.date(time, zone)
+  local rules, problem = zone_at(zone, time)
+  local offset = period(rules or error("cron.date: " .. problem, 2), time)
+  local seconds = math.floor(time) + offset
+  local days, rest = math.floor(seconds / day_seconds), seconds % day_seconds
+  local year, month, day = calendar.date(days)
+  return {
+    year = year, month = month, day = day, hour = math.floor(rest / 3600), min = math.floor(rest / 60) % 60, sec = rest % 60,
+    wday = calendar.weekday(days) + 1, yday = days - calendar.first_day(year, 1) + 1, offset = offset,
+  }
+end
+
+-- The release of the IANA time zone database that the rules are from.
+cron.release = zones.release
+
+return cron
