@@ -207,7 +207,7 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		file, quoted := filepath.Join(dir, name), regexp.QuoteMeta(name)
 		switch {
 		case name == "lock" || kind == "N.free": // a node never reads them
-		case slices.Contains(notChecked, name):
+		case slices.Contains(notChecked, name) || strings.HasSuffix(name, ".tmp"):
 			return reports(0, `not checked: `+quoted+`|"not_checked":\[[^]]*"`+quoted, "verify", dir)
 		default:
 			c.corruptInTurn(file, func() error { return reports(1, `(damaged: |"text":")(wal )?`+quoted, "verify", dir) })

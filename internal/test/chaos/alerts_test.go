@@ -133,10 +133,9 @@ func alertFires(t *testing.T, class string) {
 
 // prometheus collects the metrics of a cluster, as a Prometheus server would.
 type prometheus struct {
-	t     *testing.T
-	c     *cluster
-	rules string
-	http  *http.Client
+	t    *testing.T
+	c    *cluster
+	http *http.Client
 
 	scrapes int
 	series  map[string]map[int]string // values by scrape
@@ -144,10 +143,6 @@ type prometheus struct {
 
 // newPrometheus starts a cluster of three nodes, and clients that keep calling it.
 func newPrometheus(t *testing.T, class string) *prometheus {
-	rules, err := os.ReadFile(rulesFile)
-	if err != nil {
-		t.Fatal(err)
-	}
 	ofNetwork := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, class) })
 	c := newClusterAt(t, site{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
 	c.deploy()
@@ -167,7 +162,7 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 		})
 	}
 	direct := &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	return &prometheus{t: t, c: c, rules: string(rules), http: direct, series: map[string]map[int]string{}}
+	return &prometheus{t: t, c: c, http: direct, series: map[string]map[int]string{}}
 }
 
 // await scrapes the nodes until a PromQL expression has a result. If there is a function to
@@ -189,7 +184,7 @@ func (p *prometheus) await(expr string, repeat func()) {
 	}
 }
 
-// scrape records one sample of each metric that the rules use.
+// scrape records one sample of each metric.
 func (p *prometheus) scrape(alongside func()) {
 	texts := make([]string, len(p.c.nodes))
 	var all sync.WaitGroup
@@ -205,7 +200,7 @@ func (p *prometheus) scrape(alongside func()) {
 		for line := range strings.Lines(text) {
 			series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
-			if name == "#" || !strings.Contains(p.rules, name) {
+			if name == "#" {
 				continue
 			}
 			series = fmt.Sprintf(`%s{job="chaos",instance=%q,%s}`, name, p.c.nodes[i].Name, labels)

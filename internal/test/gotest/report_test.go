@@ -16,6 +16,10 @@ func TestReport(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", sample, "./testdata/sample").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	test2json, err := exec.Command("go", "tool", "-n", "test2json").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range map[string]struct {
 		run, bench    string
 		ci            bool
@@ -33,7 +37,7 @@ func TestReport(t *testing.T) {
 		"a benchmark":                {bench: "Rows/row", want: "1 passed"},
 		"a misspelt benchmark":       {bench: "Rows/typo", wantErr: "no test ran"},
 	} {
-		events, _ := exec.Command("go", "tool", "test2json", "-p", "sample", sample, "-test.v=test2json",
+		events, _ := exec.Command(string(bytes.TrimSpace(test2json)), "-p", "sample", sample, "-test.v=test2json",
 			"-test.run", cmp.Or(c.run, "^$"), "-test.bench", c.bench, "-test.benchtime", "1x").Output() // some of the tests fail
 		var out strings.Builder
 		r := newReport(&out, false)
