@@ -35,6 +35,24 @@ func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	return command.Script{}, api.NotFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
 }
 
+// MethodScript returns the script that defines an object's methods. For an instance, that is
+// its prototype's script, even if another script declares the instance.
+func MethodScript(d *command.Description, name string) (command.Script, error) {
+	o, _ := d.Object(name)
+	if o.Prototype == "" {
+		return ScriptOf(d, name)
+	}
+	if _, listed := d.Object(o.Prototype); listed {
+		return ScriptOf(d, o.Prototype)
+	}
+	for _, sc := range d.Scripts { // a user who may not see the prototype still gets its script
+		if w, _ := WordsOf(sc.Source); w.Objects[o.Prototype] {
+			return sc, nil
+		}
+	}
+	return ScriptOf(d, name)
+}
+
 // SourceOf returns the source of an object's script. If name is object.method or
 // object:method, it returns only that method and its doc comment.
 func SourceOf(d *command.Description, name string) (string, error) {

@@ -44,3 +44,17 @@ func TestManyInstances(t *testing.T) {
 		t.Errorf("no such instance: %s", got)
 	}
 }
+
+// An instance that one script declares has the local methods of its prototype in another.
+func TestLocalMethodOfDeclaredInstance(t *testing.T) {
+	s, c, input := inventorySession(t, false, nil)
+	if _, _, err := c.Deploy(t.Context(), []command.Script{{Name: "doors.lua", Source: `object("front", "lock")`}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Refresh(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := input(`(front:where())`); got != "here" {
+		t.Error(got)
+	}
+}

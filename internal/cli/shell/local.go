@@ -40,23 +40,23 @@ func (s *Session) localMethod(l *lua.LState, name, method string) (*lua.LFunctio
 		return nil, err
 	}
 	o, _ := d.Object(name)
-	deployed, err := deploy.ScriptOf(d, name)
+	deployed, err := deploy.MethodScript(d, name)
 	if err != nil {
 		return nil, err
 	}
-	script := s.scripts[o.Script]
+	script := s.scripts[deployed.Name]
 	if !script.current(deployed.Source, s.Description()) {
 		if script, err = s.loadScript(l, deployed); err != nil {
 			return nil, err
 		}
-		s.scripts[o.Script] = script
+		s.scripts[deployed.Name] = script
 	}
 	if t := script.objects[cmp.Or(o.Prototype, o.Name)]; t != nil {
 		if f, ok := t.RawGetString(method).(*lua.LFunction); ok {
 			return f, nil
 		}
 	}
-	return nil, notFound("when loaded in the client, %s does not define the local method '%s' of %s", o.Script, method, name)
+	return nil, notFound("when loaded in the client, %s does not define the local method '%s' of %s", deployed.Name, method, name)
 }
 
 var localDefinition = regexp.MustCompile(`function\s+(\w+)\s*:\s*(\w+)`)
