@@ -66,6 +66,9 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 				case *ast.FuncLit:
 					given = parameterTypes(fn.Type.Params)
 				}
+				if slices.Contains(given, "*Machine") { // only the writer has a Machine
+					return false
+				}
 				if !slices.ContainsFunc(given, func(kind string) bool { return slices.Contains(readers, kind) }) {
 					return true
 				}
