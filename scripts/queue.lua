@@ -6,6 +6,8 @@
 --- before a job is a dead letter (5), and how many `dead` letters are kept, those of the
 --- newest jobs (1,000). With `backoff` (0), a failed job waits that many seconds, twice as
 --- long after each further try, up to `backoff_max` (3,600). Writes are O(log n).
+--- Without a backoff, a few seconds' outage of a service uses up all tries; the
+--- [outbox example](../examples/outbox/) shows how to call one safely.
 ---
 --- Events: `ready` when a job arrives in an empty queue; `dead` (id, tries).
 local Queue = object "queue"

@@ -1,0 +1,88 @@
+--- Payments that a worker submits to an outside provider.
+local Payments = object("payments", {strict = true})
+object("outbox", "queue")
+
+local collect_seconds = 60 -- how often dead letters are collected
+local collect_limit = 100  -- how many in one call
+
+function Payments:init()
+  self.by_id = {} -- id -> {cents, state}
+  -- Retry after 1, 2, 4, ... seconds and then every ten minutes, for almost two hours in all.
+  -- There is room for every job to become a dead letter.
+  outbox:configure({tries = 20, backoff = 1, backoff_max = 600, capacity = 10000, dead = 10000})
+end
+
+--- Records a payment and its job together. Repeating an id does nothing.
+---@param id string
+---@param cents integer
+---@return string state
+function Payments.replicated:charge(id, cents)
+  if not self.by_id[id] then
+    if not outbox:put({id = id, cents = cents}) then
+      error("too many payments are waiting for the provider", 0)
+    end
+    self.by_id[id] = {cents = cents, state = "pending"}
+    self.collector = self.collector or after(collect_seconds, "collect")
+  end
+  return self.by_id[id].state
+end
+
+--- Records the provider's decision and acknowledges the job together. Returns false if the
+--- reservation has expired, in which case the job runs again.
+---@param receipt integer
+---@param id string
+---@param decision "paid"|"declined"
+---@return boolean settled
+function Payments.replicated:settle(receipt, id, decision)
+  if not outbox:ack(receipt) then
+    return false
+  end
+  self.by_id[id].state = decision
+  return true
+end
+
+--- Marks the payments whose jobs have used up their tries. The provider may have received one
+--- of those tries, so somebody has to ask it.
+---@private
+function Payments.replicated:collect()
+  for _, letter in ipairs(outbox:dead_letters(collect_limit)) do
+    self.by_id[letter.value.id].state = "unknown"
+    emit("unknown", letter.value.id)
+    outbox:forget(letter.id)
+  end
+  local ready, reserved, dead = outbox:qsize()
+  self.collector = nil
+  if ready + reserved + dead > 0 then
+    self.collector = after(dead > 0 and 0 or collect_seconds, "collect")
+  end
+end
+
+---@param id string
+---@return string? state
+function Payments.query:state(id)
+  return self.by_id[id] and self.by_id[id].state
+end
+
+--- Submits payments until the process ends. submit(id, cents) returns the provider's decision,
+--- or raises an error if there is none. It must finish within `seconds`.
+---@param submit fun(id: string, cents: integer): string
+---@param seconds number
+function Payments:work(submit, seconds)
+  local function one()
+    local job = outbox:take(nil, seconds)
+    local responded, decision = pcall(submit, job.value.id, job.value.cents)
+    if responded then
+      self:settle(job.receipt, job.value.id, decision)
+    else
+      print(job.value.id .. ", try " .. job.tries .. ": " .. tostring(decision))
+      job:fail()
+    end
+  end
+  while true do
+    local ok, problem = pcall(one)
+    if not ok then -- the cluster is unavailable; the job returns when its reservation expires
+      print(problem)
+      sleep(1)
+    end
+  end
+end
