@@ -52,6 +52,10 @@ func LibraryModule(name string) (command.Script, bool) {
 	return scripts.Module(name)
 }
 
+// withLibraryModules adds the modules that LibraryModule returns, if the scripts require them.
+// Scripts that were typed or edited at the prompt have not passed through WithModules.
+func withLibraryModules(given []command.Script) []command.Script { return scripts.WithCron(given) }
+
 // nameModules renames each of the given modules to the name under which it is required or
 // deployed. For example, lib/money.lua must become lib.money.lua to replace the module
 // lib.money. For each script, it returns the directory to search for modules.
