@@ -16,6 +16,30 @@ func (c *Client) Timers(ctx context.Context) (TimerList, error) {
 	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendListTimers(nil), command.DecodeTimerList)
 }
 
+// A PendingTimer is a timer that has yet to fire. It has the fields ID, Object, Method, Args
+// (a msgpack array, or nil if it is too long to list) and DueAt (Unix milliseconds).
+type PendingTimer = command.PendingTimer
+
+// PendingTimers lists up to limit pending timers in the order in which they are due: those of
+// one object, or of all if object is empty. To continue the list, pass next as the argument
+// after; next is empty at its end.
+func (c *Client) PendingTimers(ctx context.Context, object, after string, limit int) (timers []PendingTimer, next string, err error) {
+	if limit < 1 {
+		return nil, "", badArgument("the limit must be positive, not %d", limit)
+	}
+	for next = after; len(timers) < limit; {
+		q := command.PendingQuery{Object: object, After: next, Limit: min(limit-len(timers), command.PendingLimitMax)}
+		page, err := execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendPendingTimers(nil, q), command.DecodePendingPage)
+		if err != nil {
+			return nil, "", err
+		}
+		if timers, next = append(timers, page.Timers...), page.Next; next == "" {
+			break
+		}
+	}
+	return timers, next, nil
+}
+
 // RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers.
 // It returns the number rescheduled.
 func (c *Client) RetryTimers(ctx context.Context, id uint64) (uint64, error) {

@@ -41,12 +41,13 @@
 //   - Deploys: deploy.go deploys, creates and drops. instances.go selects the instances
 //     that a deploy affects, initorder.go orders their init and migrate methods,
 //     startup.go handles startup files, history.go keeps what a deploy replaced, and
-//     stepwise.go runs migrations in steps.
+//     stepwise.go runs migrations in steps. For dry runs, migrate.go checks an ordinary
+//     migration, trial.go reports what was found, and summary.go describes changed state.
 //   - Sessions: sessions.go makes a retried command take effect once, sessionids.go handles
 //     ids that clients choose, and streak.go batches the writes of consecutive calls.
-//   - Timers: timers.go sets and fires them, and failedtimers.go keeps those that failed.
-//     waits.go retries timers and migration steps that were blocked by a migration or the
-//     quota.
+//   - Timers: timers.go sets and fires them, pendingtimers.go lists them, and
+//     failedtimers.go keeps those that failed. waits.go retries timers and migration steps
+//     that were blocked by a migration or the quota.
 //   - Readers: version.go has versions, snapshots and query dispatch; describe.go, page.go
 //     and explain.go implement some of the queries. watch.go and events.go feed
 //     subscribers.

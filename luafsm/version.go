@@ -234,6 +234,8 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 			dst, err = q.keys(v, d, dst)
 		case command.Explain, command.ExplainAs:
 			dst, err = q.explain(v, kind, d, dst)
+		case command.PendingTimers:
+			dst, err = v.pendingTimers(d, dst)
 		case command.ExecReadOnly:
 			dst, err = q.readOnlyChunk(v, d, dst)
 		case command.ExecDryRun:

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,16 +24,22 @@ var errTimersNotKept = &client.Error{Code: client.CodeBadArgument, Message: "thi
 func newTimers() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "timers",
-		Short: "List, retry or discard failed timers",
-		Long: `Shows the number of pending timers and lists up to 1,000 timers whose call failed.
+		Short: "List timers, and retry or discard failed ones",
+		Long: `Counts the timers of all objects, and lists the pending ones that are due next
+and up to 1,000 whose call failed.
 
 A timer is retried automatically once a deploy restores its missing method, or
 the migration that blocked it has finished. Other failed timers wait until you
 retry or discard them.`,
-		Example: "  syncsh timers\n  syncsh timers retry 17\n  syncsh timers discard all",
+		Example: "  syncsh timers\n  syncsh timers --object scheduler --limit 100\n  syncsh timers retry 17\n  syncsh timers discard all",
 		Args:    cobra.NoArgs,
 	}
+	var object, after string
+	var limit int
 	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {
+		if limit < 1 {
+			return usage("--limit must be at least 1")
+		}
 		if beforeUpgrade(ctx, c) {
 			return errTimersNotKept
 		}
@@ -40,8 +47,20 @@ retry or discard them.`,
 		if err != nil {
 			return err
 		}
-		return printTimers(list, f.json)
+		pending, next, err := c.PendingTimers(ctx, object, after, limit)
+		if command.Unsupported(err) {
+			fmt.Fprintln(tty.Stderr, "syncsh: this node can't list pending timers; upgrade it")
+		} else if err != nil {
+			return err
+		}
+		if object != "" {
+			list.Timers = slices.DeleteFunc(list.Timers, func(t client.FailedTimer) bool { return t.Object != object })
+		}
+		return printTimers(list, pending, next, f.json)
 	})
+	cmd.Flags().StringVar(&object, "object", "", "list only this object's timers")
+	cmd.Flags().IntVar(&limit, "limit", 20, "number of pending timers to list")
+	cmd.Flags().StringVar(&after, "after", "", "continue the list of pending timers at the `position` that it printed")
 	cmd.AddCommand(
 		newTimersAction("retry", "retried", "Fire a failed timer again", (*client.Client).RetryTimers),
 		newTimersAction("discard", "discarded", "Delete a failed timer", (*client.Client).DiscardTimers))
@@ -78,34 +97,58 @@ func newTimersAction(verb, done, short string, act func(*client.Client, context.
 	return cmd
 }
 
-// timerView is a failed timer with its call in Lua notation.
-type timerView struct {
-	client.FailedTimer
-	Call string `json:"call"`
+// failedView and pendingView are timers with their call in Lua notation.
+type (
+	failedView struct {
+		client.FailedTimer
+		Call string `json:"call"`
+	}
+	pendingView struct {
+		client.PendingTimer
+		Call string `json:"call"`
+	}
+)
+
+// timerCall formats a timer's call. args is nil if the node has left them out.
+func timerCall(object, method string, args []byte) string {
+	if call, err := shell.DecodeLogCommand(command.AppendCall(nil, 0, 0, object, method, args)); err == nil && args != nil {
+		return call.Text
+	}
+	return object + ":" + method + "(...)"
 }
 
-func printTimers(list client.TimerList, asJSON bool) error {
-	views := make([]timerView, len(list.Timers))
+func printTimers(list client.TimerList, timers []client.PendingTimer, next string, asJSON bool) error {
+	failed, pending := make([]failedView, len(list.Timers)), make([]pendingView, len(timers))
 	for i, t := range list.Timers {
-		views[i] = timerView{t, t.Object + ":" + t.Method + "(...)"}
-		if call, err := shell.DecodeLogCommand(command.AppendCall(nil, 0, 0, t.Object, t.Method, t.Args)); err == nil && t.Args != nil {
-			views[i].Call = call.Text
-		}
+		failed[i] = failedView{t, timerCall(t.Object, t.Method, t.Args)}
+	}
+	for i, t := range timers {
+		pending[i] = pendingView{t, timerCall(t.Object, t.Method, t.Args)}
 	}
 	if asJSON {
-		return printJSON(map[string]any{"pending": list.Pending, "failed": list.Failed, "evicted": list.Evicted, "timers": views})
-	}
-	fmt.Fprintf(tty.Stdout, "%d pending, %d failed, %d evicted\n", list.Pending, list.Failed, list.Evicted)
-	if len(views) == 0 {
-		return nil
+		return printJSON(map[string]any{
+			"pending": list.Pending, "failed": list.Failed, "evicted": list.Evicted, "timers": failed, "pending_timers": pending, "next": next,
+		})
 	}
 	w := newTable(tty.Stdout)
-	fmt.Fprintln(w, "ID\tFAILED\tCALL\tERROR")
-	for _, t := range views {
+	fmt.Fprintf(w, "%d pending, %d failed, %d evicted\n", list.Pending, list.Failed, list.Evicted)
+	if len(failed) > 0 {
+		fmt.Fprintln(w, "ID\tFAILED\tCALL\tERROR")
+	}
+	for _, t := range failed {
 		if t.Missing {
 			t.Error += "; will be retried automatically"
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", t.ID, time.UnixMilli(t.FailedAt).UTC().Format(time.RFC3339), t.Call, oneCell(t.Error))
+	}
+	if len(pending) > 0 {
+		fmt.Fprintln(w, "\nID\tDUE\tCALL")
+	}
+	for _, t := range pending {
+		fmt.Fprintf(w, "%d\t%s\t%s\n", t.ID, time.UnixMilli(t.DueAt).UTC().Format(time.RFC3339), t.Call)
+	}
+	if next != "" {
+		fmt.Fprintf(w, "more follow: repeat with --after %s\n", next)
 	}
 	return w.Flush()
 }

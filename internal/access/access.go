@@ -289,6 +289,10 @@ func OfQuery(kind command.QueryKind, fields []byte) (Need, error) {
 		return Need{Right: Read, Any: true}, nil
 	case command.Explain, command.ListTimers, command.ListMigrations, command.Deployments: // these reveal data from any object
 		return Need{Right: Read}, nil
+	case command.PendingTimers:
+		d := codec.NewDecoder(fields)
+		object, err := d.String()
+		return Need{Right: Read, Object: object}, err
 	case command.ExecReadOnly, command.ExecDryRun: // they run the user's own code
 		return Need{Right: Deploy}, nil
 	case command.Users, command.ExplainAs: // ExplainAs also reveals users and their permissions

@@ -83,6 +83,8 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendCancel(nil, 1<<40), anyone},
 	{wire.OpQuery, command.AppendExplain(nil, "board", "take", nil), allReaders},
 	{wire.OpQuery, command.AppendListTimers(nil), allReaders},
+	{wire.OpQuery, command.AppendPendingTimers(nil, command.PendingQuery{Limit: 1}), allReaders},
+	{wire.OpQuery, command.AppendPendingTimers(nil, command.PendingQuery{Object: "board", Limit: 1}), boardReaders},
 	{wire.OpQuery, command.AppendListMigrations(nil), allReaders},
 	{wire.OpQuery, command.AppendDeploymentsQuery(nil, true), allReaders},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return board", nil), "DA"},
