@@ -24,6 +24,7 @@ from .values import SyncshError, _problem
 
 _TRY = 3.0  # seconds for one node to respond
 _SPEED = 500_000  # bytes of a request that need a second more, at worst
+_SMALL = 8192  # bytes of a request that needs no extra time
 _SILENCE, _SILENCE_OLD = 4.0, 40.0  # of a stream: heartbeats come every second, from older nodes every 15
 _IDLE = 60.0  # a proxy may have closed a connection that was idle for longer
 _NEAR = 0.05  # a request that takes longer starts a search for a nearer node
@@ -106,6 +107,7 @@ class _Link:
         self._buffer = bytearray()  # received, not yet parsed
         self._at, self._used, self._pid = 0, 0.0, os.getpid()
         self._timeout = 0.0  # the socket's
+        self._usual = ""  # the first lines of the last request on this connection, if repeat() can use them
         self._stopped = False
         self.began = 0.0  # when the last request was sent
         _FORK_AWARE.add(self)
@@ -153,12 +155,11 @@ class _Link:
         self.began = _now()
         timeout = 0.9 * (self._by - self.began)  # the node times out first, because it knows better what became of a call
         target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
-        if body is None:
-            data = f"GET {self._root}{target}{self._head}{head}\r\n".encode()
-        else:
-            data = f"POST {self._root}{target}{self._head}{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
-            if len(body) > _SPEED // 100:
-                self._silence += len(body) / _SPEED
+        start = f"{'GET' if body is None else 'POST'} {self._root}{target}{self._head}"
+        data = (f"{start}{head}\r\n" if body is None else f"{start}{head}Content-Length: {len(body)}\r\n\r\n").encode() + (body or b"")
+        self._usual = start if len(data) <= _SMALL and timeout >= self._patience else ""
+        if len(data) > _SMALL:
+            self._silence += len(data) / _SPEED
         try:
             self._limit_wait()
             self._sock.sendall(data)
@@ -171,13 +172,33 @@ class _Link:
         """Yields the response as it arrives, in whole lines. A caller that stops reading must close the link."""
         try:
             self._limit_wait()
-            data = self._sock.recv(_READ)
-            now, plain = _now(), _PLAIN.match(data)
-            if plain and int(plain[1]) == len(data) - plain.end() and now - self.began <= _NEAR and not self._buffer:
-                self._used = now
-                return (data[plain.end() :].decode(),)
+            return self._parse(self._sock.recv(_READ))
         except _LOST as e:
             raise self.lost(e, None) from None
+
+    def repeat(self, nodes: _Nodes, patience: float, by: float, body: bytes, head: str) -> typing.Iterable[str] | None:
+        """A shortcut for open(), send() and response() to the path of the last request. Returns None if it does not apply.
+
+        Errors are raised only when the response is read.
+        """
+        now = _now()
+        if not (self._usual and self._at == nodes._at and now - self._used < _IDLE and len(body) < _SMALL):
+            return None
+        if patience != self._patience or not self._timeout == self._silence < 0.9 * (by - now):
+            return None
+        self.began, self._by = now, by
+        try:
+            self._sock.sendall(f"{self._usual}{head}Content-Length: {len(body)}\r\n\r\n".encode() + body)
+            return self._parse(self._sock.recv(_READ))
+        except _LOST as e:
+            return _failing(self.lost(e, None))
+
+    def _parse(self, data: bytes) -> typing.Iterable[str]:
+        """Returns the response that starts with these bytes. It is a tuple if they are all of a quick success."""
+        now, plain = _now(), _PLAIN.match(data)
+        if plain and int(plain[1]) == len(body := data[plain.end() :]) and now - self.began <= _NEAR and not self._buffer:
+            self._used = now
+            return (body.decode(),)
         self._buffer += data
         return self._response(stream=False)
 
@@ -281,7 +302,7 @@ class _Link:
             nodes._leave(self._at)
 
     def close(self) -> None:
-        sock, self._sock = self._sock, None
+        self._usual, sock, self._sock = "", self._sock, None
         self._buffer.clear()
         if sock is not None:
             sock.close()
@@ -299,6 +320,12 @@ class _Link:
         """Closes the child's descriptor, or an inherited greenlet would read what was sent to the parent."""
         if self._sock is not None and self._pid != os.getpid():
             self._sock.close()
+
+
+def _failing(error: SyncshError) -> Iterator[str]:
+    """Returns a response that raises an error."""
+    yield from ()
+    raise error
 
 
 @functools.lru_cache(64)
