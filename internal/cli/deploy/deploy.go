@@ -28,8 +28,10 @@ type Describer interface {
 // Run deploys scripts and returns the leader's report of the changes. It rejects a new
 // script that neither defines an object nor is a module, which can only be a mistake.
 func Run(ctx context.Context, c Deployer, scripts []command.Script) (report []string, err error) {
-	scripts = withLibraryModules(scripts)
-	if err = RefuseEmpty(ctx, c, scripts); err == nil {
+	if scripts, err = withLibraryModules(ctx, c, scripts); err == nil {
+		err = RefuseEmpty(ctx, c, scripts)
+	}
+	if err == nil {
 		report, _, err = c.Deploy(ctx, scripts)
 	}
 	if err != nil {

@@ -52,9 +52,29 @@ func LibraryModule(name string) (command.Script, bool) {
 	return scripts.Module(name)
 }
 
-// withLibraryModules adds the modules that LibraryModule returns, if the scripts require them.
-// Scripts that were typed or edited at the prompt have not passed through WithModules.
-func withLibraryModules(given []command.Script) []command.Script { return scripts.WithCron(given) }
+// withLibraryModules adds the modules that LibraryModule returns, if the scripts require them
+// and the cluster lacks them. Scripts that were typed at the prompt have not passed through
+// WithModules. A deployed module stays as it is, because replacing it would change other
+// scripts, even in a rollback.
+func withLibraryModules(ctx context.Context, c Describer, given []command.Script) ([]command.Script, error) {
+	all := slices.Clip(given)
+	for _, s := range given {
+		for _, r := range lint.Requires(s) {
+			module, ok := LibraryModule(r.Module)
+			if !ok || slices.Contains(ScriptNames(all), module.Name) {
+				continue
+			}
+			d, err := c.Describe(ctx)
+			if err != nil {
+				return given, err
+			}
+			if _, deployed := Deployed(&d, module.Name); !deployed {
+				all = append(all, module)
+			}
+		}
+	}
+	return all, nil
+}
 
 // nameModules renames each of the given modules to the name under which it is required or
 // deployed. For example, lib/money.lua must become lib.money.lua to replace the module
