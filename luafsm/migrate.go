@@ -24,7 +24,7 @@ func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
 		warn("%s: version %d has no function migrate, so the state stays as it is; if that is intended, define an empty one", o.name, d.version)
 		return nil
 	}
-	if len(d.migrate.params) < 2 {
+	if params := d.migrate.arguments(); len(params) < 2 || params[1] == "..." {
 		return u.p.method(o, d.migrate, lua.LNumber(from))
 	}
 	x, unfinished := u.p.x, false

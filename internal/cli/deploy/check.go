@@ -18,7 +18,7 @@ import (
 // warnings about them. It needs no cluster: it runs the deploy on an empty state machine.
 func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
 	findings = append(lint.Check(scripts, nil), lint.MissingModules(scripts)...)
-	warnings = append(lint.Warnings(scripts), lint.Results(scripts)...)
+	warnings = slices.Concat(lint.Warnings(scripts), lint.Cursors(scripts), lint.Results(scripts))
 	if len(findings) > 0 {
 		return findings, warnings
 	}

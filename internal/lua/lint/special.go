@@ -9,8 +9,22 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// specialMethods reports methods that were probably meant to be init or migrate, and a
-// migrate that expects to run in steps but won't.
+// Cursors reports each migrate that expects to run in steps but won't. It is not part of
+// Warnings, because a deploy that runs such a migrate says so in its own report.
+func Cursors(scripts []command.Script) (out []luafsm.Finding) {
+	all, _ := definitions(scripts)
+	for _, d := range all {
+		if d.object == nil || !d.special() || d.name != "migrate" || d.fn == nil || d.object.has("stepwise") {
+			continue
+		}
+		if params := d.params(); len(params) > 1 && params[1] != "..." {
+			out = append(out, d.finding("migrate has the parameter '%s', but runs only once, without a cursor; add stepwise = true to the options of %s", params[1], d.object.name))
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// specialMethods reports methods that were probably meant to be init or migrate.
 func specialMethods(all []defined) (out []luafsm.Finding) {
 	has := map[*checked][]string{}
 	for _, d := range all {
@@ -20,11 +34,7 @@ func specialMethods(all []defined) (out []luafsm.Finding) {
 	}
 	for _, d := range all {
 		switch special := resemblesSpecial(d.name); {
-		case d.object == nil, d.kind == command.QueryOnly:
-		case d.special():
-			if d.name == "migrate" && d.fn != nil && len(d.params()) > 1 && d.params()[1] != "..." && !d.object.has("stepwise") {
-				out = append(out, d.finding("migrate has the parameter '%s', but runs only once, without a cursor; add stepwise = true to the options of %s", d.params()[1], d.object.name))
-			}
+		case d.object == nil, d.kind == command.QueryOnly, d.special():
 		case special != "" && !slices.Contains(has[d.object], special):
 			out = append(out, d.finding("%s:%s is a %s method, which a deploy never runs; did you mean %s?", d.object.name, d.name, d.kind, special))
 		}

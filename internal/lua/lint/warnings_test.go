@@ -49,16 +49,20 @@ func TestWarnings(t *testing.T) {
 		"function S:__init() end":                               "2:12: s:__init is a local method, which a deploy never runs; did you mean init?",
 		"function S:init() end function S:initialize() end":     "",
 		"function S.query:migrated() end function S:unit() end": "",
-		"function S:migrate(from, cursor) end":                  "2:12: migrate has the parameter 'cursor', but runs only once",
-		"S.migrate = function(self, from) end":                  "",
 	})
-	expectFindings(t, Warnings, "strict = true, stepwise = true", map[string]string{
-		"---@private" + wipe:                   "",
-		"function S:migrate(from, cursor) end": "",
-	})
+	expectFindings(t, Warnings, "strict = true", map[string]string{"---@private" + wipe: ""})
 	expectFindings(t, func(s []command.Script) []luafsm.Finding { return Check(s, nil) }, "version = 2", map[string]string{
 		"function S:migarte() self.n = 1 end": "2:27: local methods can't change state; did you mean function S:migrate(...)?",
 	})
+}
+
+func TestCursors(t *testing.T) {
+	expectFindings(t, Cursors, "version = 2", map[string]string{
+		"function S:migrate(from, cursor) end": "2:12: migrate has the parameter 'cursor', but runs only once",
+		"function S:migrate(from, ...) end":    "",
+		"S.migrate = function(self, from) end": "",
+	})
+	expectFindings(t, Cursors, "stepwise = true", map[string]string{"function S:migrate(from, cursor) end": ""})
 }
 
 func TestResults(t *testing.T) {
