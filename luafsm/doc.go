@@ -24,15 +24,16 @@
 //
 // Start with Apply in machine.go. The files form these groups:
 //
-//   - State machine: machine.go applies commands, chunk.go runs those of "syncsh exec", and
-//     roots.go indexes objects. limits.go, quota.go, quotashares.go, autopilot.go and
-//     users.go hold the replicated configuration. upgrade.go raises the machine version,
-//     and quirks.go lists how earlier versions differ.
+//   - State machine: machine.go applies commands, chunk.go runs those of "syncsh exec",
+//     prefetch.go guesses the keys that the next calls use, and roots.go indexes objects.
+//     limits.go, quota.go, quotashares.go, autopilot.go and users.go hold the replicated
+//     configuration. upgrade.go raises the machine version, and quirks.go lists how
+//     earlier versions differ.
 //   - Runtime: source.go, dialect.go, code.go and memo.go compile scripts; program.go,
 //     define.go and modules.go load them. exec.go holds the budget and context of a running
-//     call, meta.go the operators, and owner.go the object that a call acts for. strict.go
-//     checks arguments against annotations. raise.go, errors.go and remedy.go turn failures
-//     into results.
+//     call, meta.go the operators, and owner.go the object that a call acts for.
+//     contracts.go reads the annotations of strict objects, and strict.go checks arguments
+//     against them. raise.go, errors.go and remedy.go turn failures into results.
 //   - Interpreters: interpreter.go is their interface. vm*.go run the bytecode, and
 //     gophervm.go replays entries of machine versions 1 and 2.
 //   - Library: sandbox.go is the allowlist. base.go, tables.go, ordered.go, json.go and
