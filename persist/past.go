@@ -224,6 +224,8 @@ func (r *replay) walk(i int, each func() error) error {
 			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
 		switch {
+		case last && !ok && !allZero(head):
+			return r.checkEnd(f, i)
 		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil
 		case !ok:
@@ -237,6 +239,29 @@ func (r *replay) walk(i int, each func() error) error {
 		r.offset, r.prev = r.offset+int64(len(rec)), sum
 	}
 	return nil
+}
+
+// checkEnd returns an error if the invalid record at r.offset of the newest segment is corrupt,
+// by the rules of Load. A running node may be writing it, so it must be corrupt in two reads.
+func (r *replay) checkEnd(f File, i int) (corruption error) {
+	whole := replay{heads: r.heads, offset: r.offset, buf: make([]byte, r.heads[i].size)}
+	at := place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}
+	for range 2 {
+		if err := readFull(f, whole.buf, 0); err != nil {
+			return err
+		}
+		next := r.offset + recordAlign
+		if h, _, ok := parseRecordHead(whole.buf, at); ok {
+			next = r.offset + recordBytes(int(h.length))
+			if crc32.Checksum(whole.buf[r.offset+recordHeadBytes:next], castagnoli) == h.sum {
+				return nil // the write has completed meanwhile
+			}
+		}
+		if _, corruption = whole.endOf(i, next); corruption == nil {
+			return nil
+		}
+	}
+	return corruption
 }
 
 // give removes the entries with Index <= to from r, and visits those with Index > after.
