@@ -16,10 +16,6 @@ func (c *Client) Timers(ctx context.Context) (TimerList, error) {
 	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendListTimers(nil), command.DecodeTimerList)
 }
 
-// A PendingTimer is a timer that has yet to fire. It has the fields ID, Object, Method, Args
-// (a msgpack array, or nil if it is too long to list) and DueAt (Unix milliseconds).
-type PendingTimer = command.PendingTimer
-
 // PendingTimers lists up to limit pending timers in the order in which they are due: those of
 // one object, or of all if object is empty. To continue the list, pass next as the argument
 // after; next is empty at its end.

@@ -159,6 +159,17 @@ type TimerList = command.TimerList
 //	}
 type FailedTimer = command.FailedTimer
 
+// PendingTimer is a timer that has yet to fire.
+//
+//	type PendingTimer struct {
+//		ID     uint64
+//		Object string
+//		Method string
+//		Args   []byte // a msgpack array; nil if it is too long to list
+//		DueAt  int64  // log clock, Unix milliseconds
+//	}
+type PendingTimer = command.PendingTimer
+
 // MigrationList counts the stepwise migrations that are pending or have failed, and lists up to
 // 100 of each kind, the failed ones first.
 //
@@ -224,6 +235,9 @@ type Migration = command.Migration
 //
 //		ElectionTimeoutMs int64 // election timeout in effect
 //
+//		LogWrites       uint64  // writes to the log since the node started
+//		LogWriteSeconds float64 // their total duration, including fsync
+//
 //		MachineMax   int    // highest machine version that the binary supports; 0 means 1
 //		UpgradeError string // why this leader's state machine refuses the upgrade
 //		FailedTimers int
@@ -256,6 +270,8 @@ type Migration = command.Migration
 //		Dropped []uint64
 //		Slowest []CallSample // slowest calls of the last minute, slowest first
 //		Failed  []CallSample // most recent failures, newest first
+//		// Interrupted counts the client connections that ended while a call was in flight.
+//		Interrupted uint64
 //	}
 //
 //	type CallCount struct {
