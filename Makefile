@@ -233,7 +233,7 @@ site: ## write the playground to bin/site: files for any web server
 
 screenshots: build ## write docs/screenshots: the REPL and top, driven in a terminal, and the page
 	docs/screenshots/make.sh
-	$(TEST) ./internal/webui/page -count=1 -run '^Test(Pictures|Console)$$/^(light)?$$' -pictures $(CURDIR)/docs/screenshots
+	$(TEST) ./internal/webui/page -count=1 -run '^Test(Pictures|ConsolePicture)$$' -pictures $(CURDIR)/docs/screenshots
 
 docs: ## write docs/OBJECTS.md from scripts/, and the definitions in the comments of client/types.go
 	$(GO) test ./scripts -run TestPageIsFresh -update

@@ -26,8 +26,9 @@ func newWeb() *cobra.Command {
 		Long: `Serves two URLs on this host until Ctrl-C, and forwards their requests to the
 cluster with your credentials. If a node fails, it switches to another.
 
-The first URL is a web console that shows nodes, call rates, latencies, and each
-object's state and source. It also has a Lua prompt.
+The first URL is a web console. It has a search for objects, shows their records
+as live tables, and lists recent errors, timers, nodes and call rates. It also has
+a Lua prompt, and an editor that shows a diff before it deploys.
 
 The second is the HTTP API (see docs/HTTP.md), for programs that have neither
 credentials nor the node's certificate.

@@ -430,13 +430,16 @@ func StateText(r command.Result, bytesMax int) string {
 	return strings.TrimSuffix(strings.TrimPrefix(text, "{"), "}")
 }
 
-// StateLines is like StateText, but uses the REPL's multi-line format.
-func StateLines(r command.Result) string {
-	list, err := decodeValues(r.Values)
+// ValueText formats an encoded value as one line of Lua. If that exceeds bytesMax bytes, it
+// is truncated and ends with an ellipsis.
+func ValueText(encoded []byte, bytesMax int) (text string, whole bool) {
+	d := codec.NewDecoder(encoded)
+	v, err := decodeValue(&d, 0)
 	if err != nil {
-		return ""
+		return "(" + err.Error() + ")", true
 	}
-	const columns = 60
-	p := Pretty{Width: func() int { return columns }}
-	return strings.Join(p.Lines(list, false), "\n")
+	if text, whole = formatWithin(v, bytesMax, nil); !whole {
+		text = clipText(text, bytesMax) + "..."
+	}
+	return text, whole
 }

@@ -63,7 +63,7 @@ var allowed = map[string][]string{
 	"internal/sim/lab":        {"internal/access", "raft", "persist", "luafsm", "internal/codec", "internal/command", "internal/wire", "internal/server/replica", "internal/sim/virtual"},
 	"internal/sim/spec":       {"internal/api", "internal/lua", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/lua/lint", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/textfile", "internal/cli/deploy", "internal/cli/tty"},
 	"internal/webui/play":     {"internal/api", "raft", "persist", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/sim/spec", "internal/lua/signature", "internal/cli/tty", "internal/cli/deploy"},
-	"internal/webui/page":     {"internal/api", "client", "internal/command", "internal/wire", "internal/cli/shell", "internal/webui/play", "internal/cli/top", "internal/cli/tty"},
+	"internal/webui/page":     {"internal/api", "client", "internal/command", "internal/wire", "internal/cli/shell", "internal/webui/play", "internal/cli/top", "internal/cli/tty", "internal/cli/deploy", "internal/codec", "internal/lua/lint", "scripts"},
 	"internal/test/nodetest":  {"client", "internal/wire"},
 	"internal/test/e2e":       {},
 	"internal/test/chaos":     {},

@@ -1,37 +1,25 @@
 package page
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/top"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/webui/play"
-	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
-	// lookEvery is the minimum interval between status requests, however often pages poll.
-	lookEvery = time.Second
-	// lookTimeout limits a status or state request, since a node may be unreachable.
+	// lookTimeout limits a request that a page repeats, since a node may be unreachable.
 	lookTimeout = 3 * time.Second
-	// stateBytesMax limits the size of an object's state that a page displays, because the
-	// page fetches it on every poll.
-	stateBytesMax = 256 << 10
 	// pagesMax limits the open pages. Opening another one closes the oldest.
 	pagesMax = 8
-	// callsMax bounds the methods that are listed.
-	callsMax = 100
 	// idleMax is how long a page may be silent before its code is stopped. An open page polls
 	// several times a second, or once a second in the background.
 	idleMax = 10 * time.Second
@@ -39,29 +27,26 @@ const (
 
 // A Console serves the pages for a real cluster, with the permissions of its client.
 type Console struct {
-	client  *client.Client
-	idleMax time.Duration
+	client      *client.Client
+	idleMax     time.Duration
+	lookTimeout time.Duration
+	monitor     monitor
+	catalog     catalog
 
-	mu      sync.Mutex
-	pages   map[int]*tab
-	last    int
-	looked  time.Time
-	status  *client.Status
-	view    *top.View
-	objects *client.Description
-	known   uint64 // log index at which the objects were read
+	mu    sync.Mutex
+	pages map[int]*tab
+	last  int
 }
 
 type tab struct {
 	*play.Prompt
-	objectsIndex uint64 // log index of the objects last sent to the page
-	idle         *time.Timer
-	refreshed    atomic.Int64 // when the objects were last read for completion, in Unix seconds
+	idle      *time.Timer
+	refreshed atomic.Int64 // when the objects were last read for completion, in Unix seconds
 }
 
 // NewConsole returns a Console, which the caller must close.
 func NewConsole(c *client.Client) *Console {
-	return &Console{client: c, idleMax: idleMax, pages: map[int]*tab{}, view: &top.View{}}
+	return &Console{client: c, idleMax: idleMax, lookTimeout: lookTimeout, pages: map[int]*tab{}}
 }
 
 // Close stops the code running in all pages.
@@ -74,28 +59,35 @@ func (c *Console) Close() {
 	clear(c.pages)
 }
 
-// consoleAnswer extends play.Answer with the fields for a real cluster.
-type consoleAnswer struct {
-	play.Answer
-	Cluster string        `json:"cluster"`
-	Health  string        `json:"health"`
-	Calls   []call        `json:"calls"`
-	Objects []play.Object `json:"objects,omitempty"`
-	State   string        `json:"state,omitempty"`
+// consoleRequest is a message from console.js.
+type consoleRequest struct {
+	Op    string `json:"op"`    // see Console.answer and Console.view for the operations
+	World int    `json:"world"` // identifies the page
+	// Arguments, depending on Op.
+	Text    string       `json:"text"`  // prompt input, script source or search text
+	Name    string       `json:"name"`  // object or script name
+	Skip    int          `json:"skip"`  // objects on earlier pages
+	Base    string       `json:"base"`  // review.Base of the deploy that the user confirmed
+	After   string       `json:"after"` // timerList.Next of the previous page
+	Records recordsQuery `json:"records"`
 }
 
-// call holds one method's call rates and latencies.
-type call struct {
-	Name   string   `json:"name"`
-	Rate   float64  `json:"rate"`
-	Failed float64  `json:"failed"`
-	P50    *float64 `json:"p50"`
-	P99    *float64 `json:"p99"`
+// consoleAnswer is the response to a consoleRequest.
+type consoleAnswer struct {
+	Error  string      `json:"error,omitempty"` // ends the page
+	World  int         `json:"world,omitempty"`
+	Lines  []play.Line `json:"lines,omitempty"`
+	Hint   *play.Hint  `json:"hint,omitempty"`
+	Status *status     `json:"status,omitempty"`
+	// View is the result of Console.view. If that failed, Problem is shown in its place.
+	View    any    `json:"view,omitempty"`
+	Problem string `json:"problem,omitempty"`
+	Denied  bool   `json:"denied,omitempty"` // the problem is a missing permission, so the page stops polling
 }
 
 // Ask implements the Asked interface.
 func (c *Console) Ask(ctx context.Context, request []byte) []byte {
-	var r play.Request
+	var r consoleRequest
 	var a consoleAnswer
 	err := json.Unmarshal(request, &r)
 	if err == nil {
@@ -111,9 +103,11 @@ func (c *Console) Ask(ctx context.Context, request []byte) []byte {
 	return b
 }
 
-func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer) error {
+func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswer) error {
 	if r.Op == "new" {
 		r.World = c.open()
+		c.monitor.forgetDenial() // the user's permissions may have changed
+		c.catalog.forget()
 	}
 	c.mu.Lock()
 	p := c.pages[r.World]
@@ -122,15 +116,15 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		return errors.New("elsewhere")
 	}
 	a.World = r.World
-	p.idle.Reset(c.idleMax + lookTimeout) // extend the timeout, because the page does not poll while it waits
+	p.idle.Reset(c.idleMax + c.lookTimeout) // extend the timeout, because the page does not poll while it waits
 	defer p.idle.Reset(c.idleMax)
 	switch r.Op {
 	case "new", "move":
-		err := c.look(ctx, p, a)
+		ctx, cancel := context.WithTimeout(ctx, c.lookTimeout)
+		defer cancel()
+		var err error
+		a.Status, err = c.monitor.look(ctx, c.client)
 		a.Lines = p.Take()
-		if r.Name != "" {
-			a.State = c.state(ctx, r.Name)
-		}
 		return err
 	case "input":
 		p.Input(r.Text)
@@ -146,12 +140,41 @@ func (c *Console) answer(ctx context.Context, r *play.Request, a *consoleAnswer)
 		}
 		h := p.Hint(r.Text)
 		a.Hint = &h
-	case "deploy":
-		p.Deploy(r.Name, r.Text)
 	default:
-		return fmt.Errorf("unknown operation %q", r.Op)
+		view, err := c.view(ctx, p, r)
+		if err != nil {
+			a.Problem = tty.Harmless(shell.ErrorText(err, false) + shell.DeployPlace(err))
+			a.Denied = denied(err)
+			return nil
+		}
+		a.View = view
 	}
 	return nil
+}
+
+// view executes a request whose failure affects only one part of the page.
+func (c *Console) view(ctx context.Context, p *tab, r *consoleRequest) (any, error) {
+	look, cancel := context.WithTimeout(ctx, c.lookTimeout)
+	defer cancel()
+	switch r.Op {
+	case "objects":
+		return c.catalog.search(look, c.client, r.Text, r.Skip)
+	case "source":
+		return c.catalog.source(look, c.client, r.Name)
+	case "records":
+		return c.records(look, r.Records)
+	case "timers":
+		return c.timers(look, r.Name, r.After)
+	case "review":
+		return reviewDeploy(ctx, c.client, client.Script{Name: r.Name, Source: r.Text})
+	case "deploy":
+		report, err := confirmDeploy(ctx, c.client, client.Script{Name: r.Name, Source: r.Text}, r.Base)
+		if err == nil {
+			_ = p.Refresh(ctx) // on failure, a later input refreshes the objects again
+		}
+		return report, err
+	}
+	return nil, fmt.Errorf("unknown operation %q", r.Op)
 }
 
 func (c *Console) open() int {
@@ -167,85 +190,4 @@ func (c *Console) open() int {
 	return c.last
 }
 
-// look adds the cluster's status to the answer, fetching it at most once per lookEvery.
-func (c *Console) look(ctx context.Context, p *tab, a *consoleAnswer) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.looked) >= lookEvery {
-		ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-		defer cancel()
-		now, err := c.client.StatusWithCalls(ctx)
-		if client.CodeOf(err) == client.CodeDenied { // retrying would not help
-			return err
-		}
-		if err != nil {
-			a.Health = "No node is responding: " + err.Error()
-			for _, n := range c.view.Nodes {
-				a.Nodes = append(a.Nodes, play.Node{Name: n.Name, Role: "off"})
-			}
-			return nil
-		}
-		c.view, c.status, c.looked = top.New(c.status, now), now, time.Now()
-		if d, index, err := c.client.DescribeSince(ctx, client.Linearizable, c.known); err == nil && d != nil {
-			c.objects, c.known = d, index
-		}
-	}
-	v := c.view
-	a.Cluster, a.Health = v.Cluster, health(v, c.status.Why)
-	if c.objects != nil && p.objectsIndex != c.known {
-		a.Objects, p.objectsIndex = play.Objects(c.objects), c.known
-	}
-	for i := range v.Nodes {
-		a.Nodes = append(a.Nodes, nodeOf(&v.Nodes[i]))
-	}
-	a.Calls = []call{}
-	for _, m := range v.Calls[:min(len(v.Calls), callsMax)] {
-		name := m.Object + ":" + m.Method
-		if m.Method == "" {
-			name = cmp.Or(m.Object, "others") + " (read)"
-		}
-		a.Calls = append(a.Calls, call{name, m.CallsPerSecond, m.FailedPerSecond, m.P50Ms, m.P99Ms})
-	}
-	return nil
-}
-
-func health(v *top.View, why string) string {
-	text := string(v.Health)
-	text = strings.ToUpper(text[:min(len(text), 1)]) + text[min(len(text), 1):]
-	if v.Leader == "" {
-		return text + ": " + cmp.Or(why, "no leader") + "."
-	}
-	if why != "" {
-		text += ": " + why + "."
-	} else {
-		text += ":"
-	}
-	return fmt.Sprintf("%s %s is the leader. The cluster has %s, tolerates %s and is serving %s per second.", text, v.Leader, tty.Count(v.Voters, "voter"), tty.Count(v.Tolerates, "failure"), tty.Count(int(v.CallsPerSecond+0.5), "call"))
-}
-
-func nodeOf(n *top.Node) play.Node {
-	out := play.Node{Name: n.Name, Role: n.Role, Term: n.Term, Applied: n.Applied}
-	if !n.Alive {
-		out.Role, out.Term = "off", 0
-		return out
-	}
-	out.State = []play.State{{Object: "applied", Text: fmt.Sprint(n.Applied)}, {Object: "calls/s", Text: fmt.Sprintf("%.0f", n.CallsPerSecond)}}
-	if n.Trouble != "" {
-		out.State = append(out.State, play.State{Object: "trouble", Text: n.Trouble})
-	}
-	return out
-}
-
-// state returns an object's state as text, using a stale read.
-func (c *Console) state(ctx context.Context, object string) string {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
-	r, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendGet(nil, object, nil))
-	switch {
-	case err != nil:
-		return err.Error()
-	case len(r.Values) > stateBytesMax:
-		return fmt.Sprintf("(%d KB: too large to show; read parts of it at the prompt)", len(r.Values)>>10)
-	}
-	return shell.StateLines(r)
-}
+func denied(err error) bool { return client.CodeOf(err) == client.CodeDenied }

@@ -2,155 +2,262 @@ package page
 
 import (
 	"context"
+	"encoding/json"
+	"flag"
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// The console of real nodes: their health, calls, objects with their state, a prompt, a
-// deploy, and a node that is lost.
-func TestConsole(t *testing.T) {
-	findBrowser(t)
-	d, err := repl.StartDev(t.Context(), 3, "test")
+var tableRows = flag.Int("rows", 5000, "size of the table in TestRecordsOfALargeTable, a multiple of 5000")
+
+const shopSource = `local Shop = object "shop"
+
+function Shop:init()
+  self.orders, self.placed = {}, 0
+end
+
+local customers = {"Ann Lee", "Bo Andersen", "Chidi Okafor", "Dana Weiss", "Emre Kaya"}
+local states = {"paid", "shipped", "open"}
+
+function Shop.replicated:fill(count)
+  for id = self.placed + 1, self.placed + count do
+    self.orders[id] = {customer = customers[id % 5 + 1], cents = id * 7919 % 20000, state = states[id % 3 + 1], items = {"tea", "cup"}}
+  end
+  self.placed = self.placed + count
+end
+
+function Shop.replicated:ship(id) self.orders[id].state = "shipped" end
+function Shop.replicated:put(key, value) self[key] = copy(value) end
+function Shop.replicated:fail(why) error(why, 0) end
+function Shop.replicated:later(seconds, method, arg) after(seconds, method, arg) end
+`
+
+func must[T any](v T, err error) T {
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	defer d.Close()
-	if _, err := deploy.Run(t.Context(), d.Client, scripts.Default()); err != nil {
+	return v
+}
+
+func deployScript(t *testing.T, c *client.Client, name, source string) {
+	t.Helper()
+	if _, err := deploy.Run(t.Context(), c, []client.Script{{Name: name, Source: source}}); err != nil {
 		t.Fatal(err)
-	}
-	c := NewConsole(d.Client)
-	defer c.Close()
-	const secret = "SECRET"
-	s := httptest.NewServer(Handler(Running, c, secret))
-	defer s.Close()
-	for _, theme := range themes {
-		t.Run(theme.name, func(t *testing.T) {
-			b := openBrowser(t, s.URL+"/#"+secret, theme.width, theme.height, theme.dark)
-			b.until(`document.querySelector("#say p")?.textContent.includes("is the leader. The cluster has 3 voters, tolerates 1 failure")`)
-			b.run(`for i = 1, 100 do counter:inc() kv:set("key" .. i % 7, i) end return counter:set(7)`)
-			b.until(answers)
-			b.until(`[...document.querySelectorAll("#calls td")].some(e => e.textContent === "counter:inc")`)
-			b.whole()
-			if theme.dark {
-				b.save("console-dark.png")
-			} else {
-				b.save("console.png")
-			}
-			b.click(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === "counter")`)
-			b.until(`document.getElementById("state").textContent.includes("value = 7")`)
-			b.run(`os.execute("true")`)
-			b.until(`document.querySelector("#out .error")?.textContent.includes("'os'")`)
-			if theme.dark {
-				b.replace("(by or 1)", "(by or 10)")
-				b.click(`document.getElementById("deploy")`)
-				b.until(`document.getElementById("said").textContent === "Every node runs it now."`)
-				kill := slices.IndexFunc(d.Commands(), func(c repl.DotCommand) bool { return c.Name == ".kill" })
-				if err := d.Commands()[kill].Run(t.Context(), nil, b.await(`leader().name`).(string)); err != nil {
-					t.Fatal(err)
-				}
-				b.run(`counter:inc()`)
-				b.until(`document.querySelector("#out pre:last-child").textContent === "17"`)
-				b.until(`document.querySelector(".node.off") && document.querySelector("#say p").textContent.includes("tolerates 0 failures")`)
-			}
-			b.clean()
-		})
 	}
 }
 
-// inTurn answers as one Asked until another takes over.
-type inTurn struct{ atomic.Pointer[Asked] }
-
-func (a *inTurn) set(next Asked) { a.Store(&next) }
-
-func (a *inTurn) Ask(ctx context.Context, request []byte) []byte {
-	return (*a.Load()).Ask(ctx, request)
-}
-
-// A page stays open when its first status fails, and while nodes join and leave.
-func TestConsoleFollowsTheMembers(t *testing.T) {
-	t.Parallel()
-	findBrowser(t)
-	d, err := repl.StartDev(t.Context(), 1, "test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.Close()
-	c := NewConsole(d.Client)
-	defer c.Close()
-	var cluster inTurn
-	cluster.set(c)
-	s := httptest.NewServer(Handler(Running, &cluster, "SECRET"))
-	defer s.Close()
-	b := openBrowser(t, s.URL+"/#SECRET", 1280, 720, false)
-	shows := func(condition string) {
-		t.Helper()
-		b.until(`document.querySelector("#over button") || ` + condition)
-		if why := b.eval(`over ? $("over").textContent : ""`); why != "" {
-			t.Fatalf("the page has ended: %v", why)
-		}
-	}
-	shows(`document.querySelector("#say p")?.textContent.includes("No node is responding")`)
-	if tabs := b.eval(`$("tabs").textContent`); tabs != "Calls+" {
-		t.Errorf("tabs without objects: %q", tabs)
-	}
-	for _, n := range []int{3, 4, 2} {
-		cluster.set(manyNodes(n))
-		shows(fmt.Sprintf(`document.querySelectorAll(".label").length === %d`, n))
-	}
-	b.clean()
-}
-
-// A user who may not see the status is told so. That is no outage, and the page ends.
-func TestConsoleIsDenied(t *testing.T) {
-	t.Parallel()
+// startShop starts a node with the object shop. It returns an administrator's client, and a
+// function that adds a user and logs in.
+func startShop(t *testing.T) (admin *client.Client, login func(permissions ...string) *client.Client) {
+	t.Helper()
 	key := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1, KeyFile: key})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Kill()
+	n := must(node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1, KeyFile: key}))
+	t.Cleanup(func() { n.Kill() })
 	<-n.Ready()
 	dial := func(cfg client.Config) *client.Client {
 		cfg.Addrs, cfg.Timeout = []string{n.Addr()}, patience
-		c, err := client.Dial(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := must(client.Dial(t.Context(), cfg))
+		t.Cleanup(func() { c.Close() })
 		return c
 	}
-	admin := dial(client.Config{KeyFile: key})
-	defer admin.Close()
-	secret, err := admin.AddUser(t.Context(), "anna", "call:counter")
-	if err != nil {
-		t.Fatal(err)
+	admin = dial(client.Config{KeyFile: key})
+	deployScript(t, admin, "shop.lua", shopSource)
+	return admin, func(permissions ...string) *client.Client {
+		return dial(client.Config{User: "anna", Secret: must(admin.AddUser(t.Context(), "anna", permissions...))})
 	}
-	anna := dial(client.Config{User: "anna", Secret: secret})
-	defer anna.Close()
-	c := NewConsole(anna)
-	defer c.Close()
-	var answer string
-	for by := time.Now().Add(patience); !strings.Contains(answer, "denied") && time.Now().Before(by); { // a status may be late
-		answer = string(c.Ask(t.Context(), []byte(`{"op": "new"}`)))
+}
+
+// newConsole returns a Console that tolerates a busy machine.
+func newConsole(t *testing.T, c *client.Client) *Console {
+	console := NewConsole(c)
+	console.lookTimeout = patience
+	t.Cleanup(console.Close)
+	return console
+}
+
+// openConsole returns a Console with one page, for requests without a browser.
+func openConsole(t *testing.T, c *client.Client) *Console {
+	console := newConsole(t, c)
+	console.Ask(t.Context(), []byte(`{"op": "new"}`))
+	return console
+}
+
+// viewOf sends a request as the page does, and returns the result or the problem.
+func viewOf[T any](t *testing.T, c *Console, r consoleRequest) (view T, problem string) {
+	t.Helper()
+	r.World = 1
+	a := consoleAnswer{View: &view}
+	if err := json.Unmarshal(c.Ask(t.Context(), must(json.Marshal(r))), &a); err != nil || a.Error != "" {
+		t.Fatal(err, a.Error)
 	}
-	if !strings.Contains(answer, `"error":"denied`) {
-		t.Error(answer)
+	return view, a.Problem
+}
+
+// shopRecords reads a page of the table at a path in shop.
+func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) records {
+	t.Helper()
+	q.Object = "shop"
+	for _, name := range path {
+		q.Path = q.Path.With(codec.AppendString(nil, name))
+	}
+	r, problem := viewOf[records](t, c, consoleRequest{Op: "records", Records: q})
+	if problem != "" {
+		t.Fatal(problem)
+	}
+	return r
+}
+
+// span summarises a page as its first and last key, with < and > if there are more.
+func (r records) span() string {
+	if len(r.Rows) == 0 {
+		return "empty"
+	}
+	text := r.Rows[0].Label + ".." + r.Rows[len(r.Rows)-1].Label
+	if r.Earlier {
+		text = "<" + text
+	}
+	if r.Later {
+		text += ">"
+	}
+	return text
+}
+
+// Any page of a large table can be reached directly, and its parent only counts it.
+func TestRecordsOfALargeTable(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	n := *tableRows
+	for range n / 5000 {
+		must(admin.ExecLua(t.Context(), `local n = #shop.orders for id = n + 1, n + 5000 do shop.orders[id] = {cents = id} end`))
+	}
+	c := openConsole(t, admin)
+	root := shopRecords(t, c, recordsQuery{})
+	if orders := root.Rows[0].Value; root.span() != "orders..placed" || orders.Size != n || orders.Text != "" {
+		t.Errorf("the object: %s, orders is %+v", root.span(), orders)
+	}
+	number := func(i int) []byte { return codec.AppendInt(nil, int64(i)) }
+	for _, step := range []struct {
+		q    recordsQuery
+		want string
+	}{
+		{recordsQuery{}, "1..50>"},
+		{recordsQuery{Key: number(50)}, "<51..100>"},
+		{recordsQuery{Key: number(51), Backward: true}, "1..50>"},
+		{recordsQuery{Backward: true}, fmt.Sprintf("<%d..%d", n-49, n)},
+		{recordsQuery{Key: number(n - 50)}, fmt.Sprintf("<%d..%d", n-49, n)},
+		{recordsQuery{Seek: "4321"}, "<4321..4370>"},
+		{recordsQuery{Seek: "nothing"}, "empty"},
+	} {
+		r := shopRecords(t, c, step.q, "orders")
+		if r.span() != step.want || r.Size != n {
+			t.Errorf("%+v: got %s of %d, want %s", step.q, r.span(), r.Size, step.want)
+		}
+	}
+}
+
+// Keys of every type are distinguishable and lead to their value. Large values neither end a
+// page nor reach the browser whole.
+func TestRecordsOfUnusualTables(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	must(admin.ExecLua(t.Context(), `
+		shop.keys = {[true] = 1, [5] = 2, ["5"] = 3, ["a b"] = 4, ["true"] = 5, ["\255\0"] = 6, [""] = 7}
+		shop.digits = {["10"] = 1, ["20"] = 2, ["30"] = 3}
+		shop.mixed = {{a = 1}, {b = "x"}, 3}
+		shop.wide, shop.large = {}, {}
+		for i = 1, 30 do shop.wide[i] = {["field" .. i] = i} end
+		for i = 1, 4 do shop.large[i] = i % 2 == 0 and ("x"):rep(50000) or {("y"):rep(50000), 2} end`))
+	c := openConsole(t, admin)
+
+	var got []string
+	for _, r := range shopRecords(t, c, recordsQuery{}, "keys").Rows {
+		q := recordsQuery{Object: "shop", Path: command.Path{codec.AppendString(nil, "keys"), r.Key}}
+		opened, _ := viewOf[records](t, c, consoleRequest{Op: "records", Records: q})
+		got = append(got, r.Label+"="+opened.Value.Text)
+	}
+	if want := []string{`true=1`, `5=2`, `""=7`, `"5"=3`, `"a b"=4`, `"true"=5`, `"\255\000"=6`}; !slices.Equal(got, want) {
+		t.Errorf("keys: got %v, want %v", got, want)
+	}
+	if got := shopRecords(t, c, recordsQuery{Seek: "20"}, "digits").span(); got != `<"20".."30"` {
+		t.Errorf("digits as a string key: %s", got)
+	}
+	if got := shopRecords(t, c, recordsQuery{Seek: `"5"`}, "keys").Rows[0].Label; got != `"5"` {
+		t.Errorf("a quoted key: %s", got)
+	}
+	if r := shopRecords(t, c, recordsQuery{}, "mixed"); len(r.Columns) != 2 || r.Rows[1].Cells[0] != nil || r.Rows[1].Cells[1].Text != `"x"` || r.Rows[2].Value.Text != "3" {
+		t.Errorf("records with different fields: %s", must(json.Marshal(r)))
+	}
+	if r := shopRecords(t, c, recordsQuery{}, "wide"); len(r.Columns) != 0 || r.Rows[29].Value.Text != "{field30 = 30}" {
+		t.Errorf("too many fields: %s", must(json.Marshal(r)))
+	}
+	r := shopRecords(t, c, recordsQuery{}, "large")
+	if size := len(must(json.Marshal(r))); r.span() != "1..4" || r.Rows[2].Value.Size != 2 || !r.Rows[3].Value.Clipped || size > 2000 {
+		t.Errorf("large values: %s in %d bytes", r.span(), size)
+	}
+	late := tableReader{client: admin, object: "shop", path: command.Path{codec.AppendString(nil, "large")}}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if got := must(late.records(ctx, recordsQuery{})).span(); got != "1..1>" {
+		t.Errorf("a page that has used up its time: %s", got)
+	}
+}
+
+// A review changes nothing, and its confirmation does not overwrite a deploy that it did not show.
+func TestDeployIsOfWhatWasReviewed(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	c := openConsole(t, admin)
+	deployed := func() string {
+		s, _ := viewOf[script](t, c, consoleRequest{Op: "source", Name: "shop"})
+		return s.Source
+	}
+	mine, theirs := "local cron = require('syncsh.cron')\n"+shopSource, shopSource+"-- theirs\n"
+	r, problem := viewOf[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine})
+	if !slices.Contains(r.Diff, "+local cron = require('syncsh.cron')") || !slices.Contains(r.Report, "also deploys the library module syncsh.cron.lua") || deployed() != shopSource {
+		t.Fatal(r, problem)
+	}
+	deployScript(t, admin, "shop.lua", theirs)
+	_, problem = viewOf[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base})
+	if !strings.Contains(problem, "review it again") || deployed() != theirs {
+		t.Fatalf("a stale review: %q", problem)
+	}
+	if r, _ = viewOf[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine}); !slices.Contains(r.Diff, "--- theirs") {
+		t.Errorf("the second diff: %q", r.Diff)
+	}
+	if _, problem = viewOf[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base}); problem != "" || deployed() != mine {
+		t.Errorf("a current review: %q", problem)
+	}
+}
+
+// A permission for one method reveals the object's name, but neither its state nor its timers.
+func TestConsoleWithOneMethod(t *testing.T) {
+	t.Parallel()
+	_, login := startShop(t)
+	c := openConsole(t, login("call:shop.ship"))
+	if l, problem := viewOf[objectList](t, c, consoleRequest{Op: "objects"}); l.Matches != 1 {
+		t.Error(l, problem)
+	}
+	for _, r := range []consoleRequest{{Op: "records", Records: recordsQuery{Object: "shop"}}, {Op: "timers", Name: "shop"}} {
+		if _, problem := viewOf[any](t, c, r); !strings.Contains(problem, "anna may not read the state of shop") {
+			t.Errorf("%s: %q", r.Op, problem)
+		}
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package page serves the web page of `syncsh play` and `syncsh web` on a loopback address.
+// Package page serves the web pages of `syncsh play` and `syncsh web` on a loopback address.
 //
 // Other sites open in the same browser must not reach it. Only loopback host names are
 // accepted, cross-site requests are rejected, and API requests need a secret that the
@@ -10,21 +10,37 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
-	_ "embed" // the page
+	"embed"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
 )
 
-//go:embed page.html
-var source string
+//go:embed *.html *.css *.js
+var files embed.FS
 
-// Kind selects the page's backend.
+// include matches a comment that is replaced with a file's content. A page is served as one
+// document, so that its policy can name the only script and style by their hashes.
+var include = regexp.MustCompile(`/\* include (\S+) \*/\n`)
+
+// assemble returns an embedded file with its includes expanded.
+func assemble(name string) string {
+	text, err := files.ReadFile(name)
+	if err != nil {
+		panic(err) // the names are constants, so this is a bug
+	}
+	return include.ReplaceAllStringFunc(string(text), func(comment string) string {
+		return assemble(include.FindStringSubmatch(comment)[1])
+	})
+}
+
+// Kind selects the page and its backend.
 type Kind string
 
 const (
@@ -39,12 +55,16 @@ const requestBytesMax = 4 << 20
 
 // HTML returns the page and its Content-Security-Policy.
 func HTML(kind Kind) (page, policy string) {
-	page = strings.Replace(source, `data-kind="play"`, `data-kind="`+string(kind)+`"`, 1)
-	scripts := hashOf("script")
+	if kind == Running {
+		page = assemble("console.html")
+	} else {
+		page = strings.Replace(assemble("page.html"), `data-kind="play"`, `data-kind="`+string(kind)+`"`, 1)
+	}
+	scripts := hashOf(page, "script")
 	if kind == Site {
 		scripts += " 'self' 'wasm-unsafe-eval'"
 	}
-	policy = "default-src 'none'; script-src " + scripts + "; style-src " + hashOf("style") + "; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'"
+	policy = "default-src 'none'; script-src " + scripts + "; style-src " + hashOf(page, "style") + "; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'"
 	if kind == Site { // a static file server won't send the header
 		page = strings.Replace(page, "<meta charset=\"utf-8\">", "<meta charset=\"utf-8\">\n<meta http-equiv=\"Content-Security-Policy\" content=\""+policy+"\">", 1)
 	}
@@ -52,8 +72,8 @@ func HTML(kind Kind) (page, policy string) {
 }
 
 // hashOf returns the Content-Security-Policy hash of an inline element's content.
-func hashOf(element string) string {
-	_, text, _ := strings.Cut(source, "<"+element+">")
+func hashOf(page, element string) string {
+	_, text, _ := strings.Cut(page, "<"+element+">")
 	text, _, _ = strings.Cut(text, "</"+element+">")
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"

@@ -272,33 +272,6 @@ func TestOwn(t *testing.T) {
 	b.clean()
 }
 
-// manyNodes answers as the console of a cluster of so many.
-type manyNodes int
-
-func (n manyNodes) Ask(context.Context, []byte) []byte {
-	var nodes []string
-	for i := range n {
-		nodes = append(nodes, fmt.Sprintf(`{"name": "n%d", "role": "follower", "term": 12, "state":
-			[{"object": "applied", "text": "1234567"}, {"object": "calls/s", "text": "12000, p99 12.5 ms"}]}`, i+1))
-	}
-	return []byte(`{"now": 1, "health": "healthy", "nodes": [` + strings.Join(nodes, ",") + `]}`)
-}
-
-// Nodes and what stands beside them don't cover each other, however many there are.
-func TestManyNodes(t *testing.T) {
-	t.Parallel()
-	for n := 1; n <= 9; n += 2 {
-		s := httptest.NewServer(Handler(Running, manyNodes(n), "SECRET"))
-		defer s.Close()
-		b := openBrowser(t, s.URL+"/#SECRET", 1280, 720, false)
-		b.until(fmt.Sprintf(`document.querySelectorAll(".label").length === %d`, n))
-		if covered := b.eval(`[...document.querySelectorAll(".disc, .label")].map(e => [e, e.getBoundingClientRect()]).flatMap(([a, p], i, all) => all.slice(i + 1)
-			.filter(([b, q]) => p.left < q.right - 1 && q.left < p.right - 1 && p.top < q.bottom - 1 && q.top < p.bottom - 1).map(([b]) => a.outerHTML + " " + b.outerHTML)).join()`); covered != "" {
-			t.Errorf("%d nodes: %v", n, covered)
-		}
-	}
-}
-
 // What strangers' pages have a browser ask for gets nothing, whatever they know.
 func TestStrangers(t *testing.T) {
 	const secret = "SECRET"

@@ -3,6 +3,10 @@ package page
 import (
 	"fmt"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // freeze lets the page go on until JavaScript says true, and pauses it in that moment.
@@ -96,4 +100,25 @@ func TestPictures(t *testing.T) {
 	b.whole()
 	b.save("play-minority.png")
 	b.clean()
+}
+
+// The picture of the console in docs/PLAY.md.
+func TestConsolePicture(t *testing.T) {
+	if *pictures == "" {
+		t.Skip("make screenshots takes it")
+	}
+	d := must(repl.StartDev(t.Context(), 3, "test"))
+	defer d.Close()
+	must(deploy.Run(t.Context(), d.Client, scripts.Default()))
+	deployScript(t, d.Client, "shop.lua", shopSource)
+	addTenants(t, d.Client)
+	must(d.Client.Call(t.Context(), "shop", "fill", 1200))
+	b := browseConsole(t, newConsole(t, d.Client), 1280, 720, false)
+	b.shows("health", "Healthy")
+	b.press("objects", "shop")
+	b.press("rows", "1,200 entries")
+	b.shows("rows", "customer")
+	b.run(`shop:ship(5)`)
+	b.until(`document.querySelector("td.changed")`)
+	b.fits("console")
 }

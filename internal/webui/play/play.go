@@ -37,7 +37,7 @@ type Request struct {
 	Nodes int     `json:"nodes"`
 	By    float64 `json:"by"`   // milliseconds to advance
 	Text  string  `json:"text"` // prompt input or script source
-	Name  string  `json:"name"` // node, script or object name
+	Name  string  `json:"name"` // node or script name
 	Other string  `json:"other"`
 }
 
@@ -153,7 +153,7 @@ func (p *Play) restart(nodes int) error {
 	return nil
 }
 
-// errElsewhere means that another page has replaced the cluster. page.html matches the
+// errElsewhere means that another page has replaced the cluster. The page matches the
 // text.
 var errElsewhere = errors.New("elsewhere")
 
@@ -243,7 +243,7 @@ func (p *Play) picture(a *Answer) {
 	}
 	g.messages = g.messages[:0]
 	if d := g.prompt.session.Description(); d != p.known {
-		p.known, p.objects = d, Objects(d)
+		p.known, p.objects = d, objectsOf(d)
 		a.Objects = changed(&p.lastSent.objects, p.objects)
 	}
 	for _, n := range nodes {
@@ -262,8 +262,8 @@ func changed(lastSent *[]byte, value any) json.RawMessage {
 	return b
 }
 
-// Objects returns the objects in d, with the source of their scripts.
-func Objects(d *command.Description) []Object {
+// objectsOf returns the objects in d, with the source of their scripts.
+func objectsOf(d *command.Description) []Object {
 	out := []Object{}
 	for _, o := range d.Objects {
 		for _, s := range d.Scripts {

@@ -1,0 +1,93 @@
+package page
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+)
+
+// objectsPerPage limits the names in one response. A cluster may have many instances.
+const objectsPerPage = 100
+
+// A catalog caches the objects that the user may see.
+type catalog struct {
+	mu    sync.Mutex
+	known *client.Description
+	index uint64 // log index at which known was read
+}
+
+// forget makes the next request read all objects again.
+func (k *catalog) forget() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.index = 0
+}
+
+// current returns the objects. It reads from the connected node, so that it works without a
+// quorum.
+func (k *catalog) current(ctx context.Context, c *client.Client) (*client.Description, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	d, index, err := c.DescribeSince(ctx, client.Stale, k.index)
+	if err != nil {
+		return nil, err
+	}
+	if d != nil {
+		k.known, k.index = d, index
+	}
+	return k.known, nil
+}
+
+// objectList is one page of the objects that match a search.
+type objectList struct {
+	Objects []listedObject `json:"objects"`
+	Skip    int            `json:"skip"`    // matches on earlier pages
+	PerPage int            `json:"perPage"` // matches on a full page
+	Matches int            `json:"matches"`
+}
+
+type listedObject struct {
+	Name      string `json:"name"`
+	Prototype string `json:"prototype,omitempty"`
+}
+
+// search lists the objects whose name or prototype contains text, ignoring case. An object
+// with exactly that name comes first.
+func (k *catalog) search(ctx context.Context, c *client.Client, text string, skip int) (objectList, error) {
+	d, err := k.current(ctx, c)
+	if err != nil {
+		return objectList{}, err
+	}
+	text = strings.ToLower(strings.TrimSpace(text))
+	matches := []listedObject{}
+	for _, o := range d.Objects {
+		switch name := strings.ToLower(o.Name); {
+		case name == text:
+			matches = slices.Insert(matches, 0, listedObject{o.Name, o.Prototype})
+		case strings.Contains(name, text) || strings.Contains(strings.ToLower(o.Prototype), text):
+			matches = append(matches, listedObject{o.Name, o.Prototype})
+		}
+	}
+	lastPage := max(len(matches)-1, 0) / objectsPerPage * objectsPerPage
+	skip = min(max(skip, 0), lastPage) // objects may have been dropped
+	return objectList{matches[skip:min(skip+objectsPerPage, len(matches))], skip, objectsPerPage, len(matches)}, nil
+}
+
+// script is the source of an object.
+type script struct {
+	Name   string `json:"name"`
+	Source string `json:"source"`
+}
+
+func (k *catalog) source(ctx context.Context, c *client.Client, object string) (script, error) {
+	d, err := k.current(ctx, c)
+	if err != nil {
+		return script{}, err
+	}
+	s, err := deploy.ScriptOf(d, object)
+	return script{s.Name, s.Source}, err
+}

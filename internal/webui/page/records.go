@@ -1,0 +1,195 @@
+package page
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// A page rereads its rows every second, so the cost must not depend on the table's size.
+const (
+	rowsPerPage = 50
+	// queryBytes is the size of one Page query. A nested table that is larger is only counted.
+	queryBytes = 32 << 10
+	// pageBytesMax ends a page of large values early.
+	pageBytesMax = 2 << 20
+)
+
+// recordsQuery selects one page of the table at a path. Keys are in msgpack, which the page
+// passes back unchanged, so that any key works.
+type recordsQuery struct {
+	Object string       `json:"object"`
+	Path   command.Path `json:"path"`
+	// The page starts after Key, or ends before it if Backward is set. Without a key, it is
+	// the first or the last page.
+	Key      []byte `json:"key"`
+	Backward bool   `json:"backward"`
+	Seek     string `json:"seek"` // a key as the user typed it; the page starts there instead
+}
+
+// records is one page of a table, or a value that is not a table.
+type records struct {
+	Index uint64 `json:"index"`           // log index of the last read
+	Value *cell  `json:"value,omitempty"` // set if it is not a table
+	Size  int    `json:"size"`            // entries in the whole table
+	grid
+	Earlier bool `json:"earlier"` // there are entries before this page
+	Later   bool `json:"later"`
+}
+
+// A tableReader reads the table at a path. It opens no cursor: each query sees the newest
+// state, and an idle page retains nothing on the node.
+type tableReader struct {
+	client *client.Client
+	object string
+	path   command.Path
+	index  uint64 // log index of the last read
+	// enough is when to end a page early. Large values need a query each, which on a slow link
+	// would exceed the timeout.
+	enough time.Time
+}
+
+func (c *Console) records(ctx context.Context, q recordsQuery) (records, error) {
+	r := &tableReader{client: c.client, object: q.Object, path: q.Path, enough: time.Now().Add(c.lookTimeout / 2)}
+	out, err := r.records(ctx, q)
+	if client.CodeOf(err) == client.CodeOverloaded && c.monitor.denial() == "" {
+		err = explainMigration(ctx, c.client, q.Object, err)
+	}
+	return out, err
+}
+
+func (r *tableReader) records(ctx context.Context, q recordsQuery) (records, error) {
+	head, err := r.query(ctx, command.PageQuery{Order: command.Ascending})
+	if err != nil {
+		return records{}, err
+	}
+	if head.Scalar != nil {
+		value := cellOf(head.Scalar, valueBytesMax)
+		return records{Index: r.index, Value: &value}, nil
+	}
+	entries, err := r.page(ctx, q)
+	if err != nil {
+		return records{}, err
+	}
+	out := records{Size: head.Size, grid: gridOf(entries, len(r.path) > 0)}
+	if len(entries) > 0 {
+		if out.Earlier, err = r.continues(ctx, entries[0].Key, command.Descending); err != nil {
+			return records{}, err
+		}
+		out.Later, err = r.continues(ctx, entries[len(entries)-1].Key, command.Ascending)
+	}
+	out.Index = r.index
+	return out, err
+}
+
+// page returns the entries that q selects, in ascending order.
+func (r *tableReader) page(ctx context.Context, q recordsQuery) ([]entry, error) {
+	switch {
+	case q.Seek != "":
+		return r.seek(ctx, q.Seek)
+	case q.Backward:
+		entries, err := r.entries(ctx, command.PageQuery{Order: command.Descending, Key: q.Key, After: true})
+		slices.Reverse(entries)
+		return entries, err
+	}
+	return r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: q.Key, After: true})
+}
+
+// seek returns the entries from a typed key onwards. Digits mean a number if a numeric key
+// follows, and otherwise a string. Quotes force a string.
+func (r *tableReader) seek(ctx context.Context, text string) ([]entry, error) {
+	if n, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(n) {
+		entries, err := r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: codec.AppendNumber(nil, n)})
+		if err != nil || len(entries) > 0 && kindOf(entries[0].Key) == kindNumber {
+			return entries, err
+		}
+	}
+	if quoted, ok := strings.CutPrefix(text, `"`); ok {
+		text = strings.TrimSuffix(quoted, `"`)
+	}
+	return r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: codec.AppendString(nil, text)})
+}
+
+// entries reads one page. That takes several queries if values are large.
+func (r *tableReader) entries(ctx context.Context, q command.PageQuery) (entries []entry, err error) {
+	for size := 0; len(entries) < rowsPerPage && size < pageBytesMax; {
+		q.Entries = rowsPerPage - len(entries)
+		p, err := r.query(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range p.Entries {
+			next := entry{Entry: e}
+			if e.Value == nil {
+				if next.size, err = r.sizeAt(ctx, e.Key); err != nil {
+					return nil, err
+				}
+			}
+			entries = append(entries, next)
+			size += len(e.Key) + len(e.Value)
+		}
+		if !p.More || len(p.Entries) == 0 || time.Now().After(r.enough) {
+			break
+		}
+		q.Key, q.After = entries[len(entries)-1].Key, true
+	}
+	return entries, nil
+}
+
+// sizeAt counts the entries of a nested table.
+func (r *tableReader) sizeAt(ctx context.Context, key []byte) (int, error) {
+	nested := tableReader{client: r.client, object: r.object, path: r.path.With(key)}
+	p, err := nested.query(ctx, command.PageQuery{Order: command.Ascending})
+	return p.Size, err
+}
+
+// continues reports whether any entry follows key in the given order.
+func (r *tableReader) continues(ctx context.Context, key []byte, order command.Order) (bool, error) {
+	p, err := r.query(ctx, command.PageQuery{Order: order, Key: key, After: true})
+	return p.More, err
+}
+
+// query runs one stale read, which works without a quorum. It does not retry, as Exec would
+// for as long as the object is migrating: the page shows the error and polls again.
+func (r *tableReader) query(ctx context.Context, q command.PageQuery) (command.TablePage, error) {
+	type outcome struct {
+		result client.Result
+		err    error
+	}
+	q.Object, q.Path, q.Bytes = r.object, r.path, queryBytes
+	done := make(chan outcome, 1)
+	deadline, _ := ctx.Deadline()
+	r.client.DoContext(ctx, wire.OpQuery, wire.Stale, max(time.Until(deadline), time.Millisecond), command.AppendPageQuery(nil, q), func(res client.Result, err error) {
+		done <- outcome{res, err}
+	})
+	o := <-done
+	if o.err != nil {
+		return command.TablePage{}, o.err
+	}
+	r.index = o.result.Index
+	return command.DecodePage(o.result.Values)
+}
+
+// explainMigration replaces err with the progress of the object's migration, if it has one.
+func explainMigration(ctx context.Context, c *client.Client, object string, err error) error {
+	list, _ := c.Migrations(ctx) // on failure, err says enough
+	for _, m := range list.Migrations {
+		switch {
+		case m.Object != object:
+		case m.Error != "":
+			return fmt.Errorf("%s is unavailable: its migration to version %d halted in step %d: %s", object, m.To, m.Steps+1, m.Error)
+		default:
+			return fmt.Errorf("%s is unavailable until its migration to version %d has finished; it is at step %d", object, m.To, m.Steps+1)
+		}
+	}
+	return err
+}

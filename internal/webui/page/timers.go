@@ -1,0 +1,83 @@
+package page
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// timerList has the failed timers and one page of the pending ones. The two lists require
+// different permissions and releases, so either may be replaced by the reason for its absence.
+type timerList struct {
+	Failed         []timer `json:"failed"`
+	FailedUnlisted uint64  `json:"failedUnlisted"` // failed timers, of any object, that the node did not list
+	FailedProblem  string  `json:"failedProblem,omitempty"`
+	Pending        []timer `json:"pending"`
+	Next           string  `json:"next,omitempty"` // continues Pending
+	PendingProblem string  `json:"pendingProblem,omitempty"`
+}
+
+type timer struct {
+	ID    uint64 `json:"id"`
+	Call  string `json:"call"`
+	At    int64  `json:"at"` // when it is due or when it failed, in Unix milliseconds
+	Error string `json:"error,omitempty"`
+}
+
+// timers lists the timers of an object, or of all objects if it is empty.
+func (c *Console) timers(ctx context.Context, object, after string) (timerList, error) {
+	l := timerList{Failed: []timer{}, Pending: []timer{}, FailedProblem: c.monitor.denial()}
+	if l.FailedProblem == "" {
+		if err := l.readFailed(ctx, c.client, object); err != nil {
+			l.FailedProblem = err.Error()
+		}
+	}
+	pending, next, err := c.client.PendingTimers(ctx, object, after, rowsPerPage)
+	switch {
+	case err == nil:
+	case l.FailedProblem != "":
+		return l, err
+	case command.Unsupported(err): // not a denial, since the user may list the failed timers
+		l.PendingProblem = "This node's release can't list pending timers."
+	default:
+		l.PendingProblem = err.Error()
+	}
+	for _, t := range pending {
+		l.Pending = append(l.Pending, timer{ID: t.ID, Call: callText(t.Object, t.Method, t.Args), At: t.DueAt})
+	}
+	l.Next = next
+	return l, nil
+}
+
+func (l *timerList) readFailed(ctx context.Context, c *client.Client, object string) error {
+	all, err := c.Timers(ctx)
+	if err != nil {
+		return err
+	}
+	l.FailedUnlisted = all.Failed - min(uint64(len(all.Timers)), all.Failed)
+	for _, t := range all.Timers {
+		if t.Object == cmp.Or(object, t.Object) {
+			l.Failed = append(l.Failed, timer{t.ID, callText(t.Object, t.Method, t.Args), t.FailedAt, tty.Harmless(t.Error)})
+		}
+	}
+	return nil
+}
+
+// callText formats a call in Lua notation. args is nil if it was too long to list.
+func callText(object, method string, args []byte) string {
+	text := "..."
+	if len(args) > 0 {
+		var each []string
+		r := codec.NewReader(args)
+		for range r.Len() {
+			each = append(each, cellOf(r.Raw(), cellBytesMax).Text)
+		}
+		text = strings.Join(each, ", ")
+	}
+	return object + ":" + tty.Harmless(method) + "(" + text + ")"
+}
