@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,12 @@ function T.replicated:run()
 %s
 end`
 
+// longKeySpenders are loops that matter only beside long keys. This one converts a table to
+// trees and back, which walks all its keys.
+var longKeySpenders = []spender{
+	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
+}
+
 // spendSlowdownMax is how much longer than the slowest plain loop a loop may take elsewhere.
 const spendSlowdownMax = 2
 
@@ -50,7 +57,11 @@ const spendSlowdownMax = 2
 func BenchmarkSpendBudget(b *testing.B) {
 	var slowestPlain time.Duration
 	for _, where := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
-		for _, s := range spenders {
+		loops := spenders
+		if where == "long keys" {
+			loops = slices.Concat(spenders, longKeySpenders)
+		}
+		for _, s := range loops {
 			b.Run(where+"/"+s.name, func(b *testing.B) {
 				r, cmd := spenderIn(b, where, s.body)
 				start := cpu()

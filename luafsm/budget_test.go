@@ -10,12 +10,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Loops that go on until the budget of a call is spent: what a call may cost at
-// most, whatever it does.
-var spenders = []struct {
+type spender struct {
 	name, body string
 	ends       bool // within the budget
-}{
+}
+
+// Loops that go on until the budget of a call is spent: what a call may cost at
+// most, whatever it does.
+var spenders = []spender{
 	{"empty", `while true do end`, false},
 	{"tables", `local t while true do t = {} end`, false},
 	{"write", `while true do self.n = self.n + 1 end`, false},
@@ -157,7 +159,6 @@ var spenders = []struct {
 	{"short keys set and removed", `local t = {} for i = 10, 24 do t["a" .. i], t["z" .. i] = 1, 1 end
 		while true do t.a10, t.z10, t.a11 = nil t.a10, t.a11, t.z10 = 1, 1, 1 end`, false},
 	{"maxn of a small table", `local t = {} for i = 1, 40 do t["k" .. i] = i end while true do table.maxn(t) end`, false},
-	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 	{"range of nothing", `local t = {} while true do table.range(t, {from = "n"})() end`, false},
 	{"stack overflow", `local function f() return 1 + f() end return f()`, false},
 }
