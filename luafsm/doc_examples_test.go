@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm/state"
+	"github.com/syncsh/syncsh/scripts"
 	"github.com/yuin/gopher-lua/parse"
 )
 
@@ -346,7 +347,7 @@ func (d *docRun) scripts(names []string) []command.Script {
 }
 
 func (d *docRun) deploy(names []string) command.Result {
-	return d.rig.deployChecked(d.scripts(names))
+	return d.rig.deployChecked(scripts.WithCron(d.scripts(names)))
 }
 
 // events are those since the last time, one a line.

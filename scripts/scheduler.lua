@@ -83,7 +83,7 @@ end
 ---@param zone? string
 ---@return number due
 function Scheduler.replicated:set(name, spec, data, zone)
-  local method = "set(name, spec, data)"
+  local method = "set(name, spec, data, zone)"
   check_name(method, name)
   local job, before = {spec = spec, zone = zone, data = copy(data)}, self.jobs[name]
   if before and spec ~= nil and before.spec == spec and before.zone == zone then

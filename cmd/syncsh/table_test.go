@@ -64,7 +64,7 @@ var endings = map[string]string{
 	"syncsh snapshot":         "0 2 3 4 5 130 json",
 	"syncsh status":           "0 1 2 3 4 5 130 143 json",
 	"syncsh test":             "0 1 2 130 json",
-	"syncsh timers":           "0 2 3 4 5 130 json",
+	"syncsh timers":           "0 1 2 3 4 5 130 json",
 	"syncsh timers discard":   "0 1 2 3 4 5 130 json",
 	"syncsh timers retry":     "0 1 2 3 4 5 130 json",
 	"syncsh top":              "0 2 3 4 5 130 json",

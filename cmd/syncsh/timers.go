@@ -26,7 +26,8 @@ func newTimers() *cobra.Command {
 		Use:   "timers",
 		Short: "List timers, and retry or discard failed ones",
 		Long: `Counts the timers of all objects, and lists the pending ones that are due next
-and up to 1,000 whose call failed.
+and up to 1,000 whose call failed. It requires the read permission for all
+objects. To cancel a pending timer, run: syncsh exec 'cancel(ID)'
 
 A timer is retried automatically once a deploy restores its missing method, or
 the migration that blocked it has finished. Other failed timers wait until you
@@ -56,7 +57,7 @@ retry or discard them.`,
 		if object != "" {
 			list.Timers = slices.DeleteFunc(list.Timers, func(t client.FailedTimer) bool { return t.Object != object })
 		}
-		return printTimers(list, pending, next, f.json)
+		return printTimers(list, pending, object, next, f.json)
 	})
 	cmd.Flags().StringVar(&object, "object", "", "list only this object's timers")
 	cmd.Flags().IntVar(&limit, "limit", 20, "number of pending timers to list")
@@ -117,7 +118,7 @@ func timerCall(object, method string, args []byte) string {
 	return object + ":" + method + "(...)"
 }
 
-func printTimers(list client.TimerList, timers []client.PendingTimer, next string, asJSON bool) error {
+func printTimers(list client.TimerList, timers []client.PendingTimer, object, next string, asJSON bool) error {
 	failed, pending := make([]failedView, len(list.Timers)), make([]pendingView, len(timers))
 	for i, t := range list.Timers {
 		failed[i] = failedView{t, timerCall(t.Object, t.Method, t.Args)}
@@ -132,6 +133,9 @@ func printTimers(list client.TimerList, timers []client.PendingTimer, next strin
 	}
 	w := newTable(tty.Stdout)
 	fmt.Fprintf(w, "%d pending, %d failed, %d evicted\n", list.Pending, list.Failed, list.Evicted)
+	if object != "" {
+		fmt.Fprintf(w, "those counts are for all objects; listing only the timers of %s\n", object)
+	}
 	if len(failed) > 0 {
 		fmt.Fprintln(w, "ID\tFAILED\tCALL\tERROR")
 	}

@@ -17,6 +17,9 @@ end
 ---@param cents integer
 ---@return string state
 function Payments.replicated:charge(id, cents)
+  if cents < 1 then
+    error("the amount must be positive", 0)
+  end
   if not self.by_id[id] then
     if not outbox:put({id = id, cents = cents}) then
       error("too many payments are waiting for the provider", 0)
