@@ -12,6 +12,9 @@ import (
 // "syncsh exec" sends a chunk of Lua that runs once, under the rules of a method. It belongs
 // to no object, so it can set timers and emit events only by calling methods.
 
+// inChunk reports whether the running call is a chunk rather than an object's method.
+func (x *exec) inChunk() bool { return x.object == "" && x.mode != modeLoad }
+
 // execChunk runs a chunk as one call with the budget of a deploy, and appends its result.
 func (m *Machine) execChunk(b []byte, d *codec.Decoder) []byte {
 	x := m.prog.x

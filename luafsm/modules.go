@@ -63,6 +63,9 @@ func (p *program) require(argument lua.LValue) lua.LValue {
 	if t := p.modules.builtin[string(name)]; t != nil {
 		return t.UserData()
 	}
+	if p.x.inChunk() {
+		throwf(L, "require: exec can't use deployed modules; call a method that uses '%s'", name)
+	}
 	if p.x.mode != modeLoad {
 		throwf(L, "%s", RequireInMethod)
 	}

@@ -155,6 +155,9 @@ var globalMeta = func() *lua.LTable {
 		return luastd.Push(L, lua.LNil)
 	}))
 	t.RawSetString("__newindex", goFunction(func(L *lua.LState) int {
+		if execOf(L).inChunk() {
+			throwf(L, "assignment to global '%s'; declare it local", shown(L.Get(2).String()))
+		}
 		throwf(L, "assignment to global '%s'; keep data in self", shown(L.Get(2).String()))
 		return 0
 	}))

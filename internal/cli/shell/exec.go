@@ -9,6 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -19,9 +20,17 @@ type Chunk struct {
 	Args   []lua.LValue
 }
 
+// code returns the source to send. As at the prompt, an expression stands for its value.
+func (c Chunk) code() string {
+	if IsExpression(c.Source) {
+		return "return " + c.Source
+	}
+	return c.Source
+}
+
 // Incomplete reports whether the chunk's source ends in the middle of a statement.
 func (c Chunk) Incomplete() bool {
-	_, err := parseChunk(c.Source, command.ChunkName)
+	_, err := parseChunk(c.code(), command.ChunkName)
 	return errors.Is(err, ErrIncomplete)
 }
 
@@ -67,11 +76,14 @@ func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind
 		if err != nil {
 			return err
 		}
+		if words, _ := deploy.WordsOf(c.code()); words.Calls["print"] && kind != command.ExecDryRun {
+			fmt.Fprintln(s.conf.Err, "note: in the cluster, print writes to the node's log; return the values to see them here")
+		}
 		var r command.Result
 		if kind == 0 {
-			r, err = s.request(t.thread, wire.OpPropose, wire.Linearizable, command.AppendExec(nil, c.Source, args))
+			r, err = s.request(t.thread, wire.OpPropose, wire.Linearizable, command.AppendExec(nil, c.code(), args))
 		} else {
-			r, err = s.request(t.thread, wire.OpQuery, s.mode(), command.AppendExecQuery(nil, kind, c.Source, args))
+			r, err = s.request(t.thread, wire.OpQuery, s.mode(), command.AppendExecQuery(nil, kind, c.code(), args))
 		}
 		if err != nil {
 			return command.ExecError(err)

@@ -21,6 +21,9 @@ type LogCommand struct {
 	Text    string `json:"text"`           // in Lua notation
 }
 
+// chunkTextMax limits the text of an exec command, which is shown on one line.
+const chunkTextMax = 400
+
 // DecodeLogCommand decodes a log command for display.
 func DecodeLogCommand(b []byte) (LogCommand, error) {
 	c, err := command.Decode(b)
@@ -43,6 +46,9 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		var args []lua.LValue
 		args, err = decodeValues(c.Args)
 		fields(append([]lua.LValue{lua.LString(c.Source)}, args...)...)
+		if len(l.Text) > chunkTextMax {
+			l.Text = fmt.Sprintf("%s... (%d bytes; --json shows all)", clipText(l.Text, chunkTextMax), len(c.Source))
+		}
 	case command.Deploy, command.Startup, command.Replace:
 		var sizes []string
 		for _, s := range c.Scripts {

@@ -29,8 +29,8 @@ func parseExec(body any) (e execRequest, err error) {
 		valid, want := false, "true or false"
 		switch name {
 		case "source":
-			e.source, valid = fields[name].(string)
-			want = "a string"
+			e.source, _ = fields[name].(string)
+			valid, want = e.source != "", "a string of Lua code"
 		case "args":
 			e.args, valid = fields[name].([]any)
 			want = "an array"
@@ -102,6 +102,7 @@ type preview struct {
 	Events          []previewEvent  `json:"events"`
 	Timers          []previewTimer  `json:"timers"`
 	TimersCancelled uint64          `json:"timers_cancelled"`
+	Prints          []string        `json:"prints,omitempty"`
 }
 
 type previewChange struct {
@@ -147,7 +148,7 @@ func (s *Server) writePreview(w http.ResponseWriter, res client.Result, o *optio
 		}
 		return encode(s.Value)
 	}
-	p := preview{Values: encode(result.Values), Index: res.Index, ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled,
+	p := preview{Values: encode(result.Values), Index: res.Index, ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled, Prints: e.Prints,
 		Changes: []previewChange{}, Events: []previewEvent{}, Timers: []previewTimer{}}
 	for _, c := range e.Changes {
 		p.Changes = append(p.Changes, previewChange{encode(c.Path), seen(c.Old), seen(c.New)})
