@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
+	library "github.com/syncsh/syncsh/scripts"
 )
 
 // spellings returns a word with each kind of typo.
@@ -38,6 +39,10 @@ var typos = []struct {
 	{regexp.MustCompile(`function \w+\.(replicated|query):`), spellings},
 }
 
+// ofLocalMethod matches the rest of a local method's annotations. Such a method runs in the
+// client, so they are not enforced.
+var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
+
 // Every typo in the examples' annotations, options and special names is reported. In an
 // annotation that a strict object enforces, it fails the deploy.
 func TestTypos(t *testing.T) {
@@ -62,7 +67,8 @@ func TestTypos(t *testing.T) {
 		for _, typo := range typos {
 			for _, at := range typo.pattern.FindAllStringSubmatchIndex(source, -1) {
 				line, _, _ := strings.Cut(source[at[0]:], "\n")
-				enforced := strings.Contains(source, "strict = true") && strings.HasPrefix(line, "---@") && !strings.HasPrefix(line, "---@return")
+				enforced := strings.Contains(source, "strict = true") && strings.HasPrefix(line, "---@") && !strings.HasPrefix(line, "---@return") &&
+					!ofLocalMethod.MatchString(source[at[0]:])
 				for _, wrong := range typo.misspell(source[at[2]:at[3]]) {
 					mutants++
 					mutant := as(source[:at[2]] + wrong + source[at[3]:])
@@ -79,8 +85,16 @@ func TestTypos(t *testing.T) {
 	t.Log(mutants, "mutants")
 }
 
-// loadError returns the error of deploying scripts without the linter, or "".
+var instanceOf = regexp.MustCompile(`object\("\w+", "(\w+)"\)`)
+
+// loadError returns the error of deploying scripts without the linter, or "". It adds the
+// built-in prototypes of the first script's instances.
 func loadError(t *testing.T, scripts []command.Script) string {
+	for _, instance := range instanceOf.FindAllStringSubmatch(scripts[0].Source, -1) {
+		if prototype, ok := library.Get(instance[1] + ".lua"); ok {
+			scripts = append(scripts, prototype)
+		}
+	}
 	d := codec.NewDecoder(luafsm.NewCurrent(luafsm.Options{}).DryRun(command.AppendDeploy(nil, 0, 0, scripts), 0, nil))
 	r, err := command.DecodeResult(&d)
 	if err != nil {
