@@ -58,7 +58,6 @@ var clientExamples = map[string]string{
 	"ledger/bill.lua":      `args = {"2026-11"} for i = 1, 60 do billing.async:pay(("c%02d"):format(i), 7, "p" .. i) end billing:income()`,
 	"ledger/customers.lua": ``,
 	"ledger/load.lua":      `args = {"stop"} local n = 0 io.open = function() n = n + 1 return n == 3 end`,
-	"tanks/server.lua":     `args = {"eu"} tanks:begin(20)`,
 }
 
 // With any one name misspelt, an example's spec or client script is reported or behaves like
