@@ -39,9 +39,20 @@ func (s *Session) Explain(ctx context.Context, name, src string) error {
 		return err
 	}
 	return s.do(ctx, func(t *task) error {
+		t.dryRun = true
+		defer func() { t.dryRun = false }()
 		_, err := s.callProto(t, proto)
 		return err
 	})
+}
+
+// mayChange returns an error if the running task is evaluating the arguments of .explain,
+// where the named call would really be committed.
+func (s *Session) mayChange(call string) error {
+	if !s.sched.current.dryRun {
+		return nil
+	}
+	return fmt.Errorf("the arguments of .explain may only read, but %s could change the state; pass a value instead", call)
 }
 
 // compileExplain compiles object:method(args) to explain(object, "method", "user", args).

@@ -36,6 +36,11 @@ func TestExplainShows(t *testing.T) {
 		{line: "('x'):rep(2)", fault: ".explain requires a cluster object, not a string"},
 		{line: "lock:where(1)", fault: "lock:where is a local method"},
 		{line: "counter:inc(print)", fault: "function"},
+		{line: "counter:inc(counter:get() + 1)", want: "changes  counter.value  0 -> 1\nnothing was changed\n"},
+		{line: "counter:inc(counter:inc(7))", fault: "counter:inc could change the state"},
+		{line: "counter:inc(await(counter.async:inc(7)))", fault: "counter:inc could change the state"},
+		{line: "counter:inc(await(lock.async:where(1)))", fault: "lock:where could change the state"},
+		{line: "object('other', 'counter'):inc()", fault: "object() could change the state"},
 	} {
 		err := s.Explain(ctx, "input", k.line)
 		if got := out.Take(); !strings.HasSuffix(got, k.want) {

@@ -396,6 +396,12 @@ func luaStop(l *lua.LState) int {
 	return 0
 }
 
+// IsAsyncCall reports whether v is the handle of an asynchronous call.
+func IsAsyncCall(v lua.LValue) bool {
+	h := unwrap[handle](v)
+	return h != nil && h.timer == nil && h.watch == nil
+}
+
 func (s *Session) luaAwait(l *lua.LState) int {
 	h := checkHandle(l)
 	if h.timer != nil || h.watch != nil {
@@ -431,6 +437,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 		h.place = host{l}.Place(1)
 	}
 	if m.Kind == command.Local {
+		s.must(l, s.mayChange(h.name)) // it would run in a task of its own
 		s.open++
 		s.sched.post(func() { s.startLocal(h, object, name, args, callback) })
 		return Return(l, s.newHandle(h))

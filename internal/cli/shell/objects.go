@@ -285,6 +285,9 @@ func (s *Session) callPayload(object string, m command.Method, args []lua.LValue
 	if m.Kind == command.QueryOnly {
 		return wire.OpQuery, s.mode(), command.AppendQuery(nil, object, m.Name, encoded), nil
 	}
+	if err := s.mayChange(object + ":" + m.Name); err != nil {
+		return 0, 0, nil, err
+	}
 	s.readFields(s.sched.current.thread)
 	return wire.OpPropose, wire.Linearizable, command.AppendCall(nil, 0, 0, object, m.Name, encoded), nil
 }
@@ -296,6 +299,7 @@ func (s *Session) createObject(l *lua.LState) int {
 	if !ok {
 		l.RaiseError("objects are defined in scripts: write the definition to a file and use `.load FILE` or `syncsh deploy FILE`; to create an instance of an existing object, use object(%q, \"prototype\")", name)
 	}
+	s.must(l, s.mayChange("object()"))
 	_, err := s.request(l, wire.OpPropose, wire.Linearizable, command.AppendCreate(nil, 0, 0, name, string(prototype)))
 	s.must(l, err)
 	known := s.catalog.Load()

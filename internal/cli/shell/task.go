@@ -52,6 +52,7 @@ type task struct {
 	resume  func() // ends the current wait
 	ended   bool
 	renewal bool      // the task's calls renew a lease; see wire.Renewal
+	dryRun  bool      // the task evaluates an .explain command, so it may not change the state
 	times   callTimes // timings of the task's calls, when Session.Timing is set
 	// looked is the time spent fetching the catalog. It is deducted from the timeout of the
 	// call that needed the catalog.
