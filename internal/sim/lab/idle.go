@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/sim/virtual"
@@ -60,6 +61,34 @@ func (w *World) SkipIdle() {
 		w.idle.skipped += d
 		w.idle.checkAt += d
 	}
+}
+
+// WhyNotIdle describes what keeps SkipIdle from skipping at present, or returns "". It leaves
+// out what passes by itself, such as a random fault.
+func (w *World) WhyNotIdle() string {
+	var reasons []string
+	for _, m := range w.members {
+		if w.Killed(m.name) {
+			reasons = append(reasons, m.name+" is killed")
+		}
+	}
+	if len(w.apart) > 0 {
+		reasons = append(reasons, "a node is cut off")
+	}
+	soon := w.clock.Now + idleMargin + skipMin
+	for _, m := range w.members { // not only the leader, because a fault may have just removed it
+		if !m.up {
+			continue
+		}
+		if next := m.Applier.State().NextTimer; next != 0 && next-start < soon.Milliseconds() {
+			reasons = append(reasons, "an object's timer is due within about two minutes")
+			break
+		}
+	}
+	if w.clock.NextAlarm() < soon {
+		reasons = append(reasons, "a client polls, renews or sleeps briefly, as t:eventually and lock:hold do")
+	}
+	return strings.Join(reasons, " and ")
 }
 
 // atRest reports whether the cluster is healthy and between two heartbeats. A message that

@@ -22,6 +22,9 @@ func (w *World) NewUser(name string, permissions []string) (*Client, error) {
 	return c, err
 }
 
+// Rights returns the permissions of the client's user.
+func (c *Client) Rights() access.Rights { return c.user.Rights }
+
 // register adds the client's user, and then opens its session.
 func (c *Client) register() {
 	add := command.AppendSetUser(nil, 0, 0, c.user.Name, c.user.Public, c.user.Node, c.user.Rights.Strings())

@@ -91,8 +91,28 @@ func same(a, b lua.LValue, depth int) bool {
 	return equal
 }
 
+// checkOperands warns if a comparison was written with only one value. A second one that is
+// a call without results is no mistake: it stands for nil.
+func (p *testRun) checkOperands(l *lua.LState, assertion string) {
+	const needed = 3 // t and two values
+	if written, _ := luacode.Written(l, 1); max(written, l.GetTop()) < needed {
+		p.session.Warn(l, assertion+": there is no value to compare with; write nil if that is meant")
+	}
+}
+
+// checkResult warns if an assertion holds only because v is not yet the result to check.
+func (p *testRun) checkResult(l *lua.LState, assertion string, v lua.LValue) {
+	switch {
+	case v.Type() == lua.LTFunction:
+		p.session.Warn(l, assertion+": got a function, which always passes; call it to check its result")
+	case shell.IsAsyncCall(v):
+		p.session.Warn(l, assertion+": got an asynchronous call, which always passes; use await to check its result")
+	}
+}
+
 // equal implements t:equal(got, want [, why]).
 func (p *testRun) equal(l *lua.LState) int {
+	p.checkOperands(l, "t:equal")
 	if got, want := l.Get(2), l.Get(3); !same(got, want, 0) {
 		p.raise(l, 4, "got %s, want %s", show(got), show(want))
 	}
@@ -101,6 +121,10 @@ func (p *testRun) equal(l *lua.LState) int {
 
 // differ implements t:differ(got, other [, why]).
 func (p *testRun) differ(l *lua.LState) int {
+	p.checkOperands(l, "t:differ")
+	if l.Get(2).Type() != l.Get(3).Type() {
+		p.checkResult(l, "t:differ", l.Get(2))
+	}
 	if got := l.Get(2); same(got, l.Get(3), 0) {
 		p.raise(l, 4, "got %s, want a different value", show(got))
 	}
@@ -109,6 +133,7 @@ func (p *testRun) differ(l *lua.LState) int {
 
 // truthy implements t:truthy(v [, why]), which returns v.
 func (p *testRun) truthy(l *lua.LState) int {
+	p.checkResult(l, "t:truthy", l.Get(2))
 	if v := l.Get(2); !lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want a truthy value", show(v))
 	}
@@ -207,6 +232,7 @@ func (p *testRun) eventually(l *lua.LState) int {
 			l.Error(api.Object, 0)
 		}
 		if len(values) > 0 && lua.LVAsBool(values[0]) {
+			p.checkResult(l, "t:eventually", values[0])
 			return shell.Return(l, values...)
 		}
 		if p.world.Elapsed() >= end {

@@ -9,6 +9,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/internal/sim/lab"
@@ -231,10 +233,31 @@ func (p *testRun) user(l *lua.LState) int {
 			l.RaiseError("%v", err)
 		}
 		p.clients[key] = p.newProgram(l, c)
+		p.users = append(p.users, testUser{p.where(l), c.Rights()})
 	} else if permissions != nil {
 		l.RaiseError("user %s already exists", name)
 	}
 	return shell.Return(l, p.clients[key])
+}
+
+// A testUser records a call of t:user.
+type testUser struct {
+	place  string // "file:line:"
+	rights access.Rights
+}
+
+// checkUsers warns about permissions that name nothing, since a misspelt one makes any test
+// for "denied" pass. It runs after the test, which may create objects after their users.
+func (p *testRun) checkUsers() {
+	objects := p.session.Description()
+	if len(objects.Objects) == 0 { // the test never used an object
+		return
+	}
+	for _, u := range p.users {
+		for _, text := range api.IdlePermissions(objects, u.rights) {
+			p.warn(u.place + " t:user: " + text)
+		}
+	}
 }
 
 func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
@@ -282,12 +305,12 @@ func (c *program) run(l *lua.LState) int {
 		values, err = shell.Call(l, fn, args...)
 		return err
 	})
-	var api *lua.ApiError
+	var raised *lua.ApiError
 	switch {
 	case c.process.Dead():
 		l.RaiseError("client %s died", c.client.Name())
-	case errors.As(err, &api):
-		l.Error(api.Object, 0)
+	case errors.As(err, &raised):
+		l.Error(raised.Object, 0)
 	case err != nil:
 		c.testRun.session.Raise(l, err)
 	}

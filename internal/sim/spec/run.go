@@ -36,6 +36,7 @@ type world struct {
 	over   bool // the test has ended, so time no longer advances
 	limit  time.Duration
 	late   func() // called when the limit is reached
+	busy   string // why idle time was not being skipped when the limit was reached
 	links  []*link
 	ending *ending // set once the test function has returned
 }
@@ -57,7 +58,10 @@ func (w *world) Step() bool {
 		return true
 	}
 	if w.ending == nil && w.Elapsed()-w.Skipped() > w.limit {
-		w.over = true
+		w.over, w.busy = true, w.WhyNotIdle()
+		if w.busy == "" && !w.quiet() {
+			w.busy = "a call is in flight"
+		}
 		w.late()
 		return false
 	}
@@ -82,6 +86,7 @@ type testRun struct {
 	session  *shell.Session
 	clients  map[string]*lua.LTable // named clients and users
 	programs []*program             // all clients and users
+	users    []testUser
 	output   bytes.Buffer
 	cut      bool // the output was truncated
 
@@ -181,6 +186,7 @@ func (p *testRun) test(l *lua.LState) error {
 	if len(results) > 0 && results[0] == lua.LFalse {
 		p.warn(fmt.Sprintf("%s: the test returned false, which does not fail it; use t:truthy", p.file.Path))
 	}
+	p.checkUsers()
 	return p.finish()
 }
 
@@ -241,6 +247,9 @@ func (p *testRun) failed(err error) *failure {
 	switch {
 	case errors.Is(err, shell.ErrInterrupted):
 		f.message = fmt.Sprintf("still running after %v of virtual time; see --limit", p.conf.Limit)
+		if p.world.busy != "" {
+			f.message += "; no time can be skipped while " + p.world.busy
+		}
 	case errors.Is(err, shell.ErrInstructions):
 		f.message = fmt.Sprintf("%v (%d)", shell.ErrInstructions, instructionsMax)
 	default:

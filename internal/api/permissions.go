@@ -1,0 +1,62 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// IdlePermissions returns a warning for each name in rights that allows nothing among the
+// described objects.
+func IdlePermissions(d *command.Description, rights access.Rights) (warnings []string) {
+	for _, g := range rights {
+		for _, pattern := range g.Objects {
+			if why := whyIdle(d, g.Right, pattern); why != "" {
+				warnings = append(warnings, fmt.Sprintf("%s:%s allows nothing at present: %s", g.Right, pattern, why))
+			}
+		}
+	}
+	return warnings
+}
+
+// whyIdle explains why a permission for OBJECT or OBJECT.METHOD allows nothing, or returns "".
+// It accepts any wildcard for objects, since that is meant for instances created later.
+func whyIdle(d *command.Description, right access.Right, pattern string) string {
+	name, method, ofMethod := strings.Cut(pattern, ".")
+	if strings.HasSuffix(name, "*") {
+		return ""
+	}
+	object, exists := d.Object(name)
+	if !exists {
+		var objects []string
+		for _, o := range d.Objects {
+			objects = append(objects, o.Name)
+		}
+		return fmt.Sprintf("there is no object '%s'%s", name, Suggest(name, objects))
+	}
+	if !ofMethod {
+		return ""
+	}
+	var methods []string
+	var kinds []command.MethodKind // of the methods that match
+	for _, m := range object.Methods {
+		methods = append(methods, m.Name)
+		if access.Matches(method, m.Name) {
+			kinds = append(kinds, m.Kind)
+		}
+	}
+	switch {
+	case len(kinds) == 0:
+		return fmt.Sprintf("%s has no method '%s'%s", name, method, Suggest(method, methods))
+	case slices.Contains(kinds, command.QueryOnly):
+		return ""
+	case !slices.Contains(kinds, command.Replicated):
+		return "a local method runs in the client; name the methods that it calls instead"
+	case right == access.Read:
+		return "a replicated method requires call:" + pattern
+	}
+	return ""
+}
