@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -26,7 +27,8 @@ with its current value. A watch on a topic starts with the next event or, with
 
 If the node fails, the watch resumes on another one, with the next event or the
 path's current value. If no node is reachable for --timeout, it reports that and
-keeps waiting.
+keeps waiting. If the nodes come back as another cluster, as after a restore, it
+exits with 1.
 
 Each line is 'INDEX PATH = VALUE' or 'INDEX OBJECT emits TOPIC(VALUES)'. In JSON,
 the 'kind' field is picture (the initial value), change, removed, event or lagged.`,
@@ -91,6 +93,10 @@ func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, 
 
 func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json bool, printing *sync.Mutex) error {
 	for e, err := range c.Watch(ctx, o) {
+		if errors.Is(err, client.ErrOtherCluster) { // its code is denied, but no permission is missing
+			return &client.Error{Code: client.CodeNotFound, Cause: err,
+				Message: "the watched cluster was replaced by another, as after a restore or the restart of a node without --data; start the watch again"}
+		}
 		if err != nil {
 			return err
 		}
