@@ -234,6 +234,7 @@ type Migration = command.Migration
 //		Keys []string // fingerprints of the cluster keys that the node has
 //
 //		ElectionTimeoutMs int64 // election timeout in effect
+//		LeaseReads        bool  // the node runs with --lease-reads
 //
 //		LogWrites       uint64  // writes to the log since the node started
 //		LogWriteSeconds float64 // their total duration, including fsync

@@ -68,6 +68,7 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 			if name, found.others, err = chooseBackup(ctx, backup.Dir(arg), files); name != "" {
 				found.path = filepath.Join(arg, name)
 				found.location = found.path
+				warnIgnored("subdirectories", subdirectories(arg))
 			}
 		}
 		return found, err
@@ -110,6 +111,9 @@ func chooseBackup(ctx context.Context, store backup.Store, files []backup.File) 
 	for _, err := range choice.Ignored {
 		fmt.Fprintf(tty.Stderr, "warning: ignoring an older backup that can't be read: %v\n", err)
 	}
+	if choice.File != "" {
+		warnIgnored("files that can't be read as backups", choice.Foreign)
+	}
 	if choice.Ambiguous {
 		w := newTable(tty.Stderr)
 		fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
@@ -123,6 +127,32 @@ func chooseBackup(ctx context.Context, store backup.Store, files []backup.File) 
 		fmt.Fprintf(tty.Stderr, "%s has backups of %d clusters; using the newest, %s\n", store.Location(""), len(choice.Latest), choice.File)
 	}
 	return choice.File, choice.Others, nil
+}
+
+// subdirectories returns the names of the directories in dir that a user may have put
+// backups in.
+func subdirectories(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir) // the caller has just listed it
+	for _, e := range entries {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+// warnIgnored names the entries that the choice of a backup did not consider. One of them may
+// hold a newer backup, for example a compressed one.
+func warnIgnored(what string, names []string) {
+	const shownMax = 10
+	if len(names) == 0 {
+		return
+	}
+	list := strings.Join(names[:min(len(names), shownMax)], ", ")
+	if len(names) > shownMax {
+		list += fmt.Sprintf(" and %d more", len(names)-shownMax)
+	}
+	fmt.Fprintf(tty.Stderr, "warning: ignoring %s: %s\n", what, list)
 }
 
 // createScratch creates a temporary file in the first of dirs that is writable. In the

@@ -254,6 +254,14 @@ func TestPlantedFaultsRestore(t *testing.T) {
 
 	c.check(reports(2, `not empty`, "restore", newest, "--data", backups, "--name", "n1"))
 
+	c.set(15)
+	c.run("backup", filepath.Join(backups, "nightly"))
+	c.check(reports(0, `backups.nightly`, "verify", backups))
+	c.check(os.WriteFile(filepath.Join(backups, "later.snap.gz"), []byte("\x1f\x8b"), 0o600))
+	c.check(reports(0, `ignoring files .*: later\.snap\.gz`, "verify", backups))
+	c.check(os.Mkdir(filepath.Join(backups, "2026"), 0o700))
+	c.check(reports(0, `ignoring subdirectories: 2026`, "verify", backups))
+
 	c.set(20)
 	c.run("backup", backups)
 	bootstrappedByMistake := newPlantedCluster(t, 1, node.Config{})
@@ -304,4 +312,23 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node without a data directory is a new cluster after a restart. That is no matter of
+// permissions.
+func TestWatchOfReplacedCluster(t *testing.T) {
+	t.Parallel()
+	c := newPlantedCluster(t, 1, node.Config{})
+	c.nodes[0].Kill()
+	n, err := node.Start(node.Config{Name: "n1", Addr: c.addrs[0], Expect: 1})
+	c.check(err)
+	t.Cleanup(n.Kill)
+	<-n.Ready()
+	c.eventually(func() error {
+		err := watchAll(t.Context(), c.client, []client.WatchOptions{{Topic: "*", Timeout: 100 * time.Millisecond}}, false)
+		if !errors.Is(err, client.ErrOtherCluster) || exitCode(err) != exitFailed {
+			return fmt.Errorf("exit code %d: %w", exitCode(err), err)
+		}
+		return nil
+	})
 }

@@ -65,6 +65,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
 	checks = append(checks, reach(ctx, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes))
+	checks = append(checks, leaseReads(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
@@ -237,6 +238,22 @@ func architectures(nodes []client.StatusNode) Check {
 		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch for 'diverged' in 'syncsh status'"
 	}
 	return c
+}
+
+// leaseReads warns if only some nodes run with --lease-reads. It waits for the end of an
+// upgrade, because older versions don't report the flag.
+func leaseReads(nodes []client.StatusNode) []Check {
+	builds := groups(nodes, func(n client.StatusNode) string { return n.Version })
+	settings := groups(nodes, func(n client.StatusNode) string {
+		if n.LeaseReads {
+			return "enabled"
+		}
+		return "disabled"
+	})
+	if len(builds) > 1 || len(settings) < 2 {
+		return nil
+	}
+	return []Check{{"lease reads", "", Warn, strings.Join(settings, ", "), "set --lease-reads on all nodes or none"}}
 }
 
 // groups partitions the live nodes by the value of(node), and formats each group as "value

@@ -117,6 +117,21 @@ func TestMixedMembers(t *testing.T) {
 	}
 }
 
+func TestLeaseReads(t *testing.T) {
+	nodes := []client.StatusNode{{Name: "n1", Alive: true, LeaseReads: true}, {Name: "n2"}}
+	if got := leaseReads(nodes); got != nil {
+		t.Errorf("with a node that is down: %+v", got)
+	}
+	nodes[1].Alive = true
+	if got := leaseReads(nodes); len(got) != 1 || got[0].Status != Warn || got[0].Seen != "disabled on n2, enabled on n1" {
+		t.Errorf("on one node: %+v", got)
+	}
+	nodes[0].Version, nodes[1].Version = "new", "old"
+	if got := leaseReads(nodes); got != nil {
+		t.Errorf("during an upgrade: %+v", got)
+	}
+}
+
 func TestHealth(t *testing.T) {
 	for want, s := range map[Status]client.Status{
 		OK:   {Leader: "n1", Health: client.Healthy, Voters: 3, Tolerates: 1},

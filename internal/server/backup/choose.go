@@ -3,10 +3,13 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -34,6 +37,7 @@ type Choice struct {
 	Latest    []Backup // each cluster's backup with the highest index, newest first
 	Others    int      // number of backups besides File
 	Ignored   []error  // why older files could not be ranked
+	Foreign   []string // files that have neither the name nor the header of a backup
 }
 
 // Choose finds the backup to restore among a store's files. A cluster's backups are ranked by
@@ -41,14 +45,19 @@ type Choice struct {
 func Choose(ctx context.Context, s Store, files []File) Choice {
 	var backups []Backup
 	var custom []File
+	var foreign []string
 	for _, f := range files {
-		if n, ok := parseName(f.Name); ok {
+		switch n, generated := parseName(f.Name); {
+		case generated:
 			backups = append(backups, Backup{n, f.Name})
-		} else if strings.HasSuffix(f.Name, Suffix) && !strings.HasPrefix(f.Name, ".") {
+		case hiddenOrTemporary(f.Name):
+		case strings.HasSuffix(f.Name, Suffix) || hasHeader(ctx, s, f):
 			custom = append(custom, f)
+		default:
+			foreign = append(foreign, f.Name)
 		}
 	}
-	c := Choice{Others: max(len(backups)+len(custom)-1, 0)}
+	c := Choice{Others: max(len(backups)+len(custom)-1, 0), Foreign: foreign}
 	identified, unreadable := identify(ctx, s, custom, latestOfEachCluster(backups))
 	backups = append(backups, identified...)
 	var newest Backup
@@ -66,6 +75,20 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 		}
 	}
 	return c
+}
+
+func hiddenOrTemporary(name string) bool {
+	scratch, _ := path.Match(persist.ScratchPattern, name)
+	return scratch || strings.HasPrefix(name, ".") || strings.HasSuffix(name, partialSuffix)
+}
+
+// hasHeader reports whether a file starts like a backup, of this or a later format.
+func hasHeader(ctx context.Context, s Store, f File) bool {
+	if f.Size == 0 { // it may be a pipe, which would block
+		return false
+	}
+	_, err := readHeader(ctx, s, f.Name)
+	return err == nil || errors.Is(err, persist.ErrFormat)
 }
 
 // identify reads the headers of backups that the user named. A header has no cluster id, but

@@ -55,6 +55,7 @@ func TestChoose(t *testing.T) {
 
 		"an old custom name, copied later":    {files: []sample{generated(ours, 1, 10), {"old.snap", 5, 9, 1, nil}}, clusters: 1},
 		"a new custom name with an old time":  {files: []sample{{"new.snap", -5, 11, 1, nil}, generated(ours, 1, 10)}, clusters: 1},
+		"a custom name without the suffix":    {files: []sample{{"nightly", 2, 11, 1, nil}, generated(ours, 1, 10)}, clusters: 1},
 		"only custom names":                   {files: []sample{{"a.snap", 1, 11, 1, nil}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
 		"custom names, all members replaced":  {files: []sample{{"a.snap", 1, 11, 3, []raft.ID{1}}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
 		"a custom name of an earlier cluster": {files: []sample{generated(ours, 1, 9000), {"old.snap", -5, 9, 2, nil}}, clusters: 2},

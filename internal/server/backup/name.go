@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// Suffix ends the name of every backup.
+// Suffix ends the generated name of a backup.
 const Suffix = ".snap"
 
 const timeLayout = "20060102T150405Z"

@@ -98,7 +98,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	case self == nil:
 		return
 	case self.ID != s.node.ID().String():
-		s.succeeded() // only the responsible node raises the alarm
+		s.standBy(ctx)
 		return
 	case now.Before(s.retryAt):
 		return
@@ -116,6 +116,19 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 		s.backoff = min(max(2*s.backoff, s.pollInterval()), s.Every, retryMax)
 		s.retryAt = now.Add(s.backoff)
 		s.node.BackupFailed(err)
+	}
+}
+
+// standBy checks that this node can list its destination while another node takes the
+// backups. A wrong destination would otherwise go unnoticed until the leader changes.
+func (s *Schedule) standBy(ctx context.Context) {
+	s.backoff, s.retryAt = 0, time.Time{}
+	limited, cancel := context.WithTimeout(ctx, slowAfter)
+	defer cancel()
+	if _, err := s.list(limited); err == nil {
+		s.node.BackupFailed(nil)
+	} else if ctx.Err() == nil {
+		s.node.BackupFailed(fmt.Errorf("this node could not take over the backups: %w", err))
 	}
 }
 

@@ -160,6 +160,17 @@ func TestOneBackupPerInterval(t *testing.T) {
 	r.after(time.Minute, "", 60, 180)
 }
 
+func TestFollowerChecksItsDestination(t *testing.T) {
+	r := newRig(t, 2)
+	r.after(0, "", 0)
+	status := r.settled()
+	follower := r.schedules[slices.IndexFunc(r.schedules, func(s *Schedule) bool { return s.node.Name() != status.Leader })]
+	follower.Store = Dir(status.Backup.Location + "/below-a-file")
+	r.after(time.Minute, "backup_failed: this node could not take over", 0)
+	follower.Store = r.store
+	r.after(time.Minute, "", 0)
+}
+
 func TestFailedBackupDeletesNothing(t *testing.T) {
 	r := newRig(t, 1)
 	r.after(0, "", 0)
