@@ -124,6 +124,8 @@ enough: Order = {"customer": "ann"}
 lacking: Order = {"id": 1}  # type: ignore[typeddict-item]
 prices = Dict(Cluster())
 print(len(prices), [prices[key] for key in prices if key in prices])
+prices.update({"tea": 2}.items())
+prices.tea = 3  # type: ignore[attr-defined]
 `
 
 // The Python client of the whole library, and a program that uses it, pass both type checkers.

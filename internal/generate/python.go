@@ -70,7 +70,7 @@ func pyObject(c *client, class string, o command.Object, methods []method) {
 	}
 	pyClass(c, class, o, methods, pyStyle{
 		def: "def", call: "self.__cluster.call", query: "self.__cluster.query", result: "%s", pages: "%s.all()",
-		members: fmt.Sprintf(pySubmit, submit, class), operators: pyOperators,
+		members: pySetAttribute + fmt.Sprintf(pySubmit, submit, class), operators: pyOperators,
 	})
 	methods = slices.Clone(methods)
 	for i := range methods {
@@ -83,6 +83,13 @@ func pyObject(c *client, class string, o command.Object, methods []method) {
 	})
 }
 
+// pySetAttribute warns of an assignment that looks as if it changed the object's state. A type
+// checker that saw it would accept any attribute.
+const pySetAttribute = `
+    if not typing.TYPE_CHECKING:
+        __setattr__ = _set_attribute
+`
+
 const pySubmit = `
     @property
     def %s(self) -> _Submit_%s:
@@ -94,7 +101,7 @@ func pyAsyncObject(c *client, class string, o command.Object, methods []method) 
 	o.Doc = class + " for asyncio."
 	pyClass(c, c.class("Async "+class), o, methods, pyStyle{
 		def: "async def", call: "await self.__cluster.acall", query: "await self.__cluster.aquery", result: "%s", pages: "[entry async for entry in %s]",
-		operators: pyAsyncOperators,
+		members: pySetAttribute, operators: pyAsyncOperators,
 	})
 }
 
@@ -120,7 +127,11 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 	c.WriteString("        self.__cluster, self.__name = cluster, name\n" + style.members)
 	kind := containerOf(o)
 	for _, m := range methods {
+		convert := pyConversion(kind, m)
 		params := joined(append([]param{{name: "self"}}, m.params...), func(p param) string {
+			if convert != "" && p.name != "self" {
+				p.typ = "typing.Iterable[Any]"
+			}
 			p.typ = pyQualified(p.typ, hidden)
 			return pyParam(p)
 		})
@@ -130,6 +141,9 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 			}
 			return p.name
 		})
+		if convert != "" {
+			args = convert + "(" + args + ")"
+		}
 		if args != "" {
 			args = ", " + args
 		}
@@ -158,6 +172,19 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 	if isQueue(o) && !style.futures {
 		c.WriteString(pyConsume)
 	}
+}
+
+// pyConversion returns the runtime's function that reads the argument of a container's bulk
+// method as Python's own containers do, or "" if m is not such a method.
+func pyConversion(kind container, m method) string {
+	switch {
+	case len(m.params) != 1 || m.name != "reset" && m.name != "update" && m.name != "extend":
+	case kind == dictContainer && m.params[0].name == "entries":
+		return "_as_dict"
+	case kind == setContainer && m.params[0].name == "members", kind == listContainer && m.params[0].name == "values":
+		return "_as_list"
+	}
+	return ""
 }
 
 var pyToken = regexp.MustCompile(`"(\\.|[^"\\])*"|\w+`)
@@ -215,7 +242,10 @@ var pyOperators = map[container]string{
         return _list_item(self.__cluster, self.__name, index)
 
     def __setitem__(self, index: int, value: Any) -> None:
-        self.__cluster.call(self.__name, "set", _list_position(index), value)
+        _change_list_item(self.__cluster, self.__name, "set", index, value)
+
+    def __delitem__(self, index: int) -> None:
+        _change_list_item(self.__cluster, self.__name, "pop", index)
 `,
 	setContainer: pySized + fmt.Sprintf(pyIter, "members") + pyContains,
 }

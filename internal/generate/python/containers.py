@@ -63,6 +63,21 @@ class _Pages:
         return [value for _, value in page] if self._what == "values" else page
 
 
+def _is_collection(value: Any) -> bool:
+    """Anything else is sent as it is, for the method to reject."""
+    return hasattr(value, "__iter__") and not isinstance(value, (str, bytes, bytearray))
+
+
+def _as_dict(entries: Any) -> Any:
+    """Reads an argument as dict.update does. Lua would take a list of pairs for a table with the keys 1 to n."""
+    return dict(entries) if _is_collection(entries) else entries
+
+
+def _as_list(values: Any) -> Any:
+    """Reads an argument as set.update and list.extend do. Lua would take a dict's values instead of its keys."""
+    return list(values) if _is_collection(values) else values
+
+
 def _dict_item(cluster: Cluster, name: str, key: Any) -> Any:
     if key is None or (value := cluster.query(name, "get", key)) is None:  # no value is None
         raise builtins.KeyError(key)
@@ -78,6 +93,17 @@ def _list_position(index: int) -> int:
     """Converts an index, which counts from 0, to a position, which counts from 1. Negative ones are the same."""
     index = operator.index(index)
     return index + 1 if index >= 0 else index
+
+
+def _change_list_item(cluster: Cluster, name: str, method: str, index: int, *args: Any) -> None:
+    """Calls set or pop. An empty list's pop returns None instead of failing."""
+    try:
+        if cluster.call(name, method, _list_position(index), *args) is not None or method == "set":
+            return
+    except SyncshError as e:
+        if e.code != "script" or "no position" not in e.detail:
+            raise
+    raise builtins.IndexError("list assignment index out of range")
 
 
 def _list_item(cluster: Cluster, name: str, index: int | slice) -> Any:

@@ -68,6 +68,8 @@ class _Mirror:
         They run on a thread of the mirror; after `async with`, in the event loop while that is open. Either may
         be an `async def`, which runs in the caller's event loop if there is one. Returns an unsubscribe function.
         """
+        if not callable(callback) or not (on_error is None or callable(on_error)):
+            raise TypeError("on_change requires functions: pass f, not f()")
         loop = self._loop if self._copy().in_event_loop else None
         if loop is not None or inspect.iscoroutinefunction(callback) or inspect.iscoroutinefunction(on_error):
             loop = _running_loop() or loop

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import _thread
 import atexit
+import contextlib
 import functools
 import os
 import sys
@@ -68,6 +69,7 @@ def _start_in_child(start: typing.Callable[[], object]) -> None:
 
 # What the exit waits for: the process that it belongs to, and until when at most.
 _UNFINISHED: dict[object, tuple[int, float]] = {}
+_GUARDED: set[int] = set()  # the processes in which _guard_exit will see work that is added now
 
 
 def _delay_exit(work: object, by: float) -> None:
@@ -75,6 +77,17 @@ def _delay_exit(work: object, by: float) -> None:
     pid = os.getpid()
     _hook_worker_exit(pid)
     _UNFINISHED[work] = pid, by
+    if (util := sys.modules.get("multiprocessing.util")) and util.is_exiting() and pid not in _GUARDED:
+        _GUARDED.add(pid)
+        with contextlib.suppress(RuntimeError):  # in an atexit handler
+            threading.Thread(target=_guard_exit, name="syncsh", daemon=False).start()
+
+
+def _guard_exit() -> None:
+    """A child of multiprocessing runs its exit hooks when its target returns. After that, it waits only for non-daemon threads."""
+    _await_unfinished()
+    _GUARDED.discard(os.getpid())
+    _await_unfinished()  # what was added just before
 
 
 @functools.cache
@@ -84,6 +97,31 @@ def _hook_worker_exit(pid: int) -> None:
         util.Finalize(None, _await_unfinished, exitpriority=100)  # before its queues, which a callback may use, are closed
     if signals := sys.modules.get("celery.signals"):
         signals.worker_process_shutdown.connect(_await_unfinished)
+    if pool := sys.modules.get("multiprocessing.pool"):
+        process = sys.modules["multiprocessing"].current_process()
+        if getattr(process, "_target", None) is pool.worker and hasattr(results := process._args[1], "_wlock"):
+            results._wlock = _ResultLock(results._wlock or contextlib.nullcontext())
+
+
+class _ResultLock:
+    """Wraps the lock that a Pool's worker takes to send a task's result, so that the task's calls finish first.
+
+    `with Pool()` kills the workers once it has their results, and Pool has no hook for the end of a task.
+    A handler for SIGTERM would keep terminate() from ending a worker that is stuck in C code.
+    """
+
+    def __init__(self, lock: typing.ContextManager[object]):
+        self._lock = lock
+
+    def __enter__(self) -> None:
+        pid = os.getpid()
+        for work, (owner, by) in _UNFINISHED.copy().items():  # not what other threads add meanwhile, which may never end
+            while owner == pid and work in _UNFINISHED and _now() < by:
+                time.sleep(_POLL / 10)
+        self._lock.__enter__()
+
+    def __exit__(self, *_: object) -> None:
+        self._lock.__exit__(None, None, None)
 
 
 def _await_unfinished(**_: object) -> None:

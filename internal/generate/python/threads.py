@@ -22,7 +22,15 @@ from .process import _UNFINISHED, _delay_exit, _in_uwsgi_master, _now
 
 def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thread:
     """Starts a thread. Raises RuntimeError if there can be none, as in some versions' atexit handlers."""
-    thread = threading.Thread(target=function, args=args, name="syncsh", daemon=True)
+
+    def run() -> None:
+        try:
+            function(*args)
+        finally:
+            # A greenlet survives a fork, but the threading module forgets it, and raises KeyError when it ends. This registers it again.
+            threading.current_thread()
+
+    thread = threading.Thread(target=run, name="syncsh", daemon=True)
     thread.start()
     return thread
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import builtins
 import collections
-import concurrent.futures
 import contextlib
 import math
 import os
+import threading
 import time
 import typing
 from collections.abc import Iterator
@@ -19,6 +19,13 @@ from .link import _TRY, _Link, _Nodes
 from .process import _now
 from .threads import _started_future, _Worker
 from .values import SyncshError, _decode, _encode
+
+
+def _check_path(object: Any, path: tuple[Any, ...]) -> None:
+    if not isinstance(object, (str, bytes)):
+        raise TypeError(f"expected the name of an object, not a {type(object).__name__}")
+    if any(isinstance(key, (list, tuple, dict)) for key in path):
+        raise TypeError("a path's keys are strings, numbers or booleans: pass each as an argument of its own")
 
 
 def _url_path(object: str, path: typing.Iterable[Any]) -> str:
@@ -75,6 +82,24 @@ class _Position(typing.NamedTuple):
     begun: bool
 
 
+class _Reading:
+    """The reading of one message. Only event loops use its future: a signal handler's exception can leave a future locked."""
+
+    def __init__(self) -> None:
+        self.future, self.over = _started_future(), False
+        self._latch = threading.Lock()
+        self._latch.acquire()
+
+    def end(self) -> None:
+        self.over = True
+        self._latch.release()
+        self.future.set_result(None)
+
+    def wait(self) -> None:
+        with self._latch:
+            pass
+
+
 class _Feed:
     """A watch's connection in one process. It reads on a thread of its own, so that an interrupted wait loses nothing."""
 
@@ -83,17 +108,17 @@ class _Feed:
         self.error: Exception | None = None  # final
         self._link, self._worker = _Link(), _Worker()
         self._messages = _follow(nodes, self._link, url, position.last, position.begun)
-        self._reading: concurrent.futures.Future[None] | None = None
+        self._reading: _Reading | None = None
 
-    def read(self) -> concurrent.futures.Future[None]:
-        """Starts to read the next message, unless that is in progress. The future only says when it is over."""
-        if (reading := self._reading) is None or reading.done():
-            reading = _started_future()
+    def read(self) -> _Reading:
+        """Starts to read the next message, unless that is in progress."""
+        if (reading := self._reading) is None or reading.over:
+            reading = _Reading()
             self._worker.call_soon_threadsafe(self._read, reading)
             self._reading = reading
         return reading
 
-    def _read(self, reading: concurrent.futures.Future[None]) -> None:
+    def _read(self, reading: _Reading) -> None:
         try:
             if not self.position.unread:
                 if (message := next(self._messages, None)) is None:
@@ -103,7 +128,7 @@ class _Feed:
             self.error = e
             self._worker.stop()
         finally:
-            reading.set_result(None)
+            reading.end()
 
     def close(self) -> None:
         self._link.stop()
@@ -128,23 +153,27 @@ class _Watch(Iterator[dict[str, Any]]):
             self._feed = feed = _Feed(self._nodes, self._url, feed.position)
         return feed
 
-    def _read_ahead(self) -> concurrent.futures.Future[None]:
+    def _read_ahead(self) -> _Reading:
         return self._own_feed().read()
 
-    def _take(self) -> dict[str, Any] | None:
-        """Returns the next update if it has arrived."""
+    def _arrived(self) -> typing.Iterable[dict[str, Any]]:
+        """Returns an iterable whose first step takes the next update, if that has arrived.
+
+        Python runs signal handlers after a call, where an exception would lose what popleft() has returned.
+        From 3.10 on, it runs none between the step of a `for` and a `return`.
+        """
         feed = self._own_feed()
         if feed.position.unread:
-            return feed.position.unread.popleft()
+            return iter(feed.position.unread.popleft, None)
         if feed.error is not None and not self._closed:
             raise feed.error
-        return None
+        return ()
 
     def __next__(self) -> dict[str, Any]:
         while not self._closed:
-            if (update := self._take()) is not None:
+            for update in self._arrived():
                 return update
-            self._read_ahead().result()
+            self._read_ahead().wait()
         raise builtins.StopIteration
 
     def __aiter__(self) -> _Watch:
@@ -152,9 +181,9 @@ class _Watch(Iterator[dict[str, Any]]):
 
     async def __anext__(self) -> dict[str, Any]:
         while not self._closed:
-            if (update := self._take()) is not None:
+            for update in self._arrived():
                 return update
-            await asyncio.wrap_future(self._read_ahead())
+            await asyncio.wrap_future(self._read_ahead().future)
         raise StopAsyncIteration
 
     def close(self) -> None:

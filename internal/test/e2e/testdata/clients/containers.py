@@ -2,6 +2,7 @@
 
 import asyncio
 import subprocess
+import warnings
 
 from syncsh import (
     AsyncDict,
@@ -27,6 +28,33 @@ with LocalNode("dict", "list", "set", timeout=120) as cluster:
     d, items, members = Dict(cluster), List(cluster), Set(cluster)
     assert d and items and members  # as before they had a length
     assert (len(d), len(items), len(members), list(d), list(items), list(members), d.values()) == (0, 0, 0, [], [], [], [])
+
+    # The bulk methods read their argument as Python's own do.
+    d.update([("a", 1)])
+    d.submit.update({"b": 2}.items()).result()
+    asyncio.run(AsyncDict(cluster).update(zip("c", [3])))
+    d.reset(d.items())
+    assert dict(d.items()) == {"a": 1, "b": 2, "c": 3} and raises(TypeError, d.update, [1, 2]) and raises(SyncshError, d.update, "ab")
+    members.reset({"x": 1})
+    assert members.update({"y", "z"}) == 2 and list(members) == ["x", "y", "z"] and raises(SyncshError, members.update, "ab")
+    items.reset(range(2))
+    items.extend({1: "a"})
+    del items[0]
+    assert list(items) == [1, 1] and raises(IndexError, items.__setitem__, 2, 0) and raises(IndexError, items.__delitem__, -3)
+    assert raises(SyncshError, items.__setitem__, 0, None)
+    for container in d, items, members:
+        container.reset()
+    assert raises(IndexError, items.__delitem__, 0)
+
+    # Mistakes are reported where they are made.
+    assert raises(TypeError, cluster.mirror, "dict", ["data", "a"]) and raises(TypeError, cluster.watch, "dict", ["data", "a"])
+    with cluster.mirror("dict", "count") as count:
+        assert raises(TypeError, count.on_change, None)
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        assert raises(UserWarning, setattr, d, "data", {})
+        Dict(cluster).get = print
+        type("Subclass", (Dict,), {})(cluster).data = {}
 
     model = {f"k{i:04}": i for i in range(2000)}  # exactly two pages
     d.update(model)

@@ -12,6 +12,7 @@ import pickle
 import queue
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -132,6 +133,36 @@ def check_loops_continue_after_an_interrupted_wait(cluster):
         assert job.value == "job"
 
 
+def check_an_interrupt_after_any_call_loses_no_event(cluster):
+    """Python runs signal handlers when a function starts and after a call. A profiler raises in the same places, one after another."""
+    events, lock, seen = cluster.events("acquired"), Lock(cluster), []
+    steps = 60
+
+    def interrupt(frame, event, _):
+        nonlocal countdown
+        if event in ("call", "c_return") and frame.f_code is not read.__code__:
+            countdown -= 1
+            if countdown < 0:
+                raise KeyboardInterrupt
+
+    def read():
+        for event in events:
+            sys.setprofile(None)
+            return event["values"][0]
+
+    for step in range(steps):
+        lock.try_acquire(f"step{step}", "ann", 600)
+    lock.try_acquire("last step", "ann", 600)
+    while "last step" not in seen:
+        countdown = len(seen)
+        with contextlib.suppress(KeyboardInterrupt):
+            sys.setprofile(interrupt)
+            seen.append(read())
+            continue
+        seen.append(read())
+    assert len(seen) == steps + 1, seen
+
+
 def check_async_loops_continue_after_a_cancelled_wait(cluster):
     async def main():
         await cluster.acreate("cancelled", "queue")
@@ -171,6 +202,57 @@ def check_a_child_finishes_its_submitted_calls(cluster):
     before = cluster.query("counter", "get")
     assert succeeds(in_child(lambda: [cluster.submit("counter", "inc") for _ in range(200)]))
     assert cluster.query("counter", "get") == before + 200
+
+
+def check_a_child_finishes_the_calls_of_a_thread_that_outlives_its_target(cluster):
+    def submit():
+        eventually(lambda: not threading.main_thread().is_alive())
+        for _ in range(2):
+            cluster.submit("counter", "inc").result()
+            for _ in range(99):
+                cluster.submit("counter", "inc")
+
+    before = cluster.query("counter", "get")
+    assert succeeds(in_child(lambda: threading.Thread(target=submit).start()))
+    assert cluster.query("counter", "get") == before + 200
+
+
+def submit_in_a_pool(count):
+    for _ in range(count):
+        client.submit("counter", "inc")
+
+
+def check_a_pool_finishes_the_submitted_calls_of_its_tasks(cluster):
+    before = cluster.query("counter", "get")
+    with multiprocessing.get_context("fork").Pool(2) as pool:
+        pool.map(submit_in_a_pool, [500] * 4)
+    assert cluster.query("counter", "get") == before + 2000
+
+
+FORK_UNDER_GEVENT = """
+from gevent import monkey; monkey.patch_all()
+import gevent, os, syncsh, threading
+mirror = syncsh.Cluster(timeout=3600).mirror("counter", "value")
+inherited = [thread for thread in threading.enumerate() if thread.name == "syncsh"]
+if os.fork() == 0:
+    ended = []
+    for thread in inherited:
+        thread._delete = lambda delete=thread._delete: (ended.append(1), delete())
+    while not ended:
+        gevent.sleep(0.01)
+    gevent.sleep(0.01)
+    os._exit(0)
+os.wait()
+"""
+
+
+def check_inherited_greenlets_end_quietly(_):
+    for python in sys.executable, "/usr/bin/python3":
+        if os.path.exists(python) and subprocess.run([python, "-c", "import gevent"], capture_output=True, check=False).returncode == 0:
+            result = subprocess.run([python, "-c", FORK_UNDER_GEVENT], capture_output=True, text=True, check=True)
+            assert "Traceback" not in result.stderr, result.stderr
+            return
+    print("skipped: needs gevent", file=sys.stderr)
 
 
 def check_submit_waits_for_room(cluster):
