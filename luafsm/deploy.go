@@ -89,7 +89,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
 	if m.current.dry { // only the dry run's report is shown to the client
-		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p), m.reinstated(scripts))
+		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p), m.sharedModules(p, next, scripts), m.reinstated(scripts))
 	}
 	if !m.limits.has(quirkNoLineage) {
 		m.noteDeployed(scripts)
@@ -112,7 +112,8 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	return u.lines, nil
 }
 
-// removedBy lists the methods that exist in p but not in next, with one line per object.
+// removedBy lists, for each object, the methods that exist in p but not in next. It also lists
+// those that clients can no longer call, and the private ones that they now can.
 func (p *program) removedBy(next *program) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
@@ -120,14 +121,58 @@ func (p *program) removedBy(next *program) (lines []string) {
 		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
 			continue
 		}
-		var removed []string
-		for _, mt := range old.order {
-			if d.methods[mt.name] == nil {
-				removed = append(removed, mt.name)
+		var removed, hidden, exposed []string
+		for _, was := range old.order {
+			switch now := d.methods[was.name]; {
+			case now == nil:
+				removed = append(removed, was.name)
+			case was.served() && now.private():
+				hidden = append(hidden, was.name+" (now private)")
+			case was.served() && !now.served():
+				hidden = append(hidden, was.name+" (now local)")
+			case was.private() && now.served():
+				exposed = append(exposed, was.name)
 			}
 		}
-		if len(removed) > 0 {
-			lines = append(lines, name+": "+command.RemovesMethods+strings.Join(removed, ", "))
+		list := func(text string, methods []string) {
+			if len(methods) > 0 {
+				lines = append(lines, name+": "+text+strings.Join(methods, ", "))
+			}
+		}
+		list(command.RemovesMethods, removed)
+		list(command.RemovesMethods+"from its API: ", hidden)
+		list("lets clients call methods that were private: ", exposed)
+	}
+	return lines
+}
+
+// served reports whether a client can ask a node to run the method.
+func (m *method) served() bool { return m.kind != command.Local && !m.private() }
+
+// AlsoRequired is part of each line in a deploy's report that names the other users of a module.
+const AlsoRequired = " changes, and is also required by "
+
+// sharedModules returns a line for each changed module that scripts outside the deploy
+// require, directly or indirectly.
+func (m *Machine) sharedModules(p *program, next *code, scripts []command.Script) (lines []string) {
+	deployed := map[string]bool{}
+	for _, s := range scripts {
+		deployed[s.Name] = true
+	}
+	users := map[string][]string{}
+	for _, other := range next.scripts {
+		if deployed[other.Name] {
+			continue
+		}
+		required := map[string]bool{}
+		p.modules.addRequired(required, other.Name)
+		for module := range required {
+			users[module] = append(users[module], other.Name)
+		}
+	}
+	for _, s := range scripts {
+		if old, _ := m.code.source(s.Name); old != s.Source && len(users[s.Name]) > 0 {
+			lines = append(lines, s.Name+AlsoRequired+strings.Join(users[s.Name], ", "))
 		}
 	}
 	return lines

@@ -10,7 +10,9 @@ import (
 
 // An Outcome is the result, cost and resulting digest of a command.
 type Outcome struct {
-	Result []byte // encoded; valid only during the callback
+	// Result is encoded, and valid only during the callback. For a tick whose timer failed, it
+	// is the timer's error, although the tick itself succeeds.
+	Result []byte
 	Steps  uint64
 	State  Digest
 }
@@ -33,6 +35,16 @@ type rehearsal struct {
 	cmd     []byte // nil if the command is not reported
 	tried   Outcome
 	charged Charges // total charges before the command ran
+
+	timerError []byte // the result of the timer that the current command fired, if it failed
+}
+
+// reported returns the result of the command that has just run, as an Outcome has it.
+func (r *rehearsal) reported(result []byte) []byte {
+	if r.timerError != nil {
+		result, r.timerError = r.timerError, nil
+	}
+	return result
 }
 
 // Observe passes the outcome of every later call and tick to the given callback.
@@ -134,7 +146,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 	if r == nil {
 		return
 	}
-	r.cmd = nil
+	r.cmd, r.timerError = nil, nil
 	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Exec && c.Kind != command.Tick {
 		return
 	}
@@ -162,6 +174,7 @@ func (r *rehearsal) try(m *Machine) {
 		r.tried.Result = m.failed(r.tried.Result[:0], x, failed)
 	}
 	x.fold()
+	r.tried.Result = r.reported(r.tried.Result)
 	r.tried.Steps, r.tried.State = m.charged.Steps-charged.Steps, m.store.Digest()
 	m.store.Rollback()
 	m.current.in.t = nil
@@ -178,7 +191,7 @@ func (m *Machine) happened(result []byte) {
 		return
 	}
 	m.prog.x.fold()
-	was := Outcome{Result: result, Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest()}
+	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest()}
 	tried := &r.tried
 	if r.prog == nil {
 		tried = nil

@@ -231,6 +231,9 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if migrating {
 		return
 	}
+	if m.rehearsal != nil {
+		m.rehearsal.timerError = result
+	}
 	switch {
 	case m.opts.TimerFailed != nil:
 		m.opts.TimerFailed(set.Object, set.Method, res.Message)

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -27,9 +28,10 @@ func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 		before = m.Publish()
 		defer before.Release()
 	}
+	lastTimer, _ := m.timers()
 	t.Result = m.dryRun(cmd, clock, nil, func() {
 		if t.After = m.outline(); preview && t.After.code != t.Before.code {
-			t.Preview = m.preview(before)
+			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer))
 		}
 	})
 	return t
@@ -50,8 +52,9 @@ func (m *Machine) preview(before *Version) []string {
 	running, unstarted := m.store.Section(sectionMigrating), 0
 	running.Each(nil, func(name, _ lua.LValue) bool {
 		g, _ := readMigration(running, nil, name.String())
+		earlier, ran := readMigration(running, before.state, name.String())
 		switch o := before.roots.named(name.String()); {
-		case o == nil || o.migrating:
+		case o == nil || ran && earlier.steps == g.steps: // the deploy does not touch this migration
 		case g.steps == 0:
 			unstarted++
 		default:
@@ -61,6 +64,36 @@ func (m *Machine) preview(before *Version) []string {
 	})
 	if unstarted > 0 {
 		lines = append(lines, fmt.Sprintf("  instances whose stepwise migration was not tried: %d", unstarted))
+	}
+	return lines
+}
+
+// previewEffectsMax limits the timers that a preview lists, and also the events.
+const previewEffectsMax = 5
+
+// previewEffects describes the events of the open dry run, and the timers that it set after
+// the one with the given id.
+func (m *Machine) previewEffects(lastTimer int64) (lines []string) {
+	last, _ := m.timers()
+	set := 0
+	for id := lastTimer + 1; id <= last; id++ {
+		t, pending := m.timer(id)
+		if !pending {
+			continue
+		}
+		if set++; set <= previewEffectsMax {
+			lines = append(lines, fmt.Sprintf("  timer: %s:%s in %.10gs", t.Object, t.Method, float64(t.Due-m.clock)/1000))
+		}
+	}
+	if more := set - previewEffectsMax; more > 0 {
+		lines = append(lines, fmt.Sprintf("  more timers: %d", more))
+	}
+	events := m.prog.x.events
+	for _, e := range events[:min(len(events), previewEffectsMax)] {
+		lines = append(lines, fmt.Sprintf("  event: %q from %s", shown(e.Topic), e.Object))
+	}
+	if more := len(events) - previewEffectsMax; more > 0 {
+		lines = append(lines, fmt.Sprintf("  more events: %d", more))
 	}
 	return lines
 }
@@ -105,12 +138,21 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 	return methods, script
 }
 
-// Exports reports whether a module's table has a field. The known result is false if the
-// script returns no table, or one whose metatable may supply the field.
-func (o Outline) Exports(script, field string) (has, known bool) {
-	t, ok := state.TableOf(o.prog.modules.results[script])
-	if !ok {
-		return false, false
+// Export returns the type of the value at a path in a module's table. The known result is false
+// if the path leads through a value that is no table, or whose metatable may supply the field.
+func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {
+	v := o.prog.modules.results[script]
+	for _, field := range path {
+		t, ok := state.TableOf(v)
+		if !ok {
+			return lua.LTNil, false
+		}
+		if v = t.GetString(nil, field); v == lua.LNil {
+			return lua.LTNil, t.Metatable() == nil
+		}
 	}
-	return t.GetString(nil, field) != lua.LNil, t.Metatable() == nil
+	if v == nil {
+		return lua.LTNil, false
+	}
+	return v.Type(), true
 }

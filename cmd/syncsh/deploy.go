@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -25,11 +26,12 @@ func newDeploy() *cobra.Command {
 		Long: `Checks the scripts, tries them against the current state on the leader, and then
 deploys all of them in one log entry. A failed deploy changes nothing. Required
 modules are read from the script's directory and deployed along with it. Other
-scripts are affected only if they require the same modules.
+scripts are affected only if they require the same modules; the report names them.
 
 A deploy warns if it removes a method that pending timers or other scripts call,
 or raises a version without a migrate function. --dry-run exits with 1 on such a
-warning, and also shows what init and migrate would change in the state.
+warning, and also shows what init and migrate would change in the state,
+and their timers and events.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
@@ -113,7 +115,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 		return err
 	}
 	writeWarnings(tty.Stderr, lint.Warnings(given))
-	report = append(report, notes...)
+	report = o.withNotes(report, notes)
 	for _, line := range report {
 		if deploy.IsWarning(line) {
 			fmt.Fprintln(tty.Stderr, line)
@@ -129,6 +131,15 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	}
 	fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(deploy.ScriptNames(given), ", "))
 	return nil
+}
+
+// withNotes adds a rollback's notes to a report. They replace the report's own lines about
+// shared modules.
+func (o *deployFlags) withNotes(report, notes []string) []string {
+	if o.previous {
+		report = slices.DeleteFunc(report, func(line string) bool { return strings.Contains(line, luafsm.AlsoRequired) })
+	}
+	return append(report, notes...)
 }
 
 func unifiedDiff(deployed *command.Description, given []command.Script) string {
@@ -152,7 +163,7 @@ func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given [
 		return err
 	}
 	writeWarnings(tty.Stderr, lint.Warnings(given))
-	report = append(report, notes...)
+	report = o.withNotes(report, notes)
 	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
 	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {
 		return failUnless(safe, printJSON(out))

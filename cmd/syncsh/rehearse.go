@@ -43,8 +43,9 @@ deploy onward, and only results and errors are compared call by call. In additio
 migrate runs on the final state. The report shows what it changes, and how the
 result differs from that copy.
 
-Exits with 1 if a call that originally succeeded now fails, if migrate loses data,
-or if no call could be compared.
+Exits with 1 if a call or timer that originally succeeded now fails, if migrate
+loses data, or if no call could be compared. Chunks of 'syncsh exec' never run
+again, so they are listed apart and may fail.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -94,7 +95,7 @@ or if no call could be compared.
 			} else {
 				err = buffered(func(w io.Writer) error { return writeRehearsal(w, r) })
 			}
-			if err == nil && r.Calls() == 0 {
+			if err == nil && r.Calls() == failedChunks(r) {
 				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
 			return failUnless(!failsNow(r) && (r.Migration == nil || len(r.Migration.Losses) == 0), err)
@@ -143,9 +144,15 @@ func (c pastCluster) Describe(ctx context.Context) (command.Description, error) 
 }
 
 func failsNow(r *past.Rehearsal) bool {
-	return slices.ContainsFunc(r.Methods, func(m *past.Method) bool {
-		return slices.ContainsFunc(m.Differences, func(d *past.Difference) bool { return d.Kind == past.FailsNow })
-	})
+	return slices.ContainsFunc(r.Methods, func(m *past.Method) bool { return !m.OneOff() && m.Failures() > 0 })
+}
+
+// failedChunks returns the number of exec chunks that fail with the new scripts.
+func failedChunks(r *past.Rehearsal) uint64 {
+	if i := slices.IndexFunc(r.Methods, (*past.Method).OneOff); i >= 0 {
+		return r.Methods[i].Failures()
+	}
+	return 0
 }
 
 func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
@@ -157,17 +164,19 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 		writeMigration(w, g, r.To)
 		differ = len(g.Differences)+len(g.Losses) > 0
 	}
-	for _, m := range r.Methods {
-		if len(m.Differences) == 0 && !costChanges(m) {
-			continue
-		}
-		fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
-		for _, d := range m.Differences {
-			differ = true
-			if err := writeDifference(w, d); err != nil {
+	for _, oneOff := range []bool{false, true} {
+		for _, m := range r.Methods {
+			if m.OneOff() != oneOff || len(m.Differences) == 0 && !costChanges(m) {
+				continue
+			}
+			differ = differ || len(m.Differences) > 0
+			if err := writeMethod(w, m); err != nil {
 				return err
 			}
 		}
+	}
+	if r.Migrates && failedChunks(r) > 0 {
+		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
 	}
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
@@ -184,6 +193,19 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	}
 	_, err := fmt.Fprintln(w)
 	return err
+}
+
+func writeMethod(w io.Writer, m *past.Method) error {
+	if m.OneOff() {
+		fmt.Fprintln(w, "one-off chunks, which never run again and so don't fail the rehearsal:")
+	}
+	fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
+	for _, d := range m.Differences {
+		if err := writeDifference(w, d); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // costChanges reports whether a method's calls take notably more or fewer steps: at least

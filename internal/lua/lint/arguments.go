@@ -1,6 +1,8 @@
 package lint
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -8,19 +10,28 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
 // Arguments reports surplus arguments and wrong options in calls to the functions that syncsh
 // adds to Lua. The state machine ignores them, and must continue to for the scripts that are
-// already deployed.
+// already deployed. It also checks calls to the methods that the scripts define.
 func Arguments(scripts []command.Script) (out []luafsm.Finding) {
+	all, _ := definitions(scripts)
+	callees := map[callee]defined{}
+	for _, d := range all {
+		if d.object != nil && !d.special() {
+			callees[callee{object: d.object.name, name: d.name}] = d
+		}
+	}
 	for _, s := range scripts {
 		src, f := luafsm.Parse(s)
 		if f != nil {
 			continue // Check reports scripts that fail to parse
 		}
 		c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
+		c.callees = callees
 		c.collect()
 		c.walk()
 		out = append(out, c.ignored...)
@@ -46,7 +57,7 @@ func (c *checker) builtinName(e ast.Expr) string {
 		}
 	case *ast.FuncCallExpr:
 		if f, ok := e.Func.(*ast.IdentExpr); ok && f.Value == "require" && c.find(f.Value) == nil && len(e.Args) > 0 {
-			if module, ok := e.Args[0].(*ast.StringExpr); ok && luafsm.IsModule(module.Value) {
+			if module, ok := e.Args[0].(*ast.StringExpr); ok && (luafsm.IsModule(module.Value) || module.Value == "syncsh.cron") {
 				return strings.TrimPrefix(module.Value, "syncsh.")
 			}
 		}
@@ -61,11 +72,19 @@ func isClientGlobal(name string) bool {
 	})
 }
 
+// cronUsages describes syncsh.cron, which is written in Lua and so has no usages in luastd.
+var cronUsages = []luastd.Usage{
+	{Call: "cron.find(spec, time, zone)"},
+	{Call: "cron.next(spec, time, zone)"},
+	{Call: "cron.offset(time, zone)"},
+	{Call: "cron.date(time, zone)"},
+}
+
 // usages returns what a function of this name may be in the current code. A helper may run in
 // either runtime.
 func (c *checker) usages(name string) (out []luastd.Usage) {
 	kind, _ := c.fn.context()
-	lists := [][]luastd.Usage{luastd.CommonUsages}
+	lists := [][]luastd.Usage{luastd.CommonUsages, cronUsages}
 	if kind != command.Local || name == "object" { // a local method has the script's own object function
 		lists = append(lists, luastd.ReplicatedUsages)
 	}
@@ -94,7 +113,37 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 		}
 	}
 	for _, text := range texts {
-		f := c.spot(name[strings.LastIndexByte(name, '.')+1:], e.Line())
+		c.ignore(name[strings.LastIndexByte(name, '.')+1:], e.Line(), text)
+	}
+}
+
+// methodArguments checks self:m(...) or object:m(...) against the method's definition.
+func (c *checker) methodArguments(e *ast.FuncCallExpr) {
+	p := c.placeOf(e.Receiver)
+	if !p.root {
+		return
+	}
+	object := rootName(e.Receiver)
+	if p.object != nil {
+		object = cmp.Or(p.object.prototype, p.object.name)
+	}
+	d := c.callees[callee{object: object, name: e.Method}]
+	if d.fn == nil {
+		return
+	}
+	name := object + ":" + e.Method
+	if params := d.params(); len(e.Args) > len(params) && !d.fn.ParList.HasVargs {
+		c.ignore(e.Method, e.Line(), fmt.Sprintf("%s: argument #%d is ignored; the usage is %s(%s)", name, len(params)+1, name, strings.Join(params, ", ")))
+	}
+	if from, _ := c.fn.context(); from == command.Local && d.kind != command.Local && d.object.has("strict") && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
+		c.ignore(e.Method, e.Line(), name+" is private, so this call fails: a local method runs on the client")
+	}
+}
+
+// ignore adds a warning for Arguments at the given name.
+func (c *checker) ignore(name string, line int, text string) {
+	if !c.dry {
+		f := c.spot(name, line)
 		f.Text = text
 		c.ignored = append(c.ignored, f)
 	}

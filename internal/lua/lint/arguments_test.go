@@ -31,15 +31,19 @@ func TestIgnoredArguments(t *testing.T) {
 		`local t = require("syncsh.time") t.time{year = 1, minute = 2}`:        `unknown option "minute"`,
 		`local A = object "a" function A:m() after(1, print, {renew = 1}) end`: `after: unknown option "renew"`,
 		`local function f() watch{topic = "a", form = 0} end`:                  `watch: unknown option "form"`,
+		`local cron = require("syncsh.cron") cron.date(0, nil, "UTC")`:         `cron.date: argument #3 is ignored`,
+		inMethod(`self:m(1, 2)`):                                               `a:m: argument #2 is ignored; the usage is a:m(x)`,
 
 		// These are fine.
-		inMethod(`return json.encode(x:gsub("a", "b"))`):          `[]`,
-		inMethod(`after(1, "m", {any = 1}, 2)`):                   `[]`,
-		inMethod(`local now = x return now(1)`):                   `[]`,
-		inMethod(`local f = now f = x return f(1)`):               `[]`,
-		inMethod(`return string.len("a", 2), tostring(1, 2)`):     `[]`,
-		`local function helper() after(1, "m", {any = 1}, 2) end`: `[]`,
-		`local time = require("my.time") time.format(1, "%d")`:    `[]`,
+		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                   `[]`,
+		`local A = object "a" function A.query:m(...) self:m(1, 2) end`: `[]`,
+		inMethod(`return json.encode(x:gsub("a", "b"))`):                `[]`,
+		inMethod(`after(1, "m", {any = 1}, 2)`):                         `[]`,
+		inMethod(`local now = x return now(1)`):                         `[]`,
+		inMethod(`local f = now f = x return f(1)`):                     `[]`,
+		inMethod(`return string.len("a", 2), tostring(1, 2)`):           `[]`,
+		`local function helper() after(1, "m", {any = 1}, 2) end`:       `[]`,
+		`local time = require("my.time") time.format(1, "%d")`:          `[]`,
 	} {
 		if got := warningsOf(source); !strings.Contains(got, want) {
 			t.Errorf("%s\ngot  %s\nwant %s", source, got, want)
@@ -47,6 +51,18 @@ func TestIgnoredArguments(t *testing.T) {
 	}
 	if got := Arguments(scripts.All()); len(got) > 0 {
 		t.Errorf("the built-in objects have warnings: %v", got)
+	}
+}
+
+func TestCronUsagesMatchTheModule(t *testing.T) {
+	module, _ := scripts.Module(scripts.Cron)
+	for _, u := range cronUsages {
+		if !strings.Contains(module.Source, "function "+u.Call) {
+			t.Errorf("syncsh.cron does not define %s", u.Call)
+		}
+	}
+	if n := strings.Count(module.Source, "\nfunction cron."); n != len(cronUsages) {
+		t.Errorf("syncsh.cron has %d functions, but %d usages", n, len(cronUsages))
 	}
 }
 

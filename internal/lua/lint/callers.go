@@ -1,15 +1,10 @@
 package lint
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/yuin/gopher-lua/ast"
-	syntax "github.com/yuin/gopher-lua/parse"
-
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -115,58 +110,4 @@ func checkAmong(src *luafsm.Source, objects methodsByObject) []luafsm.Finding {
 	}
 	c.run()
 	return c.findings
-}
-
-// brokenModuleCalls finds calls such as money.format(...) to functions that a module lacks,
-// where the script assigns the variable as in local money = require("money").
-func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
-	tokens := luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff"))
-	is := func(i int, types ...int) bool {
-		return i >= 0 && i < len(tokens) && slices.Contains(types, tokens[i].Type)
-	}
-	indexed := func(i int) bool { return is(i+1, '.', ':') }
-	// Another variable of the same name may hide the module, unless the name appears only
-	// once without being indexed.
-	bare := map[string]int{}
-	for i, token := range tokens {
-		if token.Type == syntax.TIdent && !indexed(i) {
-			bare[token.Str]++
-		}
-	}
-	modules := map[string]string{} // by variable
-	for i, variable := range tokens {
-		if variable.Type != syntax.TIdent || is(i-1, '.', ':') {
-			continue
-		}
-		if module := requiredAt(tokens[i+1:]); module != "" {
-			modules[variable.Str] = module
-		}
-		module := modules[variable.Str]
-		if module == "" || !indexed(i) || !is(i+2, syntax.TIdent) || !is(i+3, '(', '{', syntax.TString) {
-			continue
-		}
-		field, script := tokens[i+2], module+".lua"
-		removed, _ := t.Before.Exports(script, field.Str)
-		if has, known := t.After.Exports(script, field.Str); known && !has && (removed || changed && bare[variable.Str] == 1) {
-			found = append(found, luafsm.Finding{File: s.Name, Line: field.Pos.Line, Col: field.Pos.Column,
-				Text: fmt.Sprintf("module %s has no function '%s'", module, field.Str)})
-		}
-	}
-	return found
-}
-
-// requiredAt returns the module's name if the tokens begin with = require("name") or
-// = require "name", and the result is not indexed or called.
-func requiredAt(tokens []ast.Token) string {
-	if len(tokens) < 3 || tokens[0].Type != '=' || tokens[1].Type != syntax.TIdent || tokens[1].Str != "require" {
-		return ""
-	}
-	name, rest := tokens[2], tokens[3:]
-	if name.Type == '(' && len(rest) >= 2 && rest[1].Type == ')' {
-		name, rest = rest[0], rest[2:]
-	}
-	if name.Type != syntax.TString || len(rest) > 0 && slices.Contains([]int{'.', ':', '[', '(', '{', syntax.TString}, rest[0].Type) {
-		return ""
-	}
-	return name.Str
 }

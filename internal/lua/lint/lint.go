@@ -163,7 +163,8 @@ type checker struct {
 	methods  []*checkedFunc
 	helpers  []*checkedFunc // local functions, ordered by where they end
 	findings []luafsm.Finding
-	ignored  []luafsm.Finding // the warnings for Arguments
+	ignored  []luafsm.Finding   // the warnings for Arguments
+	callees  map[callee]defined // for Arguments: the methods of all the scripts
 	requires []Require
 	defined  []defined
 	seen     map[string]int  // occurrences of each identifier per line, for finding columns
@@ -456,9 +457,14 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 			c.report("object", call.Line(), "object %s: no script defines %s", o.name, a.Value)
 		}
 	case *ast.TableExpr:
+		given := map[string]bool{}
 		for _, f := range a.Fields {
 			k, ok := f.Key.(*ast.StringExpr)
 			if ok {
+				if given[k.Value] {
+					c.ignore("object", call.Line(), fmt.Sprintf("object %s: option '%s' is given twice; only the last value counts", o.name, k.Value))
+				}
+				given[k.Value] = true
 				o.options[k.Value] = f.Value
 			}
 			switch {
@@ -798,5 +804,6 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.expr(e.Receiver)
 	c.note(e.Method, e.Line())
 	c.methodCall(e)
+	c.methodArguments(e)
 	c.exprs(e.Args)
 }

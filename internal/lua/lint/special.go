@@ -24,11 +24,15 @@ func Cursors(scripts []command.Script) (out []luafsm.Finding) {
 	return out[:min(len(out), findingsMax)]
 }
 
-// specialMethods reports methods that were probably meant to be init or migrate.
+// specialMethods reports methods that were probably meant to be init or migrate, and an init
+// or migrate that replaces an earlier one.
 func specialMethods(all []defined) (out []luafsm.Finding) {
 	has := map[*checked][]string{}
 	for _, d := range all {
 		if d.special() {
+			if slices.Contains(has[d.object], d.name) {
+				out = append(out, d.finding("%s:%s is defined twice; only the last definition runs", d.object.name, d.name))
+			}
 			has[d.object] = append(has[d.object], d.name)
 		}
 	}

@@ -50,6 +50,19 @@ type Method struct {
 	Differences []*Difference
 }
 
+// OneOff reports whether m stands for the chunks of exec, which will never run again.
+func (m *Method) OneOff() bool { return m.Name == command.ChunkName }
+
+// Failures returns the number of calls that succeeded originally and fail now.
+func (m *Method) Failures() (n uint64) {
+	for _, d := range m.Differences {
+		if d.Kind == FailsNow {
+			n += d.Calls
+		}
+	}
+	return n
+}
+
 // Kind classifies how a call's outcome differs.
 type Kind string
 
@@ -153,9 +166,11 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	return r, cmp.Or(err, ctx.Err())
 }
 
+// fired reports whether a tick ran a timer, successfully or not.
 func fired(tick luafsm.Outcome) bool {
-	r := codec.NewReader(decode(tick.Result).Values)
-	return r.Len() > 0 && r.Uint() > 0
+	result := decode(tick.Result)
+	r := codec.NewReader(result.Values)
+	return result.Code != command.CodeOK || r.Len() > 0 && r.Uint() > 0
 }
 
 // postponed reports whether a call was rejected because of a stepwise migration.

@@ -1,0 +1,98 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
+	syntax "github.com/yuin/gopher-lua/parse"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// An export is a module, or a value inside it.
+type export struct {
+	module string
+	path   []string
+	// certain is false if a variable through which it was reached may be hidden by another
+	// of the same name.
+	certain bool
+}
+
+// brokenModuleCalls finds calls such as money.format(...) to functions that a module lacks,
+// and other uses of the functions that it loses. It follows nested tables, and variables that
+// are declared as in local money = require("money") or local format = money.format.
+func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
+	tokens := tokenList(luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff")))
+	// Another variable of the same name may hide one, unless the name appears only once
+	// without being indexed or called.
+	bare := map[string]int{}
+	for i, token := range tokens {
+		if token.Type == syntax.TIdent && !tokens.is(i-1, '.', ':') && !tokens.is(i+1, '.', ':') && !tokens.beginsArguments(i+1) {
+			bare[token.Str]++
+		}
+	}
+	variables := map[string]export{}
+	for i := range tokens {
+		e, end := tokens.exportAt(i, variables)
+		if e.module == "" || tokens.is(end, '=', '[') {
+			continue
+		}
+		if tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
+			(tokens.is(i-3, syntax.TLocal) || len(e.path) == 0 && !tokens.is(i-3, '.', ',')) {
+			name := tokens[i-2].Str
+			e.certain = e.certain && bare[name] == 1
+			variables[name] = e
+			continue
+		}
+		script, called := e.module+".lua", tokens.beginsArguments(end)
+		if now, known := t.After.Export(script, e.path); !known || now != lua.LTNil {
+			continue
+		}
+		was, _ := t.Before.Export(script, e.path)
+		tested := tokens.is(end, syntax.TAnd, syntax.TOr, syntax.TThen, syntax.TEqeq, syntax.TNeq)
+		if called && (was != lua.LTNil || changed && e.certain) || was == lua.LTFunction && !tested {
+			at := tokens[end-1].Pos
+			found = append(found, luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
+				Text: fmt.Sprintf("module %s has no function '%s'", e.module, strings.Join(e.path, "."))})
+		}
+	}
+	return found
+}
+
+type tokenList []ast.Token
+
+func (l tokenList) is(i int, types ...int) bool {
+	return i >= 0 && i < len(l) && slices.Contains(types, l[i].Type)
+}
+
+func (l tokenList) beginsArguments(i int) bool { return l.is(i, '(', '{', syntax.TString) }
+
+// endsStatement reports whether the expression before token i is the end of its statement.
+func (l tokenList) endsStatement(i int) bool {
+	return i >= len(l) || l.is(i, ';', syntax.EOF, syntax.TIdent, syntax.TLocal, syntax.TFunction, syntax.TReturn,
+		syntax.TIf, syntax.TElse, syntax.TElseIf, syntax.TFor, syntax.TWhile, syntax.TRepeat, syntax.TDo, syntax.TEnd)
+}
+
+// exportAt reads a call of require or one of the variables at token i, and the fields after
+// it. It also returns the index of the next token. The export is zero if there is neither.
+func (l tokenList) exportAt(i int, variables map[string]export) (e export, end int) {
+	switch {
+	case !l.is(i, syntax.TIdent) || l.is(i-1, '.', ':'):
+		return export{}, i
+	case l[i].Str == "require" && l.is(i+1, syntax.TString):
+		e, end = export{module: l[i+1].Str, certain: true}, i+2
+	case l[i].Str == "require" && l.is(i+1, '(') && l.is(i+2, syntax.TString) && l.is(i+3, ')'):
+		e, end = export{module: l[i+2].Str, certain: true}, i+4
+	default:
+		e, end = variables[l[i].Str], i+1
+	}
+	for ; l.is(end, '.', ':') && l.is(end+1, syntax.TIdent); end += 2 {
+		e.path = append(slices.Clip(e.path), l[end+1].Str)
+	}
+	return e, end
+}
