@@ -72,7 +72,7 @@ func TestTyposInExamples(t *testing.T) {
 		return string(source)
 	}
 	specs := map[string]string{}
-	for _, path := range []string{"examples/ledger/billing_spec.lua", "cmd/syncsh/project/votes_spec.lua"} {
+	for _, path := range []string{"examples/ledger/billing_spec.lua", "examples/outbox/payments_spec.lua", "cmd/syncsh/project/votes_spec.lua"} {
 		specs[path] = read(path)
 	}
 	for path, setup := range clientExamples {
