@@ -27,7 +27,7 @@ nearest existing parent directory.
 
 Then checks the cluster at --connect: whether each member is reachable from here
 over TCP and UDP and through gossip, whether there is a leader, clock skew, and
-mixed versions or architectures.
+mixed versions, architectures or durability modes.
 
 Prints one line per check, with the result (ok, warn or fail), the finding and the
 fix. Exits with 1 if a check failed. Without --connect, an unreachable cluster is

@@ -64,7 +64,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	}
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
 	checks = append(checks, reach(ctx, s, own, keys)...)
-	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes))
+	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
@@ -236,6 +236,27 @@ func architectures(nodes []client.StatusNode) Check {
 		c.Status, c.Seen, c.Advice = Warn, "no node reported its architecture", "upgrade the nodes"
 	case len(archs) > 1:
 		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch for 'diverged' in 'syncsh status'"
+	}
+	return c
+}
+
+// durability warns if the members that can be part of a quorum differ in --durability, or
+// keep nothing on disk.
+func durability(nodes []client.StatusNode) Check {
+	modes := groups(nodes, func(n client.StatusNode) string {
+		if n.Role == "observer" {
+			return ""
+		}
+		return n.Durability
+	})
+	c := Check{Name: "durability", Status: OK, Seen: strings.Join(modes, ", ")}
+	switch {
+	case len(modes) == 0:
+		c.Status, c.Seen, c.Advice = Warn, "no voter reported its durability", "start the voters"
+	case len(modes) > 1:
+		c.Status, c.Advice = Warn, "the weakest mode in a quorum counts (docs/SAFETY.md): run every voter with --data and the same --durability"
+	case modes[0] == "memory":
+		c.Status, c.Advice = Warn, "the state is lost if a majority of the voters stop: to keep it, run them with --data and --durability fsync"
 	}
 	return c
 }

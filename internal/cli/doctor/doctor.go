@@ -1,6 +1,6 @@
 // Package doctor diagnoses common cluster problems. On this host it checks ports, disk
 // speed, free space and the open file limit. Across members it checks reachability, clock
-// skew, versions and architectures.
+// skew, versions, architectures and durability.
 //
 // Its only side effect is a temporary 1 MiB file, written in or above the data directory to
 // measure the disk. Start with Run.

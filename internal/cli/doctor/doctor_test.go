@@ -117,6 +117,30 @@ func TestMixedMembers(t *testing.T) {
 	}
 }
 
+func TestDurability(t *testing.T) {
+	for name, k := range map[string]struct {
+		modes [3]string
+		third string // the role of n3
+		want  Status
+		seen  string
+	}{
+		"all on disk":           {[3]string{"fsync", "fsync", "fsync"}, "follower", OK, "fsync"},
+		"a majority in memory":  {[3]string{"fsync", "memory", "memory"}, "follower", Warn, "fsync on n1, memory on n2 n3"},
+		"one is async":          {[3]string{"fsync", "fsync", "async"}, "follower", Warn, "async on n3, fsync on n1 n2"},
+		"all in memory":         {[3]string{"memory", "memory", "memory"}, "follower", Warn, "memory"},
+		"an observer in memory": {[3]string{"fsync", "fsync", "memory"}, "observer", OK, "fsync"},
+	} {
+		nodes := []client.StatusNode{at("n1", 0, 1), at("n2", 0, 1), at("n3", 0, 1)}
+		for i, mode := range k.modes {
+			nodes[i].Durability = mode
+		}
+		nodes[2].Role = k.third
+		if c := durability(nodes); c.Status != k.want || c.Seen != k.seen {
+			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.seen)
+		}
+	}
+}
+
 func TestLeaseReads(t *testing.T) {
 	nodes := []client.StatusNode{{Name: "n1", Alive: true, LeaseReads: true}, {Name: "n2"}}
 	if got := leaseReads(nodes); got != nil {
