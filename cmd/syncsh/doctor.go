@@ -25,9 +25,10 @@ and the speed and free space of the disk under --data. To measure the disk, it
 makes up to 100 writes (2 s at most) to a temporary 1 MiB file in --data or its
 nearest existing parent directory.
 
-Then checks the cluster at --connect: whether each member is reachable from here
-over TCP and UDP and through gossip, whether there is a leader, clock skew, and
-mixed versions, architectures or durability modes.
+Then checks the cluster at --connect: whether every given address leads to it,
+whether each member is reachable from here over TCP and UDP and through gossip,
+whether there is a leader, clock skew, and mixed versions, architectures or
+durability modes.
 
 Prints one line per check, with the result (ok, warn or fail), the finding and the
 fix. Exits with 1 if a check failed. Without --connect, an unreachable cluster is

@@ -63,6 +63,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		return []Check{{"cluster", at, Fail, s.Why, "start as many nodes as --expect specifies, each with --join pointing to another; a single node needs --expect 1"}}
 	}
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
+	checks = append(checks, addresses(ctx, o.Client, s)...)
 	checks = append(checks, reach(ctx, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
@@ -120,6 +121,46 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 }
 
 const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; rotate the cluster key if it may have leaked"
+
+// addresses checks that every address in conf leads to the cluster s. A client may use any of
+// them, but notices a wrong one only when the others fail.
+func addresses(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
+	for _, addr := range conf.Addrs {
+		member := slices.IndexFunc(s.Nodes, func(n client.StatusNode) bool { return n.Addr == addr })
+		if member >= 0 && s.Nodes[member].Alive && s.Nodes[member].Via == "" {
+			continue // it has just responded there
+		}
+		c := Check{Name: "address", Of: addr, Status: Warn}
+		switch n, err := statusAt(ctx, addr, conf); {
+		case err != nil && member >= 0:
+			continue // reach reports it
+		case err != nil:
+			c.Seen, c.Advice = err.Error(), "clients can't fail over to this address: correct it in --connect, or remove it"
+		case n.Cluster == "":
+			c.Seen, c.Advice = "node "+n.Name+" has not joined a cluster", "start it with --join pointing to a member, or remove it from --connect"
+		case n.Cluster != s.Cluster:
+			c.Status, c.Seen = Fail, "node "+n.Name+" belongs to another cluster, "+n.Cluster
+			c.Advice = "a new client may write to either cluster: list the nodes of only one in --connect"
+		default:
+			c.Status, c.Seen = OK, "node "+n.Name
+		}
+		checks = append(checks, c)
+	}
+	return checks
+}
+
+// statusAt returns the status of the node at addr.
+func statusAt(ctx context.Context, addr string, conf client.Config) (*client.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, conf.Timeout)
+	defer cancel()
+	conf.Addrs = []string{addr}
+	c, err := client.Dial(ctx, conf)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.NodeStatus(ctx)
+}
 
 // reach checks that each member is reachable over TCP, UDP and gossip. The TCP results are
 // taken from the status s.

@@ -56,18 +56,10 @@ func portError(c *Check, err error) {
 
 // nodeAt describes the node that responds at addr, or returns "" if none does.
 func nodeAt(ctx context.Context, addr string, conf client.Config) string {
-	ctx, cancel := context.WithTimeout(ctx, conf.Timeout)
-	defer cancel()
-	conf.Addrs = []string{addr}
-	c, err := client.Dial(ctx, conf)
+	s, err := statusAt(ctx, addr, conf)
 	if client.CodeOf(err) == client.CodeDenied {
 		return "(access denied)"
 	}
-	if err != nil {
-		return ""
-	}
-	defer c.Close()
-	s, err := c.NodeStatus(ctx)
 	if err != nil {
 		return ""
 	}
