@@ -49,6 +49,8 @@ type Schedule struct {
 	intact  File                // the store's entry for the backup that this node last read in full
 	backoff time.Duration       // 0 unless the last attempt failed
 	retryAt time.Time
+
+	replacedAt time.Time // when this node last replaced a backup that had disappeared
 }
 
 // Run follows the schedule until ctx ends.
@@ -184,11 +186,13 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 	}
 	due := !s.checkedThisInterval(now)
 	at := slices.IndexFunc(stored, func(n Name) bool { return s.Store.Location(n.String()) == s.last.Location })
-	if at < 0 { // it was moved away, or is on another node's disk
-		if !due {
-			return nil
-		}
+	switch {
+	case at < 0 && s.wasHere(stored):
+		return s.replaceMissing(ctx, files, cluster, now)
+	case at < 0 && due:
 		return s.renew(ctx, files, cluster, now, "")
+	case at < 0: // it may be on another node's disk
+		return nil
 	}
 	last := stored[at]
 	current := s.last.Verified && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp
@@ -215,6 +219,27 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 		return err
 	}
 	return s.renew(ctx, files, cluster, now, "") // it prunes again, and reports a failure to do so
+}
+
+// wasHere reports whether this node has read the last backup in its own store, and no newer
+// one there explains its absence: the node that took that one may have pruned it.
+func (s *Schedule) wasHere(stored []Name) bool {
+	return s.intact.Name != "" && s.Store.Location(s.intact.Name) == s.last.Location &&
+		!slices.ContainsFunc(stored, func(n Name) bool { return n.Time.UnixMilli() > s.last.TakenMs })
+}
+
+// replaceMissing reports that the last backup has disappeared, and takes a new one. It does
+// so once per interval, or a job that empties the store would cause a snapshot at every poll.
+func (s *Schedule) replaceMissing(ctx context.Context, files []File, cluster string, now time.Time) error {
+	if s.replacedAt.Truncate(s.Every).Equal(now.Truncate(s.Every)) {
+		return fmt.Errorf("%s has disappeared, like the backup that it replaced; the next backup is taken in the next interval", s.last.Location)
+	}
+	s.node.BackupCorrupt(fmt.Errorf("%s has disappeared", s.last.Location))
+	if err := s.renew(ctx, files, cluster, now, ""); err != nil {
+		return err
+	}
+	s.replacedAt = now
+	return nil
 }
 
 func (s *Schedule) list(ctx context.Context) ([]File, error) {

@@ -189,7 +189,37 @@ func TestFailedBackupDeletesNothing(t *testing.T) {
 	r.after(time.Hour, "", 121, 201)
 
 	r.check(r.store.Delete(t.Context(), strings.TrimPrefix(r.settled().Backup.Location, string(r.store.Dir))))
-	r.after(time.Hour, "", 121, 261) // nothing has changed, but the backup is gone
+	r.after(time.Hour, "backup_corrupt: ", 121, 261) // nothing has changed, but the backup is gone
+}
+
+// If the newest backup disappears, the node raises an alarm and replaces it at once, but only
+// once per interval.
+func TestMissingBackupIsReplaced(t *testing.T) {
+	r := newRig(t, 1)
+	r.after(0, "", 0)
+	first := r.settled().Backup.Location
+	r.check(os.Remove(first))
+	r.after(time.Minute, "backup_corrupt: "+first+" has disappeared", 1)
+
+	r.check(os.Remove(r.settled().Backup.Location))
+	r.after(time.Minute, "backup_")
+	if alarms := r.settled().Nodes[0].Alarms; !slices.ContainsFunc(alarms, func(a client.Alarm) bool { return a.Name == "backup_failed" }) {
+		t.Errorf("alarms while there is no backup: %+v", alarms)
+	}
+	r.after(time.Hour, "backup_corrupt: ", 62)
+}
+
+// A new leader with a directory of its own does not miss the backup on the old leader's disk.
+func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
+	r := newRig(t, 2)
+	r.after(0, "", 0)
+	leader := r.settled().Leader
+	r.schedules[slices.IndexFunc(r.schedules, func(s *Schedule) bool { return s.node.Name() != leader })].Store = Dir(t.TempDir())
+	r.check(r.client.TransferLeadership(r.Context(), ""))
+	for r.settled().Leader == leader {
+		time.Sleep(10 * time.Millisecond)
+	}
+	r.after(time.Minute, "", 0)
 }
 
 // The volume has room for the backups to keep and the next one. A node that is killed during
