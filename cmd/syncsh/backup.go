@@ -44,6 +44,9 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		if err != nil {
 			return err
 		}
+		if text := destinationWarning(location, ""); text != "" {
+			warn(cmd, text)
+		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			var info client.BackupInfo
 			if store == nil {
@@ -66,8 +69,11 @@ func backupDestination(arg string) (store backup.Store, name string, err error) 
 	if isURL(arg) {
 		return openURL(arg)
 	}
+	if store, err = openStore(arg); err != nil {
+		return nil, "", err
+	}
 	if info, err := os.Stat(arg); err == nil && info.IsDir() || strings.HasSuffix(filepath.ToSlash(arg), "/") {
-		return backup.Dir(arg), "", nil
+		return store, "", nil
 	}
 	if _, err := os.Lstat(arg); !errors.Is(err, os.ErrNotExist) {
 		return nil, "", usage("%v", cmp.Or(err, fmt.Errorf("%s already exists", arg)))

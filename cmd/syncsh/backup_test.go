@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // A backup gets its name also where the file system has no links, and never takes that of
@@ -32,4 +35,31 @@ func TestNameNew(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestDestinationWarning(t *testing.T) {
+	for location, want := range map[string]string{
+		"~/bk":                        "only a shell expands ~",
+		"user@host:x.snap":            "is the local path",
+		"nas1:/backups":               "is the local path",
+		"gs:/backups":                 "is the local path",
+		"data":                        "inside the data directory",
+		"./data/backups/":             "inside the data directory",
+		"data-backups":                "",
+		".":                           "",
+		"./host:x.snap":               "",
+		"at-2026-11-23T10:30:00.snap": "",
+		"s3://backups/shop":           "",
+	} {
+		if got := destinationWarning(location, "data"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", location, got, want)
+		}
+	}
+}
+
+func TestNodeWarnsAboutBackupsInItsDataDirectory(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	n := startNodeWith(t, nil, "--name", "n1", "--addr", wiretest.Addrs(t, 1)[0], "--data", data, "--backup-to", data)
+	n.AwaitLine(t, "is inside the data directory")
 }

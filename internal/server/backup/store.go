@@ -43,6 +43,10 @@ var OpenS3 = func(string) (Store, error) {
 // Open returns the store at a directory or an s3:// prefix, without accessing it.
 func Open(location string) (Store, error) {
 	switch scheme, _, isURL := strings.Cut(location, "://"); {
+	case !isURL && strings.HasPrefix(location, "s3:"):
+		return nil, fmt.Errorf("%s is not an S3 URL: write s3://BUCKET/PREFIX, or ./%[1]s for a local path", location)
+	case location == "-":
+		return nil, errors.New("a backup can't be written to standard output: use a path or s3://BUCKET/PREFIX")
 	case !isURL:
 		return Dir(location), nil
 	case scheme != "s3":
