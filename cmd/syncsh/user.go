@@ -69,7 +69,7 @@ does not exist yet is accepted with a warning.`,
 			return usage("%v", err)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			members, err := c.Members(ctx) // before AddUser, so that a failure can't lose the new secret
+			status, err := c.NodeStatus(ctx) // before AddUser, so that a failure can't lose the new secret
 			if err != nil {
 				return err
 			}
@@ -77,7 +77,10 @@ does not exist yet is accepted with a warning.`,
 			if err != nil {
 				return err
 			}
-			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, members)}
+			if len(status.Keys) == 0 { // not an error, because the user can log in once the nodes have a key
+				warnings = append(warnings, fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", status.Name, name))
+			}
+			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, status.Members)}
 			if t.Secret, err = c.AddUser(ctx, name, rights...); err != nil {
 				return err
 			}
