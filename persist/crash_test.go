@@ -79,8 +79,9 @@ type crashRun struct {
 	again string // how to run it again
 }
 
-// TestCrash: random work, power failures, full disks: what was acknowledged is
-// found, and nothing else (scenarios 49, 53, 54, 55, 76; lua-facts 46, 53, 57).
+// TestCrash runs random operations with power failures and full disks. Recovery must find
+// everything that was acknowledged, and nothing that was never written (scenarios 49, 53,
+// 54, 55 and 76).
 func TestCrash(t *testing.T) {
 	seeds := int64(400)
 	if testing.Short() {

@@ -251,7 +251,8 @@ func TestMisplaced(t *testing.T) {
 	wantErr(t, err, ErrDamage, "@64:")
 }
 
-// TestValidButWrong: records with good checksums that can't be (lua-facts 48, 52).
+// TestValidButWrong checks that a record with a valid checksum is still rejected if its
+// content is impossible, such as a gap in the indexes or a falling term.
 func TestValidButWrong(t *testing.T) {
 	e := func(index raft.Index, term raft.Term) []byte {
 		x := entry(index, term, 4)

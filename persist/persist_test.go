@@ -209,7 +209,7 @@ func TestBadSave(t *testing.T) {
 	must(t, d.Sync())
 }
 
-// TestLock: lua-facts 55, two processes on one directory.
+// TestLock checks that a directory cannot be opened a second time until it is closed.
 func TestLock(t *testing.T) {
 	for name, o := range map[string]Options{"mem": {FS: NewMemFS()}, "os": {}} {
 		t.Run(name, func(t *testing.T) {
@@ -294,7 +294,8 @@ func TestIdentityDamage(t *testing.T) {
 	}
 }
 
-// TestOtherNode: lua-facts 55.
+// TestOtherNode checks that a log segment copied from another node's directory is
+// rejected.
 func TestOtherNode(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -310,7 +311,8 @@ func TestOtherNode(t *testing.T) {
 	wantErr(t, err, ErrIdentity, "000001.wal", "000000000000feed")
 }
 
-// TestNewerSegment: lua-facts 56, like the end of TestIdentityDamage.
+// TestNewerSegment checks that a segment in a newer format is reported as such, and not as
+// corrupt.
 func TestNewerSegment(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -408,7 +410,8 @@ func TestLogDoesNotLeadToSnapshot(t *testing.T) {
 	}
 }
 
-// TestMissingPieces: lua-facts 49, 50, 57.
+// TestMissingPieces checks that Load reports a segment or snapshot that is missing, empty,
+// duplicated or renamed, instead of starting with part of the data.
 func TestMissingPieces(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -554,7 +557,8 @@ func TestDamagedSnapshotBehindTheLog(t *testing.T) {
 	}
 }
 
-// TestStaleTmpFiles: lua-facts 51.
+// TestStaleTmpFiles checks that Load removes the temporary files that a crash left behind,
+// and keeps the user's own files.
 func TestStaleTmpFiles(t *testing.T) {
 	m := NewMemFS()
 	m.WriteFile(testPath+"/000001.wal.tmp", []byte("x"))
@@ -577,9 +581,9 @@ func TestStaleTmpFiles(t *testing.T) {
 	}
 }
 
-// TestDead: after a failed write or sync the log stays dead, and what a failed
-// sync lost is not reported as durable by the next process (scenarios 55 and 80;
-// lua-facts 53: EIO and short writes, 54: a failed fsync).
+// TestDead checks that the log refuses all work after an I/O error, a short write or a
+// failed fsync, and that the next process does not report as durable what the failed fsync
+// lost (scenarios 55 and 80).
 func TestDead(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
@@ -641,8 +645,8 @@ func TestFailedSyncStillSeen(t *testing.T) {
 	}
 }
 
-// TestFullDiskKeepsSnapshots: a full disk while a snapshot is written leaves the
-// snapshots before it, and the log alive (scenario 55, lua-facts 53).
+// TestFullDiskKeepsSnapshots fills the disk while a snapshot is being written. The earlier
+// snapshots must remain, and the log must stay usable (scenario 55).
 func TestFullDiskKeepsSnapshots(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))

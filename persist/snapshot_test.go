@@ -78,7 +78,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-// TestSnapshotTransfer: scenarios 48 and 49, lua-facts 40.
+// TestSnapshotTransfer copies a snapshot in chunks. Skipped and repeated chunks are
+// rejected, and the snapshot appears only once it is complete (scenarios 48 and 49).
 func TestSnapshotTransfer(t *testing.T) {
 	from, _ := mustOpen(t, testOptions(NewMemFS()))
 	body := content(700000)
@@ -146,8 +147,8 @@ func TestSnapshotReceiveRefuses(t *testing.T) {
 	}
 }
 
-// TestSnapshotEveryDamage: each bit and each length of a snapshot's file, of which
-// none is read as a snapshot (lua-facts 47 and 50).
+// TestSnapshotEveryDamage flips each bit of a snapshot file and truncates it to each
+// length. None of the results may be accepted as a snapshot.
 func TestSnapshotEveryDamage(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -176,8 +177,8 @@ func TestSnapshotEveryDamage(t *testing.T) {
 	t.Logf("a snapshot of %d bytes: %d bits flipped, cut at %d bytes, all refused", len(b), len(b)*8, len(b))
 }
 
-// TestSnapshotBomb: lua-facts 39. A block that claims little and expands to
-// much, with good checksums.
+// TestSnapshotBomb checks that a block with valid checksums is rejected if it expands to
+// 64 MiB, whichever size its header declares.
 func TestSnapshotBomb(t *testing.T) {
 	for name, claim := range map[string]uint32{"claims little": 100, "claims all": 64 << 20} {
 		t.Run(name, func(t *testing.T) {

@@ -27,9 +27,9 @@ func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	return 0, 0
 }
 
-// TestNoSpaceIsFoundAhead: Reserve says that the disk is full while half of the
-// segment is still free, and that it is not full any more (scenario 55, lua-facts
-// 53). Nothing of a record was written meanwhile.
+// TestNoSpaceIsFoundAhead checks that Reserve reports a full disk while half of the
+// segment is still free, so that no record is partly written, and that it succeeds again
+// once there is space (scenario 55).
 func TestNoSpaceIsFoundAhead(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -182,9 +182,9 @@ func TestFullDiskThatRemovesNothing(t *testing.T) {
 	must(t, d.Sync())
 }
 
-// TestWriteWithoutSpaceIsDead: a write into a segment that was made in full size
-// and yet finds no space breaks the ground that the log stands on: the log is
-// dead. So is one whose sync does (scenarios 55 and 80, lua-facts 53 and 54).
+// TestWriteWithoutSpaceIsDead checks that the log refuses all further work if a write or
+// sync finds no space. Segments are preallocated, so that means that the file system did
+// not keep its promise (scenarios 55 and 80).
 func TestWriteWithoutSpaceIsDead(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		m := NewMemFS()

@@ -124,9 +124,9 @@ func shards(t *testing.T, n int, each func(t *testing.T, places func(visit func(
 	})
 }
 
-// TestStorageFlips: each bit of a full log of 64 KiB. In a record, the last one
-// too, it is refused; a bit that is no part of a record changes nothing (scenarios
-// 54 and 78, lua-facts 47).
+// TestStorageFlips flips each bit of a full 64 KiB log. A flip in any record, including
+// the last, must be rejected, and a flip outside the records must change nothing
+// (scenarios 54 and 78).
 func TestStorageFlips(t *testing.T) {
 	x := buildFullLog(t)
 	counts := newTally(t, "bits flipped")
@@ -152,10 +152,10 @@ func TestStorageFlips(t *testing.T) {
 	})
 }
 
-// TestStorageCuts: the file ends at each byte: refused. The same with zeros in
-// place of what is cut, as a disk that lost its end: a first part of the log is
-// found, and what is cut is said unless only zeros follow (lua-facts 45 and 46).
-// FORMATS.md has the rule.
+// TestStorageCuts truncates the log at each byte, which must be rejected. It then zeroes
+// the log from each byte on, as a disk that lost the last writes would. Recovery must find
+// a prefix of the log, and report the discarded tail unless that is all zeros. FORMATS.md
+// has the rule.
 func TestStorageCuts(t *testing.T) {
 	x := buildFullLog(t)
 	counts, zeroed := newTally(t, "file cut at byte"), newTally(t, "zeros from byte on")
@@ -184,10 +184,10 @@ func TestStorageCuts(t *testing.T) {
 	})
 }
 
-// TestStoragePrefixes: a workload that stops at each operation on its files, and
-// then loses nothing, all, or some of what was not synced: what was acknowledged
-// is found and nothing else (scenarios 49, 53, 54, 76; lua-facts 46, 51, 57).
-// The workload saves, truncates, rotates, dumps, compacts, installs and reuses.
+// TestStoragePrefixes stops a workload at each file operation, and then loses none, some
+// or all of the unsynced writes. Recovery must find everything that was acknowledged, and
+// nothing that was never written (scenarios 49, 53, 54 and 76). The workload appends,
+// truncates, rotates and reuses segments, and writes, installs and compacts to snapshots.
 func TestStoragePrefixes(t *testing.T) {
 	seeds, torn, step := int64(1), 1, 1
 	switch {

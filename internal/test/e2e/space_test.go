@@ -34,10 +34,10 @@ func smallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// TestFullDisk: a node on a file system of 6 MiB, most of it taken by another
-// file. Calls are refused as overloaded, status says why, reads go on, kill -9
-// and a start on the full disk lose nothing, and it goes on by itself when the
-// other file is gone (scenario 55, lua-facts 53).
+// TestFullDisk runs a node on a 6 MiB file system that another file almost fills. Calls
+// are rejected as overloaded, the status says why, and reads continue. Killing and
+// restarting the node loses nothing, and it resumes by itself once the other file is
+// deleted (scenario 55).
 func TestFullDisk(t *testing.T) {
 	disk := smallDisk(t, "6m")
 	other := filepath.Join(disk, "other")
