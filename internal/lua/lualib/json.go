@@ -39,12 +39,29 @@ func QuoteJSON[T string | []byte](b []byte, s T, short string) []byte {
 		case c >= ' ':
 			b = append(b, '\\', c)
 		case strings.IndexByte(short, c) >= 0:
-			b = append(b, '\\', "btn.fr"[c-'\b'])
+			b = append(b, '\\', escapeLetter(c))
 		default:
 			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
 		}
 	}
 	return append(append(b, s[from:]...), '"')
+}
+
+// escapeLetter returns the letter that follows the backslash in the JSON escape of c.
+func escapeLetter(c byte) byte {
+	switch c {
+	case '\b':
+		return 'b'
+	case '\t':
+		return 't'
+	case '\n':
+		return 'n'
+	case '\f':
+		return 'f'
+	case '\r':
+		return 'r'
+	}
+	panic("lualib: JSON has no two-letter escape for byte " + strconv.Itoa(int(c)))
 }
 
 // AppendJSONNumber appends the shortest representation that parses back to f. As in
