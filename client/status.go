@@ -54,6 +54,7 @@ type Status struct {
 // Health is the overall condition of a cluster.
 type Health string
 
+// The conditions of a cluster, from best to worst.
 const (
 	Healthy   Health = "healthy"
 	Degraded  Health = "degraded"  // the cluster is serving, but a member is missing, is lagging or has an alarm

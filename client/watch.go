@@ -79,6 +79,7 @@ const (
 	WatchLagged
 )
 
+// String returns "picture" for WatchValue, and otherwise "change", "event" or "lagged".
 func (k WatchKind) String() string {
 	return [...]string{"", "picture", "change", "event", "lagged"}[k]
 }

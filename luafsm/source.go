@@ -30,6 +30,7 @@ type Finding struct {
 	Text      string
 }
 
+// String returns the finding as "file:line:column: text".
 func (f Finding) String() string {
 	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Text)
 }

@@ -59,6 +59,7 @@ type Change struct {
 	Event Event
 }
 
+// Size returns the number of bytes that the change counts against a memory limit.
 func (c *Change) Size() int {
 	const fixed = 160
 	return fixed + len(c.Path) + len(c.Value) + len(c.Event.Values)

@@ -50,6 +50,7 @@ type DamageError struct {
 	Reason string
 }
 
+// Error returns "file@offset: reason".
 func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s@%d: %s", e.File, e.Offset, e.Reason)
 }

@@ -56,6 +56,7 @@ type Torn struct {
 // synced sectors.
 const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
+// String says where the torn record was and how many bytes were truncated.
 func (t *Torn) String() string {
 	return fmt.Sprintf("wal %s@%d: torn record, %d bytes truncated", t.File, t.Offset, t.Bytes)
 }

@@ -33,6 +33,7 @@ import (
 var kindNames = [...]string{"?", "PreVote", "PreVoteReply", "Vote", "VoteReply", "Append", "AppendReply",
 	"Heartbeat", "HeartbeatReply", "Snapshot", "SnapshotReply", "Read", "ReadReply", "TimeoutNow"}
 
+// String returns the name of the kind without its Msg prefix, such as "AppendReply".
 func (k MessageKind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -40,14 +41,17 @@ func (k MessageKind) String() string {
 	return fmt.Sprintf("Kind%d", uint8(k))
 }
 
+// String returns the name of the state in lower case, such as "follower".
 func (s State) String() string {
 	return [...]string{"?", "follower", "precandidate", "candidate", "leader"}[s%5]
 }
 
+// String returns "voter", "learner" or "observer".
 func (r Role) String() string {
 	return [...]string{"?", "voter", "learner", "observer"}[r&3]
 }
 
+// String returns "noop", "batch" or "config".
 func (k EntryKind) String() string {
 	return [...]string{"?", "noop", "batch", "config"}[k&3]
 }

@@ -54,6 +54,7 @@ type HardState struct {
 // Role is a member's role in a Configuration.
 type Role uint8
 
+// The roles of a member. Only voters count towards a quorum.
 const (
 	Voter    Role = 1
 	Learner  Role = 2 // receives the log and does not vote until it is promoted (§4.2.1)
@@ -107,6 +108,7 @@ type SnapshotChunk struct {
 // MessageKind is the type of a Message.
 type MessageKind uint8
 
+// The kinds of message. Their values are part of the wire format.
 const (
 	MsgPreVote MessageKind = iota + 1
 	MsgPreVoteReply
@@ -179,6 +181,8 @@ func (s Save) Empty() bool {
 // State is a member's election state.
 type State uint8
 
+// The election states. A PreCandidate asks whether it could win before it raises its term
+// and becomes a Candidate (§9.6).
 const (
 	Follower State = iota + 1
 	PreCandidate
@@ -224,6 +228,7 @@ type Alarm struct {
 	Text string
 }
 
+// String returns the alarm's kind, sender and text on one line.
 func (a Alarm) String() string { return fmt.Sprintf("%s: member %v: %s", a.Kind, a.From, a.Text) }
 
 // AlarmKind is the type of an Alarm.

@@ -14,6 +14,7 @@ import (
 // order, in all non-empty sections.
 type Digest [16]byte
 
+// String returns the digest in hexadecimal.
 func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 
 // u128 is a number modulo 2^128. Sums are independent of order, and an entry is removed
