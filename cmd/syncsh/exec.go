@@ -40,6 +40,12 @@ budget is the setting deploy_instructions. It requires the deploy permission.
 		if dryRun && readOnly {
 			return usage("--dry-run and --read-only are mutually exclusive")
 		}
+		for _, arg := range args[1:] {
+			// Word processors and chat programs turn -- into a long dash.
+			if name := strings.TrimLeft(arg, "-–—"); name != arg && (name == "dry-run" || name == "read-only") {
+				return usage("%q would be passed to the code as an argument; put --%s before the code", arg, name)
+			}
+		}
 		var chunk shell.Chunk
 		if chunk.Source, err = chunkSource(args[0]); err != nil {
 			return err

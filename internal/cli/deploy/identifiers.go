@@ -16,11 +16,16 @@ type Words struct {
 	// Instances holds the objects created with object("name", "prototype"), and Prototypes
 	// their prototypes.
 	Instances, Prototypes map[string]bool
+	// Varargs reports whether "..." is used as a value.
+	Varargs bool
 }
 
 // WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
 func WordsOf(source string) (Words, error) {
-	w := Words{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
+	w := Words{
+		Names: map[string]bool{}, Calls: map[string]bool{}, Objects: map[string]bool{},
+		Instances: map[string]bool{}, Prototypes: map[string]bool{},
+	}
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
 	if err == nil {
 		w.visit(reflect.ValueOf(stmts))
@@ -37,7 +42,7 @@ func PlainSource(source string) string {
 	return source
 }
 
-func (w Words) visit(v reflect.Value) {
+func (w *Words) visit(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Interface, reflect.Pointer:
 		if !v.IsNil() {
@@ -57,8 +62,10 @@ func (w Words) visit(v reflect.Value) {
 	}
 }
 
-func (w Words) note(node any) {
+func (w *Words) note(node any) {
 	switch node := node.(type) {
+	case *ast.Comma3Expr:
+		w.Varargs = true
 	case *ast.IdentExpr:
 		w.Names[node.Value] = true
 	case *ast.FuncCallExpr:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -32,6 +33,31 @@ func (c Chunk) code() string {
 func (c Chunk) Incomplete() bool {
 	_, err := parseChunk(c.code(), command.ChunkName)
 	return errors.Is(err, ErrIncomplete)
+}
+
+// execFlag matches the flags of "syncsh exec" that prevent a change. To Lua, they start a comment.
+var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b`)
+
+// check rejects a chunk that is valid Lua, but would not do what its author meant. Syntax errors
+// are left for the cluster to report.
+func (c Chunk) check() error {
+	code := c.code()
+	if _, err := parseChunk(code, command.ChunkName); err != nil {
+		return nil
+	}
+	// An @ is legal in a string or a comment, and nowhere else. So if putting one in a flag's
+	// place breaks the syntax, that flag was what started the comment.
+	if _, err := parseChunk(execFlag.ReplaceAllString(code, "@"), command.ChunkName); err != nil {
+		flag := execFlag.FindString(code)
+		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, flag)}
+	}
+	if statements, err := parseChunk(c.Source, command.ChunkName); err == nil && len(statements) == 0 {
+		return &UsageError{Text: "the code has no statements; a comment runs to the end of its line, so were line breaks lost?"}
+	}
+	if words, _ := deploy.WordsOf(code); len(c.Args) > 0 && !words.Varargs {
+		return &UsageError{Text: `the code doesn't use "...", so it would ignore the further arguments; quote all statements as one argument`}
+	}
+	return nil
 }
 
 // Exec runs a chunk as one replicated call, and prints its results.
@@ -71,6 +97,9 @@ func (s *Session) ExecDryRun(ctx context.Context, c Chunk) (hasEffects bool, err
 // sendChunk sends a chunk as a query of the given kind, or as a command if the kind is 0. It
 // passes a successful result to show.
 func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind, show func(command.Result) error) error {
+	if err := c.check(); err != nil {
+		return err
+	}
 	return s.do(ctx, func(t *task) error {
 		args, err := appendArgs(nil, c.Args)
 		if err != nil {
