@@ -2,12 +2,14 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -17,7 +19,8 @@ import (
 func warnOfIgnoredInput(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			for _, text := range append(misspeltVariables(cmd.Root(), os.Environ()), ignoredFlags(cmd, args)...) {
+			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), overriddenFlags(cmd, args), ignoredFlags(cmd, args))
+			for _, text := range warnings {
 				warn(cmd, text)
 			}
 			return run(cmd, args)
@@ -48,6 +51,28 @@ func flagValue(cmd *cobra.Command, name string) string {
 	return ""
 }
 
+// overriddenFlags returns a warning for each flag that holds one value but was given several.
+// Only the last one has been kept, so it parses the command line again, without setting anything.
+func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
+	line := os.Args[1:]
+	if cmd.Name() == "run" && len(args) <= len(line) {
+		line = line[:len(line)-len(args)] // the script's own flags
+	}
+	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	flags.AddFlagSet(cmd.Flags())
+	previous := map[string]string{}
+	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error { // it has been parsed without error
+		_, isList := f.Value.(pflag.SliceValue)
+		if old, given := previous[f.Name]; given && old != value && !isList && f.Value.Type() != "stringToString" {
+			warnings = append(warnings, fmt.Sprintf("--%s is given more than once, and only its last value applies", f.Name))
+		}
+		previous[f.Name] = value
+		return nil
+	})
+	return slices.Compact(warnings)
+}
+
 // withoutReads lists the commands that have the client flags, but make no read that --read
 // would apply to.
 var withoutReads = []string{
@@ -76,6 +101,8 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		ignored("with --library, which uses no cluster", clusterFlags...)
 	case name == "watch" && len(args) > 0 && !cmd.Flags().Changed("topic"):
 		ignored("without --topic: a watch on a path starts with its current value", "from")
+	case name == "import" && flagValue(cmd, "resume") == "":
+		ignored("with an empty value, so the import starts at the first row", "resume")
 	case name == "run":
 		if flag := connectFlagIn(args[1:]); flag != "" {
 			warnings = append(warnings, fmt.Sprintf("%s is passed to the script; to select the cluster, put it before %s", flag, args[0]))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"slices"
 
@@ -37,11 +38,16 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 }
 
 // checked wraps rows, and reports an import that would do less than it appears to: one
-// without rows, or one whose arguments don't match the method's parameters.
+// without rows, one whose arguments don't match the method's parameters, or one that repeats keys.
 func checked(rows Rows, input *lineCounter, o *Options) Rows {
-	first := true
+	first, keys := true, newKeyLines()
 	return func() (Row, error) {
 		row, err := rows()
+		if err == nil && o.Key != "" {
+			if line, ok := keys.firstRepeat(row); ok {
+				o.notef("line %d has the same key as line %d; if the method stores rows by key, only the last is kept", row.Line, line)
+			}
+		}
 		if !first {
 			return row, err
 		}
@@ -59,6 +65,33 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 		}
 		return row, err
 	}
+}
+
+// keysMax is how many keys an import remembers. It bounds the memory for a file of any size.
+const keysMax = 1_000_000
+
+// keyLines remembers the line of each key, by its hash, until one is repeated.
+type keyLines struct {
+	seed  maphash.Seed
+	lines map[uint64]int // nil after the first repetition
+}
+
+func newKeyLines() *keyLines { return &keyLines{maphash.MakeSeed(), map[uint64]int{}} }
+
+// firstRepeat reports whether row is the first to repeat a key, and the line that had the key.
+func (k *keyLines) firstRepeat(row Row) (line int, ok bool) {
+	if k.lines == nil {
+		return 0, false
+	}
+	r := codec.NewReader(row.Args)
+	r.Len()
+	hash := maphash.Bytes(k.seed, r.Raw())
+	if line, ok = k.lines[hash]; ok {
+		k.lines = nil
+	} else if len(k.lines) < keysMax {
+		k.lines[hash] = row.Line
+	}
+	return line, ok
 }
 
 // checkArity warns if the method would drop a row or miss its key. This is not an error,

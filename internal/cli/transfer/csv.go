@@ -71,6 +71,9 @@ func (f *csvFile) next() (Row, error) {
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && (filled(cells) == 0 || f.repeatsHeader(cells)) {
 			continue
 		}
+		if err == nil && f.reordersHeader(cells) {
+			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
+		}
 		var args []byte
 		if err == nil {
 			f.handleApostrophes(f.line, cells)
@@ -111,6 +114,20 @@ func isTotal(cell string) bool {
 // repeatsHeader reports whether cells repeat the header, as in concatenated files.
 func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
+}
+
+// reordersHeader reports whether cells are the header's names in any order. The rows below
+// such a header would be imported with their columns swapped.
+func (f *csvFile) reordersHeader(cells []string) bool {
+	if len(cells) < 2 || len(cells) != len(f.header) || !slices.Contains(f.header, columnName(cells[0])) {
+		return false
+	}
+	names := make([]string, len(cells))
+	for i, cell := range cells {
+		names[i] = columnName(cell)
+	}
+	slices.Sort(names)
+	return slices.Equal(names, slices.Sorted(slices.Values(f.header)))
 }
 
 func (f *csvFile) args(cells []string) (b []byte, err error) {
