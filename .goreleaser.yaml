@@ -16,6 +16,8 @@ builds:
     flags: [-trimpath, "-pgo={{ .Env.PGO }}"]
     ldflags: ["{{ .Env.LDFLAGS }}"]
     mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
+    hooks:
+      post: go run ./contrib/wheel {{ .Env.PACKAGE_VERSION }} {{ .Os }}_{{ .Arch }} "{{ .Path }}" dist
   - <<: *build
     id: linux_arm64
     targets: [linux_arm64]
@@ -72,3 +74,5 @@ nfpms:
 
 checksum:
   name_template: SHA256SUMS
+  extra_files:
+    - glob: dist/*.whl

@@ -4,7 +4,8 @@
 GO          ?= go
 TEST        := $(GO) run ./internal/test/gotest
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# Empty unless a packager sets it: the binary then derives its version from cmd/syncsh/version.go.
+VERSION     :=
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 PGO         ?= cmd/syncsh/cpu.pgo
 CORES       := $(shell getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
@@ -90,8 +91,8 @@ warm: ## fill the build caches for check, upgrade and distcheck
 	-$(APIDIFF) -help
 	-$(GO) build -trimpath -pgo=$(PGO) -o /dev/null ./cmd/syncsh
 
-# The releases, whose programs and data must keep working.
-RELEASES := 93d06b2 3d08e19 fe5d888f
+# The commits of the releases, whose programs and data must keep working. Each has fixtures.
+RELEASES := $(patsubst internal/test/release/testdata/%/trace,%,$(wildcard internal/test/release/testdata/*/trace))
 APIDIFF := $(GO) run golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 MODULE  := github.com/syncsh/syncsh
 

@@ -1,6 +1,6 @@
 # Installation and release packages. Included by the Makefile.
 
-.PHONY: share install uninstall dist distcheck platforms
+.PHONY: share install uninstall dist distcheck platforms record-release
 
 PREFIX  ?= /usr/local
 INSTALL ?= install
@@ -15,9 +15,10 @@ TARGETS     := $(ALL_TARGETS)
 GORELEASER_VERSION := 2.11.2
 GORELEASER ?= $(or $(shell command -v goreleaser),$(GO) run github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION))
 
-# Versions that dpkg sorts correctly: 1.2.0 at a tag, 1.2.0+3.gabcdef0 after it, 0.0.0+COMMITS.gabcdef0 before the first.
-PACKAGE_VERSION = $(shell (git describe --tags --match 'v[0-9]*' 2>/dev/null || echo v0.0.0-$$(git rev-list --count HEAD)-g$$(git rev-parse --short HEAD)) \
-	| sed -E 's/^v//; s/-([0-9]+)-g/+\1.g/')
+# 1.2.0 at a release, and 1.2.0-dev.COMMITS+gabcdef01 before it. Debian packages and wheels spell
+# the latter in their own ways, so that it sorts before 1.2.0.
+RELEASE         := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncsh/version.go)
+PACKAGE_VERSION = $(RELEASE)$(if $(filter %-dev,$(RELEASE)),.$(shell git rev-list --count HEAD)+g$(shell git rev-parse --short=8 HEAD))
 
 # Debian requires a contact address: by default that of the last commit.
 MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
@@ -44,10 +45,10 @@ uninstall: ## remove what make install installed
 	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz \
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
-dist: share ## write archives, Debian packages and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
+dist: share ## write archives, Debian packages, wheels and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
 	$(if $(filter-out $(ALL_TARGETS),$(or $(TARGETS),none)),$(error TARGETS=$(TARGETS): expected some of $(ALL_TARGETS)))
 	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md at https://github.com/syncsh/syncsh.\n\n -- %s  %s\n' \
-		$(PACKAGE_VERSION) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
+		$(subst -,~,$(PACKAGE_VERSION)) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
 	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
 		$(GORELEASER) release --snapshot --clean --parallelism 1 --timeout 60m
 
@@ -55,6 +56,9 @@ distcheck: ## on Linux: test each way to install, and type-check the other platf
 	@$(MAKE) --no-print-directory dist TARGETS=linux_$$($(GO) env GOARCH)
 	$(TEST) -count=1 ./internal/test/arch -run '^TestTargets$$' -targets '$(TARGETS)'
 	$(TEST) -count=1 ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
+
+record-release: ## after a release: write its fixtures, close its changelog section and begin the next version
+	contrib/record-release
 
 platforms: ## on Linux, as root: Kubernetes, the image's layout, systemd, Compose, arm64 and Windows; ONLY=Windows picks one
 	$(TEST) -count=1 -v -timeout 60m -parallel 1 ./internal/test/e2e -run '^TestPlatform$(ONLY)' -platforms

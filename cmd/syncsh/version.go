@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,17 +13,41 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// version is set by the linker (-X main.version=...), or else taken from the build info.
+// release is the number of this release. Between releases it is that of the next one, followed
+// by -dev. It is in the source so that a build needs no git tags; "make dist" reads it too.
+const release = "0.4.0-dev"
+
+// version identifies this build. A packager can override it with -X main.version=...
 var version string
 
 func init() {
 	if version != "" {
 		return
 	}
-	version = "dev"
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		version = info.Main.Version
+	module := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
+		module = info.Main.Version
 	}
+	version = buildVersion(release, module)
+}
+
+// pseudoVersion matches the time and commit in the module version of an untagged commit.
+var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{8})`)
+
+// buildVersion adds to a release number what Go's module version says about the source: the
+// commit of a development build, and whether there were uncommitted changes.
+func buildVersion(release, module string) string {
+	var details []string
+	if m := pseudoVersion.FindStringSubmatch(module); m != nil && strings.HasSuffix(release, "-dev") {
+		details = append(details, "g"+m[1])
+	}
+	if strings.HasSuffix(module, "+dirty") {
+		details = append(details, "dirty")
+	}
+	if len(details) == 0 {
+		return release
+	}
+	return release + "+" + strings.Join(details, ".")
 }
 
 func versionText() string {

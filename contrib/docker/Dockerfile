@@ -4,7 +4,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=unknown
+ARG VERSION
 RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/syncsh/cpu.pgo -ldflags "-s -w -X main.version=$VERSION" -o /out/bin/syncsh ./cmd/syncsh \
  && mkdir -m 700 /out/data
 

@@ -35,6 +35,7 @@ var allowed = map[string][]string{
 	"internal/textfile":       {},
 	"internal/socket":         {},
 	"internal/api":            {"internal/access", "client", "scripts", "internal/codec", "internal/command", "internal/jsonvalue"},
+	"contrib/wheel":           {},
 	"contrib/s3":              {"internal/server/backup", "internal/server/backup/s3"},
 	"internal/access":         {"internal/codec", "internal/command"},
 	"internal/test/arch":      {},
@@ -124,7 +125,7 @@ var inCoreExcept = map[string][]string{
 }
 
 // osAndNet may be used by these; the rest is handed its files and connections.
-var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/simulator", "examples", "scripts/genzones"}
+var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // ofFS are the files of persist that are file systems; the rest of it reaches
 // files through them only, so that a simulator sees all that it does.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -24,6 +25,9 @@ var shared = []string{
 	"man/man1/syncsh.1.gz", "man/man1/syncsh-member-promote.1.gz",
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
 }
+
+// releaseNumber matches the output of "syncsh version" for a release or a known commit.
+var releaseNumber = regexp.MustCompile(`^syncsh \d+\.\d+\.\d+(-dev\+g[0-9a-f]{8})?,`)
 
 // TestInstall installs syncsh in each supported way, into a temporary directory, and runs
 // the README's first session with the result.
@@ -59,6 +63,28 @@ func TestInstall(t *testing.T) {
 		firstSession(t, root)
 	})
 
+	t.Run("wheel", func(t *testing.T) {
+		need(t, "python3")
+		root := t.TempDir()
+		bin := filepath.Join(root, "bin")
+		output(t, root, nil, "python3", "-m", "venv", ".")
+		output(t, root, nil, filepath.Join(bin, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
+		p := pageWithInstalled(t, "docs/PYSYNCOBJ.md", bin)
+		steps := 0
+		for _, s := range parsePage(contents(t, "../../../docs/PYSYNCOBJ.md")) {
+			if p.step(s) && len(s.want) > 0 {
+				steps++
+			}
+			if t.Failed() {
+				p.logs()
+				return
+			}
+		}
+		if steps < 2 {
+			t.Errorf("only %d steps of the page show output", steps)
+		}
+	})
+
 	t.Run("make install", func(t *testing.T) {
 		root := t.TempDir()
 		output(t, source, nil, "make", "install", "DESTDIR="+root, "PREFIX=/opt")
@@ -84,8 +110,8 @@ func TestInstall(t *testing.T) {
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + source + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		}, "go", "install", module+"/cmd/syncsh@"+commit)
-		if version := output(t, bin, nil, "./syncsh", "version"); !strings.HasPrefix(version, "syncsh v") {
-			t.Errorf("no module version in %q", version)
+		if version := output(t, bin, nil, "./syncsh", "version"); !releaseNumber.MatchString(version) {
+			t.Errorf("no release number in %q", version)
 		}
 		firstSession(t, bin)
 	})
@@ -105,15 +131,23 @@ func artifact(t *testing.T, pattern string) string {
 	return files[0]
 }
 
-// firstSession runs README.md up to the end of its first block that shows output, in an
-// empty directory, with the syncsh that is installed in bin.
-func firstSession(t *testing.T, bin string) {
+// pageWithInstalled prepares to run a page's commands in an empty directory, with the syncsh
+// that is installed in bin.
+func pageWithInstalled(t *testing.T, file, bin string) *page {
 	t.Helper()
-	p := &page{t: t, file: "README.md", dir: t.TempDir(), addrs: wiretest.Addrs(t, 4)}
+	p := &page{t: t, file: file, dir: t.TempDir(), addrs: wiretest.Addrs(t, 4)}
 	p.shell = openTerminal(t, p.dir, append(p.env(), "PATH="+bin+":/usr/bin:/bin"))
 	if found := p.shell.run("command -v syncsh", nil); found != filepath.Join(bin, "syncsh")+"\n" {
 		t.Fatalf("the shell finds %q, not the syncsh in %s", found, bin)
 	}
+	return p
+}
+
+// firstSession runs README.md up to the end of its first block that shows output, with the
+// syncsh that is installed in bin.
+func firstSession(t *testing.T, bin string) {
+	t.Helper()
+	p := pageWithInstalled(t, "README.md", bin)
 	checked := false
 	for _, s := range parsePage(contents(t, "../../../README.md")) {
 		if checked && s.command == "" { // the next block
