@@ -41,7 +41,8 @@ Scripts that create an object, or migrate one by increasing its version, can't
 run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results and errors are compared call by call. In addition,
 migrate runs on the final state. The report shows what it changes, and how the
-result differs from that copy.
+result differs from that copy. The latest calls of each method also run directly
+after a deploy on their original state, to find code that fails on old data.
 
 Exits with 1 if a call or timer that originally succeeded now fails, if migrate
 loses data, or if no call could be compared. Chunks of 'syncsh exec' never run
@@ -178,6 +179,9 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	if r.Migrates && failedChunks(r) > 0 {
 		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
 	}
+	if r.Migrates && r.Calls() > 0 {
+		fmt.Fprintf(w, "checked for failures on the state that the old scripts wrote: %s, the latest of each method\n", tty.Count(int(r.Sampled), "call"))
+	}
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
@@ -271,6 +275,7 @@ type (
 		To        uint64         `json:"to"`
 		Migrates  bool           `json:"migrates"`
 		Untried   uint64         `json:"calls_untried"`
+		Sampled   uint64         `json:"calls_sampled"`
 		Report    []string       `json:"report"`
 		Methods   []methodJSON   `json:"methods"`
 		Uncalled  []string       `json:"methods_uncalled"`
@@ -315,7 +320,7 @@ type (
 )
 
 func rehearsedOf(r *past.Rehearsal) any {
-	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), nil}
+	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, r.Sampled, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), nil}
 	if g := r.Migration; g != nil {
 		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}}
 		for _, l := range g.Losses {

@@ -23,9 +23,7 @@ func (p *Past) findPaths(ctx context.Context, scripts []command.Script, d *Diffe
 		return err
 	}
 	err = p.files.Entries(raft.Index(d.Index-1), func(e raft.Entry, _ bool) error {
-		batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
-		e.Index, e.Span, e.Data = raft.Index(d.Index), 1, command.AppendBatch(nil, batch.BatchHead, d.Command)
-		is.Apply(e, &luafsm.Results{Each: nothing})
+		is.Apply(only(e, raft.Index(d.Index)), &luafsm.Results{Each: nothing})
 		return errEnough
 	})
 	if err = ignore(err, errEnough); err != nil {

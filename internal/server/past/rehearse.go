@@ -21,6 +21,9 @@ type Rehearsal struct {
 	// Migrates is set if the scripts migrate the state. The calls then ran on a separate,
 	// migrated copy, and states were compared only at the end, in Migration.
 	Migrates bool
+	// Sampled is the number of calls that, if Migrates is set, also ran as the first call after
+	// a deploy on their original state.
+	Sampled uint64
 	// Migration is set if the scripts raise the version of an existing object.
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
@@ -124,7 +127,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		return nil, err
 	}
 	p.expect(to - r.From)
-	methods := map[string]*Method{}
+	methods, latest := map[string]*Method{}, sample{}
 	compare := func(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
 		c, _ := command.Decode(cmd)
 		switch {
@@ -132,7 +135,11 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		case now == nil || postponed(*now) || postponed(was):
 			r.Untried++
 		default:
-			methodOf(methods, c).add(index, m.Clock(), cmd, *now, was, !r.Migrates)
+			method := methodOf(methods, c)
+			method.add(index, m.Clock(), cmd, *now, was, !r.Migrates)
+			if r.Migrates {
+				latest.add(&r.Deployed, method, c, index, *now, was)
+			}
 		}
 	}
 	var replayed *luafsm.Machine
@@ -142,6 +149,9 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		err = p.play(ctx, m, raft.Index(to), p.checked(m))
 	}
 	if err != nil {
+		return nil, err
+	}
+	if r.Sampled, err = p.runSample(ctx, scripts, latest.choose(m.Size())); err != nil {
 		return nil, err
 	}
 	if final != nil {
@@ -224,14 +234,7 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	if _, err := tryDeploy(m, scripts); err != nil {
 		return nil, nil
 	}
-	var dump bytes.Buffer
-	v := m.Publish()
-	err := v.Dump(&dump)
-	v.Release()
-	if err != nil {
-		return nil, err
-	}
-	second, err := luafsm.Restore(&dump, luafsm.Options{Memo: p.memo})
+	second, err := p.copyOf(m)
 	if err != nil {
 		return nil, err
 	}
@@ -239,6 +242,16 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 		return nil, ctx.Err()
 	}
 	return second, nil
+}
+
+func (p *Past) copyOf(m *luafsm.Machine) (*luafsm.Machine, error) {
+	var dump bytes.Buffer
+	v := m.Publish()
+	defer v.Release()
+	if err := v.Dump(&dump); err != nil {
+		return nil, err
+	}
+	return luafsm.Restore(&dump, luafsm.Options{Memo: p.memo})
 }
 
 // beside replays the log both on m and on a copy of m with the new scripts deployed. Early
@@ -356,12 +369,17 @@ func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outc
 		}
 		kind = OtherState
 	}
+	m.record(kind, text, index, clock, cmd, now.Result, was.Result)
+}
+
+// record counts a call that differs, and keeps it as the example if it is the first of its group.
+func (m *Method) record(kind Kind, text string, index uint64, clock int64, cmd, now, was []byte) {
 	i := slices.IndexFunc(m.Differences, func(d *Difference) bool { return d.Kind == kind && d.Error == text })
 	if i < 0 {
 		i = len(m.Differences)
 		m.Differences = append(m.Differences, &Difference{
 			Kind: kind, Error: text, Index: index, Clock: clock,
-			Command: bytes.Clone(cmd), Was: bytes.Clone(was.Result), Is: bytes.Clone(now.Result),
+			Command: bytes.Clone(cmd), Was: bytes.Clone(was), Is: bytes.Clone(now),
 		})
 	}
 	m.Differences[i].Calls++
