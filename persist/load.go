@@ -175,6 +175,7 @@ type replay struct {
 	passed  []segment // segments skipped by passOver
 	heads   []segmentHead
 	sums    []uint32
+	sealed  bool         // a seal was reached, so a later segment was started
 	ends    []raft.Index // last index after each segment
 	base    raft.Index   // the index before the first entry
 	first   raft.Term    // term at base, or 0 if unknown
@@ -427,6 +428,7 @@ func (r *replay) item(i int, it *item) error {
 			return fmt.Errorf("log ends at index %d, but this segment starts after %d", r.last.end, it.n)
 		}
 	default: // itemSeal, which is reached only if the next segment is missing
+		r.sealed = true
 		return fmt.Errorf("the next segment, %s, is missing", segmentName(it.n))
 	}
 	return nil

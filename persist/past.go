@@ -24,6 +24,7 @@ type Past struct {
 	segments  []begun             // oldest first; there may be gaps
 	dir       *Dir
 	heads     map[string]head // cached file headers by name
+	newest    uint64          // highest segment number when p was opened, even if that segment is unreadable
 }
 
 // head is the immutable header of a segment or, if segment.number is 0, of a snapshot.
@@ -55,7 +56,36 @@ func OpenPast(path string, f FS) (*Past, error) {
 	}
 	p.Identity = p.dir.identity
 	p.read(names)
+	if numbers, _ := segmentNumbers(names); len(numbers) > 0 {
+		p.newest = slices.Max(numbers)
+	}
 	return p, nil
+}
+
+// CheckEnd returns an error if the newest segment is missing or has an unreadable header.
+// Entries treats such a segment as a gap, so the log would seem to end earlier than it does.
+func (p *Past) CheckEnd() error {
+	switch {
+	case p.newest == 0 && (p.dir.begun || len(p.Snapshots) > 0):
+		return damage(segmentName(1), 0, "the log is missing")
+	case p.newest == 0:
+		return nil
+	}
+	r := &replay{d: p.dir}
+	if err := r.readHead(p.newest); err != nil {
+		return err
+	}
+	if _, err := p.dir.begunAt(p.newest); err != nil {
+		return err
+	}
+	if err := r.walk(0, func() error { return r.give(r.last.end, r.last.hard.Commit, nil) }); err != nil || !r.sealed {
+		return err
+	}
+	_, err := p.dir.begunAt(p.newest + 1) // a running node may have started it meanwhile
+	if errors.Is(err, fs.ErrNotExist) {
+		return damage(segmentName(p.newest+1), 0, "file is missing")
+	}
+	return err
 }
 
 // read loads the headers of the named files, skipping any that are unreadable or have

@@ -161,7 +161,10 @@ func pastCommands(data string, upTo uint64) []repl.DotCommand {
 			}
 			to := upTo
 			if to == 0 {
-				to, _ = p.Last()
+				var err error
+				if to, err = p.now(); err != nil {
+					return err
+				}
 			}
 			return p.blame(ctx, c.Session, arg, to, 10, c.Session.JSON.Load())
 		})},

@@ -117,7 +117,7 @@ func pastError(err error) error {
 func (p *asked) moment(text string) (uint64, error) {
 	last, _ := p.Last()
 	if text == "now" {
-		return last, nil
+		return p.now()
 	}
 	if index, err := strconv.ParseUint(text, 10, 64); err == nil {
 		if index > last {
@@ -134,7 +134,22 @@ func (p *asked) moment(text string) (uint64, error) {
 		return 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
 	}
 	index, err := p.IndexAt(at.UnixMilli())
+	if err == nil && !p.HasAfter(index) {
+		if _, err := p.now(); err != nil { // the lost entries may precede that time too
+			return 0, err
+		}
+	}
 	return index, pastError(err)
+}
+
+// now returns the last index of the log. It fails if later entries are lost, because an old
+// state would pass for the current one.
+func (p *asked) now() (uint64, error) {
+	last, _ := p.Last()
+	if err := p.CheckEnd(); err != nil {
+		return 0, fmt.Errorf("the end of the log is unreadable, so the latest state is unknown: %w; use another node's directory, or specify an index up to %d", err, last)
+	}
+	return last, nil
 }
 
 // parseTime parses a timestamp, or an age relative to now.

@@ -77,6 +77,15 @@ func Open(path string, f persist.FS) (*Past, error) {
 // commit index may lag, because a node saves it only along with later entries.
 func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
 
+// CheckEnd returns an error if the end of the log is lost. The index from Last is then not the
+// node's latest.
+func (p *Past) CheckEnd() error { return p.files.CheckEnd() }
+
+// HasAfter reports whether the readable log has an entry after index.
+func (p *Past) HasAfter(index uint64) bool {
+	return errors.Is(p.files.Entries(raft.Index(index), func(raft.Entry, bool) error { return errEnough }), errEnough)
+}
+
 // start returns a state machine restored from the newest snapshot at or before the given
 // index. With no such snapshot, it returns an empty machine if the log starts at index 1.
 func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
