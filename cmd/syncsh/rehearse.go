@@ -185,8 +185,15 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
+	if len(r.Unreached) > 0 && r.Calls() > 0 {
+		fmt.Fprintf(w, "warning: possibly untested: %s; no call went to an object defined there, or in a script that requires it\n", strings.Join(r.Unreached, ", "))
+	}
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
-	if !differ && r.Calls() > 0 {
+	switch {
+	case r.Calls() == 0:
+	case !r.Reached:
+		fmt.Fprint(w, ", but none directly to the given scripts")
+	case !differ:
 		fmt.Fprint(w, ": no differences")
 	}
 	if r.Untried > 0 {
@@ -279,6 +286,7 @@ type (
 		Report    []string       `json:"report"`
 		Methods   []methodJSON   `json:"methods"`
 		Uncalled  []string       `json:"methods_uncalled"`
+		Unreached []string       `json:"scripts_uncalled"`
 		Migration *migrationJSON `json:"migration,omitempty"`
 	}
 	migrationJSON struct {
@@ -320,7 +328,7 @@ type (
 )
 
 func rehearsedOf(r *past.Rehearsal) any {
-	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, r.Sampled, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), nil}
+	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, r.Sampled, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), append([]string{}, r.Unreached...), nil}
 	if g := r.Migration; g != nil {
 		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}}
 		for _, l := range g.Losses {

@@ -31,9 +31,14 @@ type Rehearsal struct {
 	// Uncalled lists the replicated methods of which no call was compared, in the scripts and
 	// in those that require them.
 	Uncalled []string
-	Untried  uint64    // calls skipped because the scripts could not run yet or an object was migrating
-	Report   []string  // deploy report for the scripts at the end of the interval
-	Methods  []*Method // sorted by name
+	// Unreached lists the scripts that no compared call went to, directly or through a script
+	// that requires them. Other objects, timers and chunks may still have run their code.
+	Unreached []string
+	// Reached is set if any of the scripts is not in Unreached.
+	Reached bool
+	Untried uint64    // calls skipped because the scripts could not run yet or an object was migrating
+	Report  []string  // deploy report for the scripts at the end of the interval
+	Methods []*Method // sorted by name
 }
 
 // Calls returns the number of calls that were compared.
@@ -120,7 +125,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if r.Deployed, err = NewNode("", end.Publish(), nil).Describe(ctx); err != nil {
 		return nil, err
 	}
-	affected := withDependents(r.Deployed.Scripts, scripts)
+	given := scripts
 	scripts = slices.Concat(scripts, end.Modules(scripts))
 	m, err := p.At(ctx, r.From)
 	if err != nil {
@@ -171,7 +176,9 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			}
 		}
 	}
-	r.Uncalled = uncalled(&r.Deployed, affected, methods)
+	r.Uncalled = uncalled(&r.Deployed, withDependents(r.Deployed.Scripts, given), methods)
+	r.Unreached = unreached(&r.Deployed, given, methods)
+	r.Reached = len(r.Unreached) < len(given)
 	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
 	return r, cmp.Or(err, ctx.Err())
 }

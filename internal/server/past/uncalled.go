@@ -2,6 +2,7 @@ package past
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -51,6 +52,29 @@ func uncalled(d *command.Description, scripts map[string]bool, compared map[stri
 			if name := o.Name + ":" + m.Name; m.Kind == command.Replicated && !called[name] {
 				names = append(names, name)
 			}
+		}
+	}
+	return names
+}
+
+// unreached returns the given scripts for which no compared call went to an object that the
+// script defines, or that a script which requires it defines.
+func unreached(d *command.Description, given []command.Script, compared map[string]*Method) (names []string) {
+	called := map[string]bool{} // by script
+	for name := range compared {
+		object, _, isCall := strings.Cut(name, ":")
+		if o, ok := d.Object(object); ok && isCall {
+			prototype, _ := d.Object(o.Prototype)
+			called[o.Script], called[prototype.Script] = true, true
+		}
+	}
+	for _, s := range given {
+		reached := false
+		for name := range withDependents(d.Scripts, []command.Script{s}) {
+			reached = reached || called[name]
+		}
+		if !reached {
+			names = append(names, s.Name)
 		}
 	}
 	return names
