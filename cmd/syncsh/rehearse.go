@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,6 +62,9 @@ again, so they are listed apart and may fail.
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if last != "" && from != "" {
 			return usage("--last and --from are mutually exclusive")
+		}
+		if _, err := strconv.ParseUint(last, 10, 64); err == nil {
+			return usage("--last %s: expected an age with a unit, such as 1h or 2d; to start after a log index, use --from", last)
 		}
 		scripts, err := deploy.ReadScripts(files)
 		if err != nil {
