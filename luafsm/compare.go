@@ -64,6 +64,12 @@ func (v *Version) CountValues(object string) (n int) {
 	return n
 }
 
+// HasValue reports whether there is a value at a path in an object's state. The empty path
+// stands for the object itself.
+func (v *Version) HasValue(object string, path []lua.LValue) bool {
+	return valueAt(v.state, append([]lua.LValue{lua.LString(object)}, path...)) != lua.LNil
+}
+
 func objectIn(v *Version, name string) lua.LValue {
 	if o := v.roots.named(name); o != nil {
 		return o.table.UserData()

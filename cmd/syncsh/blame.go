@@ -84,6 +84,12 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	if err != nil && len(found) == 0 {
 		return err
 	}
+	exists := true
+	if len(found) == 0 {
+		if exists, err = p.Exists(ctx, o.Object, path, upTo); err != nil {
+			return err
+		}
+	}
 	stopped := err // corruption or Ctrl-C: still print the calls found so far
 	p.bar.Clear()
 	list := []blamed{}
@@ -112,6 +118,9 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 		err = printJSON(list)
 	} else {
 		err = w.Flush()
+	}
+	if !exists {
+		fmt.Fprintf(tty.Stderr, "syncsh: %s does not exist at index %d\n", place, upTo)
 	}
 	switch {
 	case missing != nil:

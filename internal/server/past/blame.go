@@ -3,6 +3,7 @@ package past
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
@@ -46,6 +47,24 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 		found[i].Command = commandOf(found[i].entry, raft.Index(found[i].Index))
 	}
 	return found, err
+}
+
+// Exists reports whether a path has a value at index. It fails if the object exists neither
+// then nor at the end of the log, which suggests a misspelled name.
+func (p *Past) Exists(ctx context.Context, object string, path []lua.LValue, index uint64) (bool, error) {
+	m, err := p.At(ctx, index)
+	if err != nil {
+		return false, err
+	}
+	if m.Has(object) {
+		return m.Publish().HasValue(object, path), nil
+	}
+	if last, _ := p.Last(); index < last {
+		if m, err = p.At(ctx, last); err != nil || m.Has(object) {
+			return false, err
+		}
+	}
+	return false, &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf("no object %q", object)}
 }
 
 // changes is like Blame, but leaves Command unset and may return more than n changes.
