@@ -46,6 +46,9 @@ new cluster.`,
 	f := addPastFlags(cmd)
 	cmd.Flags().StringVar(&backup, "backup", "", "write the state to this file, which must not exist")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if backup == "" && cmd.Flags().Changed("backup") { // an unset shell variable must not pass for a backup
+			return usage("--backup is empty: specify a file name")
+		}
 		if backup != "" && len(args) > 1 {
 			return usage("--backup can't be combined with a Lua argument")
 		}
