@@ -113,13 +113,17 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 }
 
 // removedBy lists, for each object, the methods that exist in p but not in next. It also lists
-// those that clients can no longer call, and the private ones that they now can.
+// those that clients can no longer call, and the private ones that they now can, and warns of
+// an object that stops being strict.
 func (p *program) removedBy(next *program) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
 		old, d := p.class(o), next.class(o)
 		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
 			continue
+		}
+		if old.strict && !d.strict {
+			lines = append(lines, command.Warning+name+" loses strict = true: its arguments are no longer checked")
 		}
 		var removed, hidden, exposed []string
 		for _, was := range old.order {
@@ -340,8 +344,12 @@ func (u *upgrade) migrate(o *object) error {
 	case d.version == o.version:
 		if old := u.m.prog.class(o); o.name == d.name && old != nil && !sameInit(old.init, d.init) {
 			u.line("%s: init has changed, and runs for new objects only: the state is what it was", o.name)
-			u.line("%s: to change it, write object(\"%s\", {version = %d}) and a function migrate; to start over, drop %s and deploy again",
-				o.name, o.name, d.version+1, o.name)
+			options := fmt.Sprintf("version = %d", d.version+1)
+			if u.m.current.dry { // a logged deploy's result is replicated, and must not change
+				options += d.otherOptions()
+			}
+			u.line("%s: to change it, write object(\"%s\", {%s}) and a function migrate; to start over, drop %s and deploy again",
+				o.name, o.name, options, o.name)
 		}
 		if old := u.m.prog.class(o); u.m.current.dry && o.name == d.name && old != nil && d.migrate != nil && !sameInit(old.migrate, d.migrate) {
 			u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
@@ -361,6 +369,17 @@ func (u *upgrade) migrate(o *object) error {
 		return nil
 	}
 	return u.migrateAtOnce(&raised, d, from)
+}
+
+// otherOptions returns the source of d's options other than version, each after a comma.
+func (d *definition) otherOptions() (source string) {
+	if d.strict {
+		source += ", strict = true"
+	}
+	if d.stepwise {
+		source += ", stepwise = true"
+	}
+	return source
 }
 
 func sameInit(a, b *method) bool {

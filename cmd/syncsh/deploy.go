@@ -29,9 +29,9 @@ modules are read from the script's directory and deployed along with it. Other
 scripts are affected only if they require the same modules; the report names them.
 
 A deploy warns if it removes a method that pending timers or other scripts call,
-or raises a version without a migrate function. --dry-run exits with 1 on such a
-warning, and also shows what init and migrate would change in the state,
-and their timers and events.
+takes strict from an object, or raises a version without a migrate function.
+--dry-run exits with 1 on such a warning, and also shows what init and migrate
+would change in the state, and their timers and events.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
