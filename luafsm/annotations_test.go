@@ -181,6 +181,8 @@ var misses = [][2]string{
 
 	{"--@param x integer" + putMethod, "2:3: @param: has no effect"},
 	{"--[[@param x integer]]" + putMethod, "2:5: @param: has no effect"},
+	{"--- Takes x. @param x integer" + putMethod, "2:4: @param: has no effect"},
+	{"---@class A: table @field a string\n---@param x A" + putMethod, "2:4: @field: has no effect"},
 	{"---param x integer" + putMethod, "2:4: @param: has no effect"},
 	{"function S.replicated:put(x --[[@param x integer]]) end", "2:33: @param: has no effect"},
 	{"function S.replicated:put(x)\n---@param x integer\nself.x = x end", "3:1: @param applies to nothing"},
@@ -192,6 +194,10 @@ var misses = [][2]string{
 	{logged + "local R = S.replicated\n---@param x integer\nR.put = logged(function(self, x) end)", "4:1: @param applies to nothing"},
 
 	{"---@param x table<string>" + putMethod, "2:13: @param: table takes a key type and a value type"},
+	{"---@param x table[string]" + putMethod, "2:13: @param: a type can't be followed by [...]"},
+	{"---@param x string[3]" + putMethod, "2:13: @param: a type can't be followed by [...]"},
+	{"---@param x table [string]" + putMethod, "2:13: @param: what follows 'table' is only a remark"},
+	{"---@param x table {a: integer}" + putMethod, "2:13: @param: what follows 'table' is only a remark"},
 	{"---@param x string<integer>" + putMethod, "2:13: @param: string takes no type arguments"},
 	{"---@param x []string" + putMethod, "2:15: @param: a type is missing before []"},
 	{"---@param x string|userdata" + putMethod, "2:13: @param: a strict object can't check userdata"},
@@ -215,6 +221,8 @@ var misses = [][2]string{
 	{"---@param x integer < 100\n--- | a | b |\n---@overload fun(x: 1): string" + putMethod, ""},
 	{"---@class A\n---@field public boolean whether it is listed\n---@field package string[] # names\n---@param x A" + putMethod, ""},
 	{"---@param n integer\nlocal function note(n) end\n---@param f function\nlocal function noted(f)\nreturn function(self) note(1) f(self) end end\nS.replicated.put = noted(function() end)", ""},
+	{"--- The @param line below is checked.\n---@param x table # {a: integer}" + putMethod, ""},
+	{"---@param x integer [ms]" + putMethod, ""},
 	{"local text = [[\n---@private\n]]" + putMethod, ""},
 }
 

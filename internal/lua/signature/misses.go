@@ -81,10 +81,18 @@ func missedTag(c comment) string {
 	case c.form != docForm:
 	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"):
 		return "private"
-	case strings.Contains(text, " ---@param "):
+	case strings.Contains(text, " ---@param "), embeds(text, "param"):
 		return "param"
+	case embeds(text, "field"):
+		return "field"
 	}
 	return ""
+}
+
+// embeds reports whether text continues with a whole annotation, rather than mentioning its tag.
+func embeds(text, tag string) bool {
+	_, rest, found := strings.Cut(text, " @"+tag+" ")
+	return found && lacksAt(comment{text: tag + " " + rest}, tag, false)
 }
 
 // lacksAt reports whether a --- line that starts with word is an annotation without its @,

@@ -41,6 +41,9 @@ func (p *parser) suffixed() Type {
 			t = Type{Kind: List, Of: []Type{t}}
 		case p.take("?"):
 			t = union([]Type{t, {Kind: Nil}})
+		case p.at > 0 && strings.HasPrefix(p.rest(), "[") && !strings.Contains(spaces, p.line()[p.at-1:p.at]):
+			t.Unchecked = "a type can't be followed by [...]; write V[] for a list, or table<K, V> for a map"
+			return t
 		default:
 			return t
 		}
@@ -117,10 +120,22 @@ func (p *parser) named() Type {
 		return Type{Kind: Map, Of: of}
 	case name == "table" && len(of) > 0:
 		t.Unchecked = "table takes a key type and a value type; write table<K, V>, or V[] for a list"
+	case name == "table" && p.describesContents():
+		t.Unchecked = "what follows 'table' is only a remark; write {name: V}, V[] or table<K, V> in its place, or start the remark with #"
 	case len(of) > 0:
 		t.Unchecked = name + " takes no type arguments"
 	}
 	return t
+}
+
+// describesContents reports whether the rest of the line looks like a table's type, as after
+// the word "table" in "table {a: integer}" or "table [string]".
+func (p *parser) describesContents() bool {
+	rest := trimSpace(p.line()[p.at:])
+	if rest == "" {
+		return false
+	}
+	return rest[0] == '{' || rest[0] == '[' && looksLikeType(firstWord(trimSpace(rest[1:])))
 }
 
 // hasArguments reports whether type arguments follow a name. After a space, the "<" may
