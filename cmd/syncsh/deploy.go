@@ -14,7 +14,6 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -31,7 +30,8 @@ scripts are affected only if they require the same modules; the report names the
 A deploy warns if it removes a method that pending timers or other scripts call,
 takes strict from an object, or raises a version without a migrate function.
 --dry-run exits with 1 on such a warning, and also shows what init and migrate
-would change in the state, and their timers and events.
+would change in the state, and their timers and events. Warnings that start with
+a position in a file are those of 'syncsh check', and don't affect the exit code.
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
@@ -50,7 +50,7 @@ the rollback.`,
 	}
 	f := addClientFlags(cmd)
 	var o deployFlags
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do, and exit with 1 if it has warnings")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do; exit with 1 if the report has warnings (those of 'syncsh check' don't count)")
 	cmd.Flags().BoolVar(&o.diff, "diff", false, "print a unified diff against the deployed sources before deploying")
 	cmd.Flags().BoolVar(&o.previous, "previous", false, "roll these scripts back to their previously deployed sources")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -107,14 +107,18 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	} else if o.diff {
 		fmt.Fprint(tty.Stdout, unifiedDiff(&deployed, given))
 	}
+	warnings, err := deploy.Warnings(ctx, c, given)
+	if err != nil {
+		return err
+	}
 	if o.dryRun {
-		return o.printDryRun(ctx, c, given, notes, out)
+		return o.printDryRun(ctx, c, given, warnings, notes, out)
 	}
 	report, err := deploy.Run(ctx, deployer, given)
 	if err != nil {
 		return err
 	}
-	writeWarnings(tty.Stderr, lint.Warnings(given))
+	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(report, notes)
 	for _, line := range report {
 		if deploy.IsWarning(line) {
@@ -157,12 +161,12 @@ func unifiedDiff(deployed *command.Description, given []command.Script) string {
 
 // printDryRun prints what a deploy would report. It fails if the report has warnings, so
 // that a CI pipeline can stop before deploying. The linter's warnings don't count.
-func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, notes []string, out map[string]any) error {
+func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given []command.Script, warnings []luafsm.Finding, notes []string, out map[string]any) error {
 	report, err := deploy.DryRun(ctx, c, given)
 	if err != nil {
 		return err
 	}
-	writeWarnings(tty.Stderr, lint.Warnings(given))
+	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(report, notes)
 	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
 	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {

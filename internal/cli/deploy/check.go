@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strconv"
@@ -45,6 +46,27 @@ func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
 		})
 	})
 	return findings, append(warnings, more...)
+}
+
+// Warnings returns the linter's warnings about scripts that are to be deployed. It fetches the
+// modules that they require but don't include, because those may declare their types.
+func Warnings(ctx context.Context, c Describer, scripts []command.Script) ([]luafsm.Finding, error) {
+	if len(lint.MissingModules(scripts)) == 0 {
+		return lint.Warnings(scripts), nil
+	}
+	d, err := c.Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := ScriptNames(scripts)
+	var all []command.Script
+	for _, s := range scripts {
+		all = WithRequired(all, s, func(name string) (command.Script, bool) {
+			module, deployed := Deployed(&d, name)
+			return module, deployed && !slices.Contains(names, name)
+		})
+	}
+	return slices.DeleteFunc(lint.Warnings(all), func(f luafsm.Finding) bool { return !slices.Contains(names, f.File) }), nil
 }
 
 // raisedLimits are generous settings, under which an infinite loop still ends in seconds.
