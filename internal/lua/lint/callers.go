@@ -78,11 +78,11 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 	if f != nil {
 		return nil
 	}
-	found := checkAmong(src, after)
+	found := checkAmong(src, after).findings
 	if len(found) == 0 {
 		return nil
 	}
-	old := checkAmong(src, before)
+	old := checkAmong(src, before).findings
 	return slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
 }
 
@@ -100,7 +100,7 @@ func mentionsLost(s command.Script, before, after methodsByObject) bool {
 }
 
 // checkAmong checks a script as if the given objects were defined along with it.
-func checkAmong(src *luafsm.Source, objects methodsByObject) []luafsm.Finding {
+func checkAmong(src *luafsm.Source, objects methodsByObject) *checker {
 	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
 	c.collect()
 	for name, methods := range objects {
@@ -109,5 +109,5 @@ func checkAmong(src *luafsm.Source, objects methodsByObject) []luafsm.Finding {
 		}
 	}
 	c.run()
-	return c.findings
+	return c
 }

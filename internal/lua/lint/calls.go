@@ -118,8 +118,12 @@ func (c *checker) reaches(o *checked, method string, line int) bool {
 // spot returns a finding with only its position set. The position is that of the last
 // occurrence of name that note recorded on the line.
 func (c *checker) spot(name string, line int) luafsm.Finding {
-	nth := max(c.seen[fmt.Sprintf("%d %s", line, name)]-1, 0)
-	return luafsm.Finding{File: c.src.Name, Line: line, Col: c.src.Column(name, line, nth)}
+	return luafsm.Finding{File: c.src.Name, Line: line, Col: c.src.Column(name, line, c.occurrence(name, line))}
+}
+
+// occurrence returns which occurrence of name note recorded last on the line, counting from 0.
+func (c *checker) occurrence(name string, line int) int {
+	return max(c.seen[fmt.Sprintf("%d %s", line, name)]-1, 0)
 }
 
 // wrongCall explains why a caller of the given kind cannot call the method. It returns ""

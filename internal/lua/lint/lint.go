@@ -166,6 +166,7 @@ type checker struct {
 	ignored  []luafsm.Finding   // the warnings for Arguments
 	callees  map[callee]defined // for Arguments: the methods of all the scripts
 	requires []Require
+	reaching []reference // uses of globals, and of the members of objects
 	defined  []defined
 	seen     map[string]int  // occurrences of each identifier per line, for finding columns
 	dry      bool            // first pass: only collect definitions
@@ -711,6 +712,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 		}
 		return
 	}
+	c.refer(e.Value, "", e.Line())
 	if luafsm.IsGlobal(e.Value) || c.objects[e.Value] != nil || c.known(e.Value) || c.forLocalMethods(e.Value) {
 		return
 	}

@@ -1,0 +1,49 @@
+package lint
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// A reference is a use of a global name, or of a member of an object.
+type reference struct {
+	fn     *checkedFunc
+	object string
+	member string // empty for the name itself
+	line   int
+	nth    int // which occurrence on the line
+}
+
+func (c *checker) refer(object, member string, line int) {
+	if !c.dry {
+		c.reaching = append(c.reaching, reference{c.fn, object, member, line, c.occurrence(cmp.Or(member, object), line)})
+	}
+}
+
+func (r reference) finding(src *luafsm.Source, text string) luafsm.Finding {
+	return luafsm.Finding{File: src.Name, Line: r.line, Col: src.Column(cmp.Or(r.member, r.object), r.line, r.nth), Text: text}
+}
+
+// Users returns the first use of an object's name in each script that does not define it.
+func Users(scripts []command.Script, object string) (out []luafsm.Finding) {
+	for _, s := range scripts {
+		if !strings.Contains(s.Source, object) {
+			continue
+		}
+		src, f := luafsm.Parse(s)
+		if f != nil {
+			continue
+		}
+		c := checkAmong(src, nil)
+		for _, r := range c.reaching {
+			if r.object == object && c.objects[object] == nil {
+				out = append(out, r.finding(src, "uses "+object))
+				break
+			}
+		}
+	}
+	return out
+}
