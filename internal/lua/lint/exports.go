@@ -24,8 +24,9 @@ type export struct {
 }
 
 // brokenModuleCalls finds calls such as money.format(...) to functions that a module lacks,
-// and other uses of the functions that it loses. It follows nested tables, and variables that
-// are declared as in local money = require("money") or local format = money.format.
+// operations on constants that it lacks, and other uses of the fields that it loses. It follows
+// nested tables, and variables that are declared as in
+// local money = require("money") or local format = money.format.
 func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
 	tokens := tokenList(luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff")))
 	// Another variable of the same name may hide one, unless the name appears only once
@@ -37,9 +38,10 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found [
 		}
 	}
 	variables := map[string]export{}
+	optional := map[string]bool{} // the fields whose presence the script has tested
 	for i := range tokens {
 		e, end := tokens.exportAt(i, variables)
-		if e.module == "" || tokens.is(end, '=', '[') {
+		if e.module == "" || tokens.is(end, '=') {
 			continue
 		}
 		if tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
@@ -54,11 +56,19 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found [
 			continue
 		}
 		was, _ := t.Before.Export(script, e.path)
-		tested := tokens.is(end, syntax.TAnd, syntax.TOr, syntax.TThen, syntax.TEqeq, syntax.TNeq)
-		if called && (was != lua.LTNil || changed && e.certain) || was == lua.LTFunction && !tested {
-			at := tokens[end-1].Pos
+		field := strings.Join(e.path, ".")
+		key := script + " " + field
+		if tokens.tests(i, end) {
+			optional[key] = true
+		}
+		needed := called || tokens.is(i-1, operators...) || tokens.is(end, operators...) || tokens.is(end, '[')
+		if (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain) {
+			what, at := "field", tokens[end-1].Pos
+			if called || was == lua.LTFunction {
+				what = "function"
+			}
 			found = append(found, luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
-				Text: fmt.Sprintf("module %s has no function '%s'", e.module, strings.Join(e.path, "."))})
+				Text: fmt.Sprintf("module %s has no %s '%s'", e.module, what, field)})
 		}
 	}
 	return found
@@ -71,6 +81,22 @@ func (l tokenList) is(i int, types ...int) bool {
 }
 
 func (l tokenList) beginsArguments(i int) bool { return l.is(i, '(', '{', syntax.TString) }
+
+// operators are those that fail on nil.
+var operators = []int{'+', '-', '*', '/', '%', '^', '#', '<', '>', syntax.TLte, syntax.TGte, syntax.T2Comma}
+
+// tests reports whether the code only asks if the expression from token i up to end is nil.
+func (l tokenList) tests(i, end int) bool {
+	switch {
+	case l.is(i-1, operators...):
+		return false
+	case l.is(i-1, syntax.TEqeq, syntax.TNeq):
+		return l.is(i-2, syntax.TNil)
+	case l.is(end, syntax.TEqeq, syntax.TNeq):
+		return l.is(end+1, syntax.TNil)
+	}
+	return l.is(end, syntax.TAnd, syntax.TOr, syntax.TThen)
+}
 
 // endsStatement reports whether the expression before token i is the end of its statement.
 func (l tokenList) endsStatement(i int) bool {
