@@ -156,3 +156,13 @@ func (o Outline) Export(script string, path []string) (kind lua.LValueType, know
 	}
 	return v.Type(), true
 }
+
+// Private reports whether an object has a private method of the given name.
+func (o Outline) Private(object, method string) bool {
+	found := o.roots.named(object)
+	if found == nil {
+		return false
+	}
+	d := o.prog.class(found)
+	return d != nil && d.methods[method] != nil && d.methods[method].private()
+}

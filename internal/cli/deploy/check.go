@@ -45,6 +45,7 @@ func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
 			return f.File == w.File && f.Line == w.Line && strings.Contains(f.Text, w.Text)
 		})
 	})
+	more = slices.DeleteFunc(more, func(f luafsm.Finding) bool { return slices.Contains(warnings, f) })
 	return findings, append(warnings, more...)
 }
 

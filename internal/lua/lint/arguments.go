@@ -136,9 +136,11 @@ func (c *checker) methodArguments(e *ast.FuncCallExpr) {
 		c.ignore(e.Method, e.Line(), fmt.Sprintf("%s: argument #%d is ignored; the usage is %s(%s)", name, len(params)+1, name, strings.Join(params, ", ")))
 	}
 	if from, _ := c.fn.context(); from == command.Local && d.kind != command.Local && d.object.has("strict") && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
-		c.ignore(e.Method, e.Line(), name+" is private, so this call fails: a local method runs on the client")
+		c.ignore(e.Method, e.Line(), name+privateAtClient)
 	}
 }
+
+const privateAtClient = " is private, so this call fails: a local method runs on the client"
 
 // ignore adds a warning for Arguments at the given name.
 func (c *checker) ignore(name string, line int, text string) {

@@ -71,27 +71,46 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 		before = foreignObjects(t.Before, s)
 	}
 	after := foreignObjects(t.After, s)
-	if len(after) == 0 || !changed && !mentionsLost(s, before, after) {
+	if len(after) == 0 || !changed && !mentionsLost(t, s, before, after) {
 		return nil
 	}
 	src, f := luafsm.Parse(s)
 	if f != nil {
 		return nil
 	}
-	found := checkAmong(src, after).findings
-	if len(found) == 0 {
-		return nil
+	c := checkAmong(src, after)
+	found := c.findings
+	if len(found) > 0 {
+		old := checkAmong(src, before).findings
+		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
 	}
-	old := checkAmong(src, before).findings
-	return slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
+	client := c.clientOnly()
+	for _, r := range c.reaching {
+		var text string
+		switch {
+		case r.member == "" || after[r.object] == nil:
+			continue
+		case before[r.object][r.member] != 0 && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
+			text = r.object + " has no method '" + r.member + "'"
+		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
+			text = r.object + ":" + r.member + privateAtClient
+		default:
+			continue
+		}
+		if f := r.finding(src, text); !slices.Contains(found, f) {
+			found = append(found, f)
+		}
+	}
+	return found
 }
 
-// mentionsLost reports whether s contains the name of a method that is removed or changes its
-// kind. This saves parsing the scripts that a deploy can't have broken.
-func mentionsLost(s command.Script, before, after methodsByObject) bool {
+// mentionsLost reports whether s contains the name of a method that is removed, changes its kind
+// or becomes private. This saves parsing the scripts that a deploy can't have broken.
+func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObject) bool {
 	for object, methods := range before {
 		for name, kind := range methods {
-			if after[object][name] != kind && strings.Contains(s.Source, name) {
+			hidden := t.After.Private(object, name) && !t.Before.Private(object, name)
+			if (after[object][name] != kind || hidden) && strings.Contains(s.Source, name) {
 				return true
 			}
 		}

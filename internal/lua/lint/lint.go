@@ -747,6 +747,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 		}
 		if isField {
 			c.note(k.Value, k.Line())
+			c.referToMember(e.Object, k.Value, k.Line())
 		} else {
 			c.expr(e.Key)
 		}
@@ -805,6 +806,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.applied = e.Receiver
 	c.expr(e.Receiver)
 	c.note(e.Method, e.Line())
+	c.referToMember(e.Receiver, e.Method, e.Line())
 	c.methodCall(e)
 	c.methodArguments(e)
 	c.exprs(e.Args)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/yuin/gopher-lua/ast"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -20,6 +22,12 @@ type reference struct {
 func (c *checker) refer(object, member string, line int) {
 	if !c.dry {
 		c.reaching = append(c.reaching, reference{c.fn, object, member, line, c.occurrence(cmp.Or(member, object), line)})
+	}
+}
+
+func (c *checker) referToMember(receiver ast.Expr, member string, line int) {
+	if p := c.placeOf(receiver); p.root && p.object != nil {
+		c.refer(p.object.name, member, line)
 	}
 }
 
