@@ -3,11 +3,13 @@ package luafsm
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -192,16 +194,32 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 	return n
 }
 
-// orphans returns warnings about pending timers whose methods the new program p removes.
+// orphans returns warnings about pending timers whose methods the new program p removes, or gives
+// parameters that their arguments no longer fit.
 func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	if !m.prog.losesMethods(p) {
 		return nil
 	}
-	counts := map[string]int{}
+	counts, misfits := map[string]int{}, map[string]int{}
+	arities := map[*method]arity{}
+	fits := func(mt *method, args int) bool {
+		if _, known := arities[mt]; !known {
+			arities[mt] = mt.arity()
+		}
+		return arities[mt].least <= args && args <= arities[mt].most
+	}
 	eachTimer(m.store.Section(sectionTimers), nil, func(_ int64, t *state.Table) bool {
 		o, method := r.ownerOf(t), textOf(t, nil, "method")
-		if o != nil && m.prog.x.hasReplicated(o, method) && !p.x.hasReplicated(o, method) {
+		if o == nil || !m.prog.x.hasReplicated(o, method) {
+			return true
+		}
+		if !p.x.hasReplicated(o, method) {
 			counts[o.class+":"+method]++
+			return true
+		}
+		was, now := m.prog.class(o).methods[method], p.class(o).methods[method]
+		if args := codec.NewReader(timerSet(t).Args); len(was.arguments()) != len(now.arguments()) && !fits(now, args.Len()) {
+			misfits[o.class+":"+method]++
 		}
 		return true
 	})
@@ -212,10 +230,33 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	for _, method := range slices.Sorted(maps.Keys(counts)) {
 		warnings = append(warnings, fmt.Sprintf("%sthis deploy removes %s, which has pending timers (%d); %s", command.Warning, method, counts[method], fate))
 	}
+	for _, method := range slices.Sorted(maps.Keys(misfits)) {
+		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the parameters of %s, which has pending timers (%d) with another number of arguments; "+
+			"keep the old parameters, and mark new ones as optional (---@param name? type)", command.Warning, method, misfits[method]))
+	}
 	return warnings
 }
 
-// losesMethods reports whether replacing p with next may remove a replicated method.
+// An arity is the range of the number of arguments that a method expects.
+type arity struct{ least, most int }
+
+// arity counts a parameter as required unless it is annotated with an optional type.
+func (m *method) arity() (a arity) {
+	params := signature.Of(command.Method{Name: m.name, Kind: m.kind, Params: m.arguments(), Doc: m.doc}).Params
+	a.most = len(params)
+	for i, p := range params {
+		switch {
+		case p.Name == "...":
+			a.most = math.MaxInt
+		case !p.Optional || p.Type.Kind == signature.Any:
+			a.least = i + 1
+		}
+	}
+	return a
+}
+
+// losesMethods reports whether replacing p with next may remove a replicated method, or change
+// the number of its parameters.
 func (p *program) losesMethods(next *program) bool {
 	for name, d := range p.defs {
 		now := next.defs[name]
@@ -223,7 +264,7 @@ func (p *program) losesMethods(next *program) bool {
 			return true
 		}
 		for _, mt := range d.order {
-			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated) {
+			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || len(kept.arguments()) != len(mt.arguments())) {
 				return true
 			}
 		}
