@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -142,7 +143,10 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 	if got != want {
 		ts.Fatalf("%s: exit code %d, want %d\n%s", name, got, want, out)
 	}
-	if want == exitInterrupted && strings.Contains(out.String(), "syncsh: ") {
+	// The signal may arrive just before or just after a call is sent, so the notice about a
+	// call in flight is optional.
+	rest := strings.Replace(out.String(), "syncsh: "+shell.ErrInterruptedWrite.Error(), "", 1)
+	if want == exitInterrupted && strings.Contains(rest, "syncsh: ") {
 		ts.Fatalf("an interrupt is told as an error: %s", out)
 	}
 }
