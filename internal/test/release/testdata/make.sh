@@ -31,7 +31,7 @@ fi
 ./syncsh settings instructions 100000
 ./syncsh run "$here/after.lua"
 ./syncsh settings instructions 1000000
-if [ "$machine" -ge 3 ]; then
+if [ "$machine" = 3 ]; then # later versions reject some of these scripts
 	. "$here/machine3/features.sh"
 fi
 if [ "$machine" = 1 ]; then
