@@ -71,7 +71,7 @@ func TestLibraryOverReleasedState(t *testing.T) {
   ledger:deposit("12345", 1, "old" .. i) list:append({id = i}) registry:register("many", "i" .. i, i, 60)
 end
 barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
-				if upgraded {
+				if upgraded && released < luafsm.MachineVersion {
 					c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
 				}
 				before := c.m.Charged().Steps
