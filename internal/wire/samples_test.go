@@ -101,10 +101,27 @@ func forms() []form {
 			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
 		{"watch-options",
 			func(r *rand.Rand) any {
-				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{r.UintN(2) == 0, r.UintN(2) == 0, 1 + r.Uint64N(1000), randomUint(r), randomUint(r), r.UintN(2) == 0}}
+				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{
+					Paged: r.UintN(2) == 0, UntilDropped: r.UintN(2) == 0, HeartbeatMs: 1 + r.Uint64N(1000),
+					Sync: randomUint(r), Seen: randomUint(r), HasValue: r.UintN(2) == 0,
+				}}
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
 			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+		{"watch-query",
+			func(r *rand.Rand) any {
+				options := []WatchOptions{{}, {Signals: true}, {Stop: 1 + r.Uint64N(1000)}, {Sync: randomUint(r), Only: 1 + r.Uint64N(1000)}}
+				return Watch{Object: randomName(r), Method: "m", Args: randomArray(r), WatchOptions: options[r.IntN(len(options))]}
+			},
+			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
+			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+		{"result",
+			func(r *rand.Rand) any { return replyValue{randomUint(r), randomResult(r)} },
+			func(b []byte, v any) []byte {
+				p := v.(replyValue)
+				return AppendResultFrame(b, p.ID, encodeResult(p.Result))
+			},
+			func(f []byte) (any, error) { id, res, err := DecodeResultFrame(f); return replyValue{id, res}, err }},
 		{"page",
 			func(r *rand.Rand) any { return randomArray(r) },
 			func(b []byte, v any) []byte { return AppendPage(b, 1, v.([]byte)) },

@@ -52,6 +52,9 @@ const (
 	// Since version 6, if the watch requests them:
 	FramePage     = 10 // [10, request, page]: the next page of the initial value
 	FrameProgress = 11 // [11, request, index, number, elapsed ms]
+
+	// Since version 7, for a live query:
+	FrameResult = 12 // [12, request, result] where result is a command.Result
 )
 
 // Op is the operation of a Request. The comments below give the payload of the request and

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // Values of Watch.Start, which select the first event of a topic watch.
@@ -14,10 +15,11 @@ const (
 	WatchAfterNumber = 2 // the first event after sequence number Watch.After
 )
 
-// Kinds of watch: a state path or a topic.
+// Kinds of watch: a state path, a topic or a live query.
 const (
 	watchPlace = 1
 	watchTopic = 2
+	watchQuery = 3
 )
 
 // These are the reasons for which a node ends a watch. The client resubscribes unless the
@@ -36,18 +38,30 @@ const WatchOptionsSince = 6
 // WatchHasValueSince is the first protocol version that supports WatchOptions.HasValue.
 const WatchHasValueSince = 7
 
+// LiveSince is the first protocol version that supports live queries, and the options
+// Signals, Stop and Only.
+const LiveSince = 7
+
 // Flags of a Watch.
 const (
 	watchPaged = 1 << iota
 	watchUntilDropped
 	watchHasValue
+	watchSignals
+	watchStop // the field for Sync holds Stop
+	watchOnly // the field for Seen holds Only
+
+	watchFlagsMax = watchOnly<<1 - 1
 )
 
-// Watch is the payload of an OpWatch. It names a state path or a topic.
+// Watch is the payload of an OpWatch. It names a state path, a topic or a query.
 type Watch struct {
 	Object    string
 	Keys      []byte // msgpack array of keys below the object's state; nil for the whole state
 	MustExist bool   // a missing object is an error instead of a nil value
+
+	Method string // if set, the watch is a live query of Object; Keys and MustExist are ignored
+	Args   []byte // msgpack array of the query's arguments; nil for none
 
 	Topic string // if set, Object, Keys and MustExist are ignored
 	Start uint64
@@ -56,7 +70,7 @@ type Watch struct {
 	WatchOptions
 }
 
-// WatchOptions are the fields that protocol version 6 adds to a Watch.
+// WatchOptions are the fields that protocol versions 6 and 7 add to a Watch.
 type WatchOptions struct {
 	Paged        bool   // send the initial value in pages: the first in the reply, the rest in frames
 	UntilDropped bool   // dropping the object ends the watch
@@ -65,6 +79,11 @@ type WatchOptions struct {
 	// Progress frame for each existing watch on the connection, as soon as that watch has
 	// passed this log index.
 	Sync uint64
+	// Only, if not 0, limits Sync to the watch with this request id.
+	Only uint64
+	// If Stop is not 0, the request does not start a watch. Instead, the node closes the
+	// connection's watch with this request id, if there is one.
+	Stop uint64
 	// Seen, if not 0, is a log index at which the client saw the object. The watch fails if
 	// that object has since been dropped, even if a new object has the same name.
 	Seen uint64
@@ -72,6 +91,9 @@ type WatchOptions struct {
 	// hidden the object since then, the watch starts without an initial value instead of
 	// failing; see ValueOmitted.
 	HasValue bool
+	// Signals lets a user watch a named topic with permissions for methods only. The events
+	// of objects that the user may use but not read arrive without their values.
+	Signals bool
 }
 
 // ValueOmitted reports whether the values in the response to a path watch are empty, which
@@ -81,22 +103,25 @@ func ValueOmitted(values []byte) bool {
 	return r.Len() == 0 && r.End() == nil
 }
 
-// AppendWatch appends the payload of an OpWatch: [1, object, [key...], must exist] or
-// [2, topic, start, after], followed by its options, if it has any.
+// AppendWatch appends the payload of an OpWatch: [1, object, [key...], must exist],
+// [2, topic, start, after] or [3, object, method, [arg...]], followed by its options, if it
+// has any.
 func AppendWatch(b []byte, w Watch) []byte {
 	n := 8
 	if w.WatchOptions == (WatchOptions{}) {
 		n = 4
 	}
-	if b = codec.AppendArrayLen(b, n); w.Topic != "" {
+	b = codec.AppendArrayLen(b, n)
+	switch {
+	case w.Topic != "":
 		b = codec.AppendString(codec.AppendUint(b, watchTopic), w.Topic)
 		b = codec.AppendUints(b, w.Start, w.After)
-	} else {
+	case w.Method != "":
+		b = codec.AppendString(codec.AppendUint(b, watchQuery), w.Object)
+		b = appendList(codec.AppendString(b, w.Method), w.Args)
+	default:
 		b = codec.AppendString(codec.AppendUint(b, watchPlace), w.Object)
-		if w.Keys == nil {
-			b = codec.AppendArrayLen(b, 0)
-		}
-		b = codec.AppendBool(append(b, w.Keys...), w.MustExist)
+		b = codec.AppendBool(appendList(b, w.Keys), w.MustExist)
 	}
 	if n == 4 {
 		return b
@@ -111,11 +136,28 @@ func AppendWatch(b []byte, w Watch) []byte {
 	if w.HasValue {
 		flags |= watchHasValue
 	}
+	if w.Signals {
+		flags |= watchSignals
+	}
+	if w.Stop != 0 {
+		flags, w.Sync = flags|watchStop, w.Stop
+	}
+	if w.Only != 0 {
+		flags, w.Seen = flags|watchOnly, w.Only
+	}
 	return codec.AppendUints(b, flags, w.HeartbeatMs, w.Sync, w.Seen)
 }
 
-// DecodeWatch decodes the payload of an OpWatch. w.Keys aliases the payload. DecodeWatch
-// checks that it is an array, but does not validate the elements.
+// appendList appends an encoded array, or an empty one for nil.
+func appendList(b, list []byte) []byte {
+	if list == nil {
+		return codec.AppendArrayLen(b, 0)
+	}
+	return append(b, list...)
+}
+
+// DecodeWatch decodes the payload of an OpWatch. w.Keys and w.Args alias the payload.
+// DecodeWatch checks that they are arrays, but does not validate the elements.
 func DecodeWatch(payload []byte) (w Watch, err error) {
 	r := codec.NewReader(payload)
 	n := 4
@@ -123,9 +165,14 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 		n = 8
 	}
 	r.Array(n)
-	switch kind := r.UintIn("watch kind", watchPlace, watchTopic); kind {
+	switch kind := r.UintIn("watch kind", watchPlace, watchQuery); kind {
 	case watchPlace:
 		w.Object, w.Keys, w.MustExist = r.StringMax(NameBytesMax), r.RawArray(), r.Bool()
+	case watchQuery:
+		w.Object, w.Method, w.Args = r.StringMax(NameBytesMax), r.StringMax(NameBytesMax), r.RawArray()
+		if w.Method == "" {
+			r.Refuse(fmt.Errorf("live query has no method: %w", codec.ErrRange))
+		}
 	case watchTopic:
 		w.Topic, w.Start, w.After = r.StringMax(NameBytesMax), r.UintIn("watch start", WatchNow, WatchAfterNumber), r.Uint()
 		if w.Topic == "" {
@@ -133,10 +180,16 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 		}
 	}
 	if n == 8 {
-		flags := r.UintIn("watch flags", 0, watchPaged|watchUntilDropped|watchHasValue)
+		flags := r.UintIn("watch flags", 0, watchFlagsMax)
 		w.WatchOptions = WatchOptions{
 			Paged: flags&watchPaged != 0, UntilDropped: flags&watchUntilDropped != 0, HasValue: flags&watchHasValue != 0,
-			HeartbeatMs: r.UintIn("heartbeat", 0, math.MaxUint32), Sync: r.Uint(), Seen: r.Uint(),
+			Signals: flags&watchSignals != 0, HeartbeatMs: r.UintIn("heartbeat", 0, math.MaxUint32), Sync: r.Uint(), Seen: r.Uint(),
+		}
+		if flags&watchStop != 0 {
+			w.Stop, w.Sync = w.Sync, 0
+		}
+		if flags&watchOnly != 0 {
+			w.Only, w.Seen = w.Seen, 0
 		}
 	}
 	return w, r.End()
@@ -154,6 +207,20 @@ func DecodePage(frame []byte) (request uint64, page []byte, err error) {
 	openFrame(&r, 3, FramePage)
 	request, page = r.Uint(), r.RawArray()
 	return request, page, r.End()
+}
+
+// AppendResultFrame appends a frame with a new result of a live query, which is an encoded
+// command.Result.
+func AppendResultFrame(b []byte, request uint64, result []byte) []byte {
+	return append(codec.AppendUint(appendFrameHead(b, 3, FrameResult), request), result...)
+}
+
+// DecodeResultFrame decodes a Result frame. The result aliases the frame.
+func DecodeResultFrame(frame []byte) (request uint64, result command.Result, err error) {
+	r := codec.NewReader(frame)
+	openFrame(&r, 3, FrameResult)
+	request, result = r.Uint(), command.ReadResult(&r)
+	return request, result, r.End()
 }
 
 // Progress reports how far a watch has advanced.
