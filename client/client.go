@@ -89,6 +89,7 @@ type Client struct {
 	kicked  chan struct{}  // wakes the keep goroutine
 	running sync.WaitGroup // counts all of the client's goroutines
 	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
+	shared  sharing        // the connection of the mirrors and live queries
 
 	mu           sync.Mutex
 	addrs        []string // addresses to dial, the configured ones first

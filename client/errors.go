@@ -28,7 +28,7 @@ const (
 	CodeHappened    Code = command.CodeHappened    // the call ran, but its response was lost and its result was too large to keep
 	CodeForgotten   Code = command.CodeForgotten   // the caller has already acknowledged this call; only for callers that assign sequence numbers
 	CodeMismatch    Code = command.CodeMismatch    // the caller assigned this sequence number to a different call; nothing happened
-	CodeStale       Code = command.CodeStale       // a Mirror may be out of date; it recovers automatically
+	CodeStale       Code = command.CodeStale       // a Mirror or Live may be out of date; it recovers automatically
 )
 
 // CodeOf returns the Code of the *Error in err's chain. It returns CodeOK if err is nil,

@@ -38,6 +38,8 @@ type MirrorOptions struct {
 // automatically. Other errors are permanent: CodeNotFound if the object was dropped, and
 // CodeDenied if the user has lost access or the nodes belong to another cluster, as after a
 // restore; see [ErrOtherCluster].
+//
+// The mirrors and live queries of a Client share one connection.
 type Mirror struct {
 	c      *Client
 	maxAge time.Duration
@@ -48,6 +50,8 @@ type Mirror struct {
 	mu      sync.Mutex
 	tree    tree
 	pending []Change // changes made by complete calls; applied at the next read, so that each table is copied only once
+	values  []any    // for a live query: what it returned; the first value is also the tree's root
+	raised  *Error   // for a live query: the error that it raised
 	index   uint64
 	current time.Time // when the mirror was last known to be current; zero until loaded
 	outage  error
@@ -59,7 +63,12 @@ type Mirror struct {
 
 // Mirror loads a mirror, which the caller must close. ctx applies only to the initial load.
 func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
-	m := &Mirror{c: c, maxAge: cmp.Or(o.MaxStaleness, DefaultMaxStaleness), done: make(chan struct{})}
+	return c.mirror(ctx, WatchOptions{Object: o.Object, Path: o.Path}, o.MaxStaleness)
+}
+
+// mirror loads a mirror of the path or the query that o names.
+func (c *Client) mirror(ctx context.Context, o WatchOptions, maxStaleness time.Duration) (*Mirror, error) {
+	m := &Mirror{c: c, maxAge: cmp.Or(maxStaleness, DefaultMaxStaleness), done: make(chan struct{})}
 	if m.maxAge < 0 {
 		m.maxAge = math.MaxInt64
 	} else if m.maxAge < time.Second/2 {
@@ -84,44 +93,62 @@ func (c *Client) Mirror(ctx context.Context, o MirrorOptions) (*Mirror, error) {
 	return m, nil
 }
 
-func (m *Mirror) follow(ctx context.Context, o MirrorOptions) {
+// follow keeps the mirror up to date until it is closed or fails.
+func (m *Mirror) follow(ctx context.Context, o WatchOptions) {
 	defer close(m.done)
-	update := func(changed bool, change func()) {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		change()
-		if notify(&m.advanced); changed {
-			notify(&m.changed)
-		}
+	o.UntilDropped, o.Sync, o.Heartbeat = true, &m.sync, min(m.maxAge/4, time.Second)
+	o.OnOutage = func(why error) { m.update(false, func() { m.outage = why }) }
+	o.OnProgress = m.progressed
+	w := &watch{c: m.c, o: o, yield: m.received, shares: true}
+	err := w.start(ctx, nil)
+	switch {
+	case m.c.Closed():
+		err = errorf(CodeClosed, "the client is closed")
+	case ctx.Err() != nil:
+		err = errorf(CodeClosed, "the mirror is closed")
 	}
-	var failed error = errorf(CodeClosed, "the mirror is closed")
-	for e, err := range m.c.Watch(ctx, WatchOptions{
-		Object: o.Object, Path: o.Path, UntilDropped: true, Sync: &m.sync, Heartbeat: min(m.maxAge/4, time.Second),
-		OnOutage: func(why error) { update(false, func() { m.outage = why }) },
-		OnProgress: func(p Progress) {
-			update(false, func() {
-				m.index, m.outage = p.Index, nil
-				if now := time.Now(); between(p.Current, now) < between(m.current, now) {
-					m.current = p.Current
-					m.apply()
-				}
-			})
-		},
-	}) {
-		switch {
-		case err != nil:
-			failed = err
-		case e.Kind == WatchValue:
-			update(true, func() { m.tree, m.pending, m.index = tree{root: e.Value}, nil, e.Index })
-		case e.Kind == WatchChanged:
-			update(true, func() {
-				if m.pending, m.index = append(m.pending, e.Changes...), e.Index; len(m.pending) > pendingMax {
-					m.apply()
-				}
-			})
-		}
+	m.update(true, func() { m.err, m.tree, m.pending, m.values = err, tree{}, nil, nil })
+}
+
+// update calls change while holding mu, and wakes those who wait for it.
+func (m *Mirror) update(changed bool, change func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change()
+	if notify(&m.advanced); changed {
+		notify(&m.changed)
 	}
-	update(true, func() { m.err, m.tree, m.pending = failed, tree{}, nil })
+}
+
+func (m *Mirror) progressed(p Progress) {
+	m.update(false, func() {
+		m.index, m.outage = p.Index, nil
+		if now := time.Now(); between(p.Current, now) < between(m.current, now) {
+			m.current = p.Current
+			m.apply()
+		}
+	})
+}
+
+func (m *Mirror) received(e WatchEvent) error {
+	switch e.Kind {
+	case WatchValue:
+		m.update(true, func() { m.tree, m.pending, m.index = tree{root: e.Value}, nil, e.Index })
+	case WatchChanged:
+		m.update(true, func() {
+			if m.pending, m.index = append(m.pending, e.Changes...), e.Index; len(m.pending) > pendingMax {
+				m.apply()
+			}
+		})
+	case WatchResult:
+		m.update(true, func() {
+			m.tree, m.values, m.raised, m.index = tree{}, e.Values, e.Err, e.Index
+			if len(e.Values) > 0 {
+				m.tree.root = e.Values[0]
+			}
+		})
+	}
+	return nil
 }
 
 // apply applies the pending changes. The caller holds mu.
@@ -170,9 +197,19 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	if path, err = decodedKeys(path); err != nil {
 		return nil, 0, err
 	}
-	written := m.c.written.Load()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.readable(ctx); err != nil {
+		return nil, 0, err
+	}
+	m.apply()
+	return m.tree.get(path), m.index, nil
+}
+
+// readable waits until the mirror reflects the client's writes, and returns the error that a
+// read must fail with, if any. The caller holds mu.
+func (m *Mirror) readable(ctx context.Context) error {
+	written := m.c.written.Load()
 	if m.index < written {
 		m.sync.Request(written)
 		ctx, cancel := context.WithTimeout(ctx, min(m.c.cfg.Timeout, m.maxAge-m.age()))
@@ -183,7 +220,7 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 	}
 	switch age := m.age(); {
 	case m.err != nil:
-		return nil, 0, m.err
+		return m.err
 	case age > m.maxAge || m.index < written:
 		stale := errorf(CodeStale, "the mirror is at index %d and was last known to be current %v ago", m.index, age.Round(time.Millisecond))
 		if stale.Cause = ctx.Err(); m.index < written {
@@ -192,10 +229,11 @@ func (m *Mirror) GetWithIndex(ctx context.Context, path ...any) (value any, inde
 		if m.outage != nil {
 			stale.Message += ": " + cause(m.outage)
 		}
-		return nil, 0, stale
+		return stale
+	case m.raised != nil:
+		return m.raised
 	}
-	m.apply()
-	return m.tree.get(path), m.index, nil
+	return nil
 }
 
 // Age returns the time since the mirror was last known to be current, including any for

@@ -81,7 +81,7 @@ func (w *watch) late() bool {
 type WatchSync struct {
 	mu    sync.Mutex
 	index uint64
-	wake  chan struct{} // nil while the watch is disconnected
+	feed  feed // nil while the watch is disconnected
 }
 
 // Request asks for a call to OnProgress once the watch passes index. It never blocks.
@@ -90,39 +90,26 @@ func (s *WatchSync) Request(index uint64) {
 	defer s.mu.Unlock()
 	if index > s.index {
 		s.index = index
-		select {
-		case s.wake <- struct{}{}:
-		default:
+		if s.feed != nil {
+			s.feed.sync(index)
 		}
 	}
 }
 
 // serveSync sends the watch's sync requests to its node, until stop is called.
-func (w *watch) serveSync(k *conn, id uint64) (stop func()) {
-	s, spec, sent := w.o.Sync, w.spec, w.seen
-	if s == nil || k.node.Version < wire.WatchOptionsSince {
+func (w *watch) serveSync(f feed) (stop func()) {
+	s := w.o.Sync
+	if s == nil {
 		return func() {}
 	}
-	wake := make(chan struct{}, 1)
-	wake <- struct{}{}
 	s.mu.Lock()
-	s.wake = wake
-	s.mu.Unlock()
-	go func() {
-		for range wake {
-			s.mu.Lock()
-			spec.Sync = s.index
-			s.mu.Unlock()
-			if spec.Sync > sent {
-				id, sent = id+1, spec.Sync
-				_ = k.sendWatch(wire.Request{ID: id}, spec) // the reader reports a broken connection
-			}
-		}
-	}()
+	defer s.mu.Unlock()
+	if s.feed = f; s.index > w.seen {
+		f.sync(s.index)
+	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.wake = nil
-		close(wake)
+		s.feed = nil
 	}
 }

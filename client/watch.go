@@ -20,10 +20,17 @@ const aliveTimeout = 5 * time.Second
 // TopicAll watches the events of all topics.
 const TopicAll = "*"
 
-// WatchOptions select what to watch: an object's state, a path in it, or a topic.
+// WatchOptions select what to watch: an object's state, a path in it, the result of one of
+// its queries, or a topic.
 type WatchOptions struct {
 	Object string
 	Path   []any // keys below the object's state; empty for the whole state
+
+	// Method, if set, watches the result of this query of the object, called with Args. It
+	// requires only the permission to run the query, and implies UntilDropped. See
+	// [Client.Live].
+	Method string
+	Args   []any
 
 	Topic string // watch the events of this topic instead of an object
 	// If Resume is set, a topic watch starts with the events after the log index in From.
@@ -35,6 +42,10 @@ type WatchOptions struct {
 	// AfterEvent, if not 0, starts the watch after the event with this Seq. It is more
 	// precise than From, since one call can emit several events at the same index.
 	AfterEvent uint64
+	// Signals lets a user who has permissions only for methods watch a named topic. The
+	// events of objects that the user may use, but not read, then have no values. Nodes of
+	// release 0.3 and older ignore it.
+	Signals bool
 
 	// OnStart, if set, is called once when the watch has started. The watch yields every
 	// update after the given index. For a topic, seq is the sequence number of the last
@@ -77,11 +88,13 @@ const (
 	// starting at Index. A path watch then yields the whole value again. A topic watch then
 	// yields the skipped events, so none are lost.
 	WatchLagged
+	WatchResult // the Values or the Err of a live query at Index
 )
 
-// String returns "picture" for WatchValue, and otherwise "change", "event" or "lagged".
+// String returns "picture" for WatchValue, and otherwise "change", "event", "lagged" or
+// "result".
 func (k WatchKind) String() string {
-	return [...]string{"", "picture", "change", "event", "lagged"}[k]
+	return [...]string{"", "picture", "change", "event", "lagged", "result"}[k]
 }
 
 // WatchEvent is one update from a watch.
@@ -91,6 +104,8 @@ type WatchEvent struct {
 	Value   any    // for WatchValue; nil if the path has no value
 	Changes []Change
 	Event   Event
+	Values  []any  // for WatchResult: what the query returned
+	Err     *Error // for WatchResult: the error that the query raised, or nil
 }
 
 // Change is a new value that a call has stored at one path.
@@ -113,7 +128,9 @@ var errStop = errors.New("stopped")
 // Watch returns an iterator over the changes at a state path, or the events of a topic. For
 // a path it yields the initial value, then each later change once, in log order. For a
 // topic without a starting point, Watch subscribes before it returns, so the iterator
-// yields all events from then on, even if iteration begins later.
+// yields all events from then on, even if iteration begins later. For a query it yields the
+// current result, then each result that differs from the last. It may skip a result that
+// was soon replaced.
 //
 // If its node is lost, the watch resumes on another one. Events continue without gaps or
 // duplicates. A path watch yields the whole value again, never older than the last update.
@@ -128,23 +145,25 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 	if o.Topic != "" && !o.Resume && o.AfterEvent == 0 {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		now := WatchOptions{Object: o.Object, Topic: o.Topic, Timeout: o.Timeout, OnStart: func(index, seq uint64) {
+		now := WatchOptions{Object: o.Object, Topic: o.Topic, Signals: o.Signals, Timeout: o.Timeout, OnStart: func(index, seq uint64) {
 			start = &Progress{Index: index, Seq: seq}
 			cancel()
 		}}
-		if failed = c.watch(ctx, now, nil, func(WatchEvent) error { return errStop }); start != nil {
+		w := &watch{c: c, o: now, yield: func(WatchEvent) error { return errStop }}
+		if failed = w.start(ctx, nil); start != nil {
 			failed = nil
 		}
 	}
 	return func(yield func(WatchEvent, error) bool) {
 		err := failed
 		if err == nil {
-			err = c.watch(ctx, o, start, func(e WatchEvent) error {
+			w := &watch{c: c, o: o, yield: func(e WatchEvent) error {
 				if !yield(e, nil) {
 					return errStop
 				}
 				return nil
-			})
+			}}
+			err = w.start(ctx, start)
 		}
 		switch {
 		case errors.Is(err, errStop):
@@ -156,18 +175,17 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 	}
 }
 
-// watch runs a watch until it fails. If start is not nil, a topic watch resumes there.
-func (c *Client) watch(ctx context.Context, o WatchOptions, start *Progress, yield func(WatchEvent) error) error {
+// start runs a watch until it fails. If at is not nil, a topic watch resumes there.
+func (w *watch) start(ctx context.Context, at *Progress) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
-	w := &watch{c: c, o: o, yield: yield}
+	defer context.AfterFunc(w.c.ctx, cancel)()
 	if err := w.prepare(); err != nil {
 		return err
 	}
-	if start != nil {
-		w.spec.Start, w.spec.After = wire.WatchAfterNumber, start.Seq
-		w.begin(start.Index)
+	if at != nil {
+		w.spec.Start, w.spec.After = wire.WatchAfterNumber, at.Seq
+		w.begin(at.Index)
 	}
 	return w.run(ctx)
 }
@@ -195,6 +213,14 @@ type watch struct {
 
 	slow        bool          // the last response took more than two heartbeats
 	repeatAfter time.Duration // how long to tolerate a delayed request before resubscribing
+
+	// shares puts the watch on the client's shared connection, whose reader then calls yield
+	// and the callbacks in o. They must not block.
+	shares bool
+	via    *sharedConn // the shared connection that the watch used last
+
+	result []byte   // a live query's last result, encoded without its index
+	tooOld []string // addresses of the nodes that lack live queries
 }
 
 func (w *watch) prepare() error {
@@ -204,6 +230,9 @@ func (w *watch) prepare() error {
 	}
 	if len(o.Topic) > wire.NameBytesMax || len(o.Object) > wire.NameBytesMax {
 		return badArgument("object or topic name is longer than %d bytes", wire.NameBytesMax)
+	}
+	if err := o.checkQuery(); err != nil {
+		return err
 	}
 	if w.o.Timeout <= 0 {
 		w.o.Timeout = w.c.cfg.Timeout
@@ -217,7 +246,11 @@ func (w *watch) prepare() error {
 	if o.OnProgress != nil { // the first progress report is valid only if the initial read is up to date
 		w.mode = Linearizable
 	}
+	if o.Method != "" {
+		return w.prepareQuery()
+	}
 	if o.Topic != "" {
+		w.spec.Signals = o.Signals
 		if o.Resume {
 			w.spec.Start, w.spec.After = wire.WatchAfterIndex, o.From
 		}
@@ -287,23 +320,47 @@ func (w *watch) final(err error) bool {
 // atNode runs the watch on one node until it fails. It never returns nil.
 func (w *watch) atNode(ctx context.Context) error {
 	w.answered = false
-	k, err := w.connect(ctx)
+	f, err := w.open(ctx)
 	if err != nil {
 		return err
 	}
-	defer k.nc.Close()
-	defer context.AfterFunc(ctx, func() { k.nc.Close() })()
-	for id := uint64(1); ; id++ {
-		live, err := w.ask(k, id)
+	defer f.close()
+	for {
+		live, err := w.ask(f)
 		if err != nil {
 			return err
 		}
 		if live {
 			w.live, w.blind = time.Now(), false
-			defer w.serveSync(k, id)()
-			return w.follow(k, id)
+			defer w.serveSync(f)()
+			err = f.follow(w.handle)
+			w.since = time.Now()
+			return err
 		}
 	}
+}
+
+// open returns a feed from the next node to try.
+func (w *watch) open(ctx context.Context) (feed, error) {
+	if !w.shares {
+		k, err := w.connect(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return newOwnFeed(ctx, k), nil
+	}
+	if w.again {
+		w.via = nil
+	}
+	f, err := w.c.shared.open(ctx, w.via, w.connect)
+	if err != nil {
+		return nil, err
+	}
+	w.last, w.again, w.via = f.conn().addr, false, nil
+	if shared, ok := f.(*sharedFeed); ok {
+		w.via = shared.k
+	}
+	return f, nil
 }
 
 // connect dials the known addresses in turn. It starts with the client's current node or,
@@ -342,12 +399,18 @@ func (w *watch) connect(ctx context.Context) (*conn, error) {
 }
 
 // ask sends the watch request, handles the response, and reports whether updates follow.
-func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
+func (w *watch) ask(f feed) (live bool, err error) {
+	k := f.conn()
 	timeout := max(w.o.Timeout/tryPart, tryMin) // leave time to try another node
-	k.quietMax = timeout + graceMax
 	spec := w.spec
 	if spec.UntilDropped {
 		spec.Seen = max(spec.Seen, w.seen)
+	}
+	if k.node.Version < wire.LiveSince {
+		if spec.Method != "" {
+			return false, w.unsupportedAt(k.addr)
+		}
+		spec.Signals = false
 	}
 	if k.node.Version < wire.WatchHasValueSince {
 		spec.HasValue = false
@@ -359,25 +422,9 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 	}
 	w.current, w.elapsed = time.Now(), 0
 	w.checked = w.current
-	if err := k.sendWatch(wire.Request{ID: id, Mode: w.mode, TimeoutMs: millis(timeout)}, spec); err != nil {
+	res, err := f.ask(wire.Request{Mode: w.mode, TimeoutMs: millis(timeout)}, spec)
+	if err != nil {
 		return false, err
-	}
-	var res command.Result
-	for {
-		frame, err := k.frames.Next()
-		if err != nil {
-			return false, err
-		}
-		if why, err := wire.DecodeRefuse(frame); err == nil {
-			return false, errorf(CodeDenied, "%s: %s", k.addr, why.Text)
-		}
-		if wire.DecodeAlive(frame) == nil {
-			continue
-		}
-		if _, res, err = wire.DecodeReply(frame); err != nil {
-			return false, err
-		}
-		break
 	}
 	w.answered = true
 	w.noteResponse()
@@ -392,15 +439,10 @@ func (w *watch) ask(k *conn, id uint64) (live bool, err error) {
 		}
 		return live, err
 	}
-	return true, w.picture(k, res)
-}
-
-// sendWatch writes an OpWatch directly to k, which must have no writer goroutine.
-func (k *conn) sendWatch(req wire.Request, spec wire.Watch) error {
-	req.Op, req.Payload = wire.OpWatch, wire.AppendWatch(nil, spec)
-	b, mark := wire.BeginFrame(nil)
-	_, err := k.nc.Write(wire.EndFrame(wire.AppendRequest(b, req), mark))
-	return err
+	if w.o.Method != "" { // the first result is a frame like the others
+		return true, nil
+	}
+	return true, w.picture(f, res)
 }
 
 func (w *watch) begin(index uint64) {
@@ -410,21 +452,28 @@ func (w *watch) begin(index uint64) {
 	w.began = true
 }
 
+// checkIndex checks the index of an initial value or of a query's result.
+func (w *watch) checkIndex(index uint64) error {
+	if w.o.Resume && w.o.From > index {
+		return badArgument("there is no index %d yet, the newest is %d", w.o.From, index)
+	}
+	if index < w.seen {
+		return fmt.Errorf("%s is lagging: it is at index %d, but the watch has already reached %d", w.last, index, w.seen)
+	}
+	return nil
+}
+
 // picture yields the initial value, unless the caller's copy serves as that.
-func (w *watch) picture(k *conn, res command.Result) error {
-	if w.o.Resume && w.o.From > res.Index {
-		return badArgument("there is no index %d yet, the newest is %d", w.o.From, res.Index)
+func (w *watch) picture(f feed, res command.Result) error {
+	if err := w.checkIndex(res.Index); err != nil {
+		return err
 	}
-	if res.Index < w.seen {
-		return fmt.Errorf("%s is lagging: it is at index %d, but the watch has already reached %d", w.last, res.Index, w.seen)
-	}
-	k.quietMax = aliveTimeout
 	if w.spec.HasValue && wire.ValueOmitted(res.Values) {
 		w.seen = res.Index
 		w.begin(res.Index)
 		return nil
 	}
-	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(k) }, 0)
+	v, err := readPages(res.Values, func() ([]byte, error) { return w.nextPage(f) }, 0)
 	if err != nil {
 		return err
 	}
@@ -433,8 +482,8 @@ func (w *watch) picture(k *conn, res command.Result) error {
 	return w.yield(WatchEvent{Kind: WatchValue, Index: res.Index, Value: v})
 }
 
-func (w *watch) nextPage(k *conn) ([]byte, error) {
-	frame, err := k.frames.Next()
+func (w *watch) nextPage(f feed) ([]byte, error) {
+	frame, err := f.next()
 	if err != nil {
 		return nil, err
 	}
@@ -474,44 +523,37 @@ func (w *watch) event(e wire.Event) error {
 	return w.yield(WatchEvent{Kind: WatchEmitted, Index: e.Index, Event: Event{e.Seq, e.Object, e.Topic, values}})
 }
 
-// follow yields updates until the node ends the watch or the connection fails.
-func (w *watch) follow(k *conn, id uint64) error {
-	k.quietMax = aliveTimeout
-	for {
-		frame, err := k.frames.Next()
-		w.since = time.Now()
-		if err != nil {
-			return err
-		}
-		kind, err := wire.FrameType(frame)
-		if err != nil {
-			return err
-		}
-		switch kind {
-		case wire.FrameAlive:
-			err = wire.DecodeAlive(frame)
-		case wire.FrameChange:
-			err = w.changed(frame)
-		case wire.FrameEvent:
-			var e wire.Event
-			if _, e, err = wire.DecodeEventFrame(frame); err == nil {
-				err = w.event(e)
-			}
-		case wire.FrameProgress:
-			err = w.progress(frame)
-		case wire.FrameReply: // response to a Sync request
-		case wire.FrameWatchEnd:
-			return w.over(frame)
-		case wire.FrameRefuse:
-			why, _ := wire.DecodeRefuse(frame)
-			err = errors.New(why.Text)
-		default:
-			err = fmt.Errorf("unexpected frame type %d in watch %d", kind, id)
-		}
-		if err != nil {
-			return err
-		}
+// handle handles a frame of a watch that has started.
+func (w *watch) handle(frame []byte) error {
+	w.since = time.Now()
+	kind, err := wire.FrameType(frame)
+	if err != nil {
+		return err
 	}
+	switch kind {
+	case wire.FrameAlive:
+		return wire.DecodeAlive(frame)
+	case wire.FrameChange:
+		return w.changed(frame)
+	case wire.FrameEvent:
+		_, e, err := wire.DecodeEventFrame(frame)
+		if err != nil {
+			return err
+		}
+		return w.event(e)
+	case wire.FrameResult:
+		return w.newResult(frame)
+	case wire.FrameProgress:
+		return w.progress(frame)
+	case wire.FrameReply: // response to a Sync request
+		return nil
+	case wire.FrameWatchEnd:
+		return w.over(frame)
+	case wire.FrameRefuse:
+		why, _ := wire.DecodeRefuse(frame)
+		return errors.New(why.Text)
+	}
+	return fmt.Errorf("unexpected frame type %d in a watch", kind)
 }
 
 func (w *watch) changed(frame []byte) error {
@@ -546,7 +588,7 @@ func (w *watch) over(frame []byte) error {
 	switch {
 	case end.Reason == wire.EndDropped:
 		return errorf(CodeNotFound, "the object %q was dropped at index %d", w.o.Object, end.Index)
-	case end.Reason == wire.EndLagged && w.began:
+	case end.Reason == wire.EndLagged && w.began && w.o.Method == "":
 		err = w.yield(WatchEvent{Kind: WatchLagged, Index: max(end.Index, w.seen+1)})
 	}
 	return cmp.Or(err, error(end))

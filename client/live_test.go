@@ -1,0 +1,310 @@
+package client
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// A liveNode is a fake node on which every mirror and live query has the same value.
+type liveNode struct {
+	wiretest.Node
+	addr string
+
+	mu      sync.Mutex
+	index   uint64
+	value   any
+	raises  string // if set, the error of every query
+	watches map[liveWatch]wire.Watch
+	counts  liveCounts
+}
+
+type liveWatch struct {
+	conn *wiretest.Conn
+	id   uint64
+}
+
+// liveCounts counts the requests that a liveNode has received.
+type liveCounts struct{ starts, stops, syncs, singleSyncs int }
+
+func startLiveNode(t *testing.T, version int) *liveNode {
+	n := &liveNode{index: 7, value: "red", watches: map[liveWatch]wire.Watch{}}
+	n.Welcome.Version = version
+	n.addr = start(t, &n.Node, nil, n.handle)
+	return n
+}
+
+func (n *liveNode) handle(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ok := func(values []byte) { c.Send(wire.AppendReply(nil, r.ID, command.AppendOK(nil, n.index, values))) }
+	if r.Op != wire.OpWatch {
+		n.index++
+		ok(nil)
+		return b
+	}
+	spec, _ := wire.DecodeWatch(r.Payload)
+	switch {
+	case spec.Stop != 0:
+		n.counts.stops++
+		delete(n.watches, liveWatch{c, spec.Stop})
+		ok(nil)
+	case spec.Only != 0:
+		n.counts.singleSyncs++
+		ok(nil)
+		n.progress(liveWatch{c, spec.Only})
+	case spec.Sync != 0:
+		n.counts.syncs++
+		ok(nil)
+		for w := range n.watches {
+			n.progress(w)
+		}
+	case spec.Object == "missing":
+		return answerCode(b, r, CodeNotFound, "no such object")
+	default:
+		n.counts.starts++
+		w := liveWatch{c, r.ID}
+		if n.watches[w] = spec; spec.Method == "" {
+			page, _ := EncodeArgs(n.value)
+			ok(page)
+		} else {
+			ok(nil)
+			n.result(w)
+		}
+		n.progress(w)
+	}
+	return b
+}
+
+func (n *liveNode) progress(w liveWatch) {
+	w.conn.Send(wire.AppendProgress(nil, wire.Progress{Request: w.id, Index: n.index}))
+}
+
+func (n *liveNode) result(w liveWatch) {
+	values, _ := EncodeArgs(n.value, "second")
+	result := command.AppendOK(nil, n.index, values)
+	if n.raises != "" {
+		result = command.AppendError(nil, n.index, CodeScript, n.raises, "", nil)
+	}
+	w.conn.Send(wire.AppendResultFrame(nil, w.id, result))
+}
+
+// set changes the result of all live queries.
+func (n *liveNode) set(value any, raises string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.index, n.value, n.raises = n.index+1, value, raises
+	for w, spec := range n.watches {
+		if spec.Method != "" {
+			n.result(w)
+		}
+	}
+}
+
+// end ends the watches of an object.
+func (n *liveNode) end(object string, reason uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for w, spec := range n.watches {
+		if spec.Object == object {
+			delete(n.watches, w)
+			w.conn.Send(wire.AppendWatchEnd(nil, wire.WatchEnd{Request: w.id, Reason: reason}))
+		}
+	}
+}
+
+// await waits until the node has received exactly these requests.
+func (n *liveNode) await(t *testing.T, want liveCounts) {
+	t.Helper()
+	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
+		n.mu.Lock()
+		got := n.counts
+		n.mu.Unlock()
+		if got == want {
+			return
+		} else if time.Now().After(end) {
+			t.Fatalf("the node has received %+v, want %+v", got, want)
+		}
+	}
+}
+
+func openLive(t *testing.T, c *Client, object string) *Live {
+	t.Helper()
+	l, err := c.Live(t.Context(), LiveOptions{Object: object, Method: "get", MaxStaleness: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.Close)
+	return l
+}
+
+func wantValue(t *testing.T, m *Mirror, want any) {
+	t.Helper()
+	if got, err := m.Get(t.Context()); got != want || err != nil {
+		t.Fatalf("read %v, %v; want %v", got, err, want)
+	}
+}
+
+func write(t *testing.T, c *Client) {
+	t.Helper()
+	if _, err := c.Call(t.Context(), "o", "set"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A live query reports the query's error and recovers. A result that is repeated after a
+// reconnection is not a change.
+func TestLiveResults(t *testing.T) {
+	n := startLiveNode(t, 0)
+	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
+	l := openLive(t, c, "o")
+	if got, err := l.Values(t.Context()); !reflect.DeepEqual(got, []any{"red", "second"}) || err != nil {
+		t.Errorf("values: %v, %v", got, err)
+	}
+	changed := l.Changed()
+	n.set(nil, "no colour")
+	<-changed
+	_, err := l.Get(t.Context())
+	wantCode(t, err, CodeScript, "no colour")
+
+	changed = l.Changed()
+	n.set("blue", "")
+	<-changed
+	changed = l.Changed()
+	n.end("o", wire.EndReplaced)
+	n.await(t, liveCounts{starts: 2})
+	write(t, c)
+	wantValue(t, l.Mirror, "blue")
+	select {
+	case <-changed:
+		t.Error("an equal result counts as a change")
+	default:
+	}
+
+	n.end("o", wire.EndDropped)
+	<-changed
+	_, err = l.Get(t.Context())
+	wantCode(t, err, CodeNotFound, "dropped")
+}
+
+// A result from before the last one is ignored, and the query is started again.
+func TestLiveNeverGoesBack(t *testing.T) {
+	n := startLiveNode(t, 0)
+	l := openLive(t, dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience}), "o")
+	n.mu.Lock()
+	for w := range n.watches {
+		w.conn.Send(wire.AppendResultFrame(nil, w.id, command.AppendOK(nil, 3, nil)))
+	}
+	changed := l.Changed()
+	n.value = "blue"
+	n.mu.Unlock()
+	<-changed
+	wantValue(t, l.Mirror, "blue")
+}
+
+// Opening, closing and restarting a watch disturbs no other, and all use one connection.
+func TestWatchesShareAConnection(t *testing.T) {
+	n := startLiveNode(t, 0)
+	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
+	m, err := c.Mirror(t.Context(), MirrorOptions{Object: "large", MaxStaleness: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []*Live
+	for i := range 10 {
+		all = append(all, openLive(t, c, fmt.Sprint("o", i)))
+	}
+	_, err = c.Live(t.Context(), LiveOptions{Object: "missing", Method: "get"})
+	wantCode(t, err, CodeNotFound, "no such object")
+	all[0].Close()
+	n.end("o1", wire.EndLagged)
+	n.await(t, liveCounts{starts: 12, stops: 1})
+	if got := n.Accepted(); got != 2 {
+		t.Errorf("%d connections, want one for calls and one for watches", got)
+	}
+	wantValue(t, m, "red")
+
+	n.Drop()
+	n.await(t, liveCounts{starts: 22, stops: 1})
+	write(t, c)
+	if got := n.Accepted(); got != 4 {
+		t.Errorf("%d connections after both were lost, want 4", got)
+	}
+}
+
+// A watch that its node ends moves to the next node, and the others stay.
+func TestWatchMovesAlone(t *testing.T) {
+	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
+	c := dialFirst(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience})
+	stays, moves := openLive(t, c, "stays"), openLive(t, c, "moves")
+	if second.Accepted() > 0 {
+		t.Skip("the machine is so busy that the client has also dialed the second node")
+	}
+	first.end("moves", wire.EndNoLeader)
+	second.await(t, liveCounts{starts: 1})
+	for l, n := range map[*Live]*liveNode{stays: first, moves: second} {
+		changed := l.Changed()
+		n.set(n.addr, "")
+		<-changed
+		wantValue(t, l.Mirror, n.addr)
+	}
+	first.await(t, liveCounts{starts: 2})
+}
+
+// After a write, one sync request serves all of a few watches. Among many, reading one does not
+// make all report, and reading all does not cost a request each.
+func TestSyncsAreShared(t *testing.T) {
+	n := startLiveNode(t, 0)
+	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
+	var all []*Live
+	readAll := func() {
+		for _, l := range all {
+			wantValue(t, l.Mirror, "red")
+		}
+	}
+	for range 20 {
+		all = append(all, openLive(t, c, "o"))
+	}
+	write(t, c)
+	readAll()
+	n.await(t, liveCounts{starts: 20, syncs: 1})
+
+	const many = 3 * reportsPerSync
+	for len(all) < many {
+		all = append(all, openLive(t, c, "o"))
+	}
+	write(t, c)
+	wantValue(t, all[0].Mirror, "red")
+	n.await(t, liveCounts{starts: many, syncs: 1, singleSyncs: 1})
+	readAll()
+	n.await(t, liveCounts{starts: many, syncs: 2, singleSyncs: 2})
+}
+
+// A node of release 0.3 can't stop one watch of several, so each mirror has its own connection
+// there. A live query fails at once, unless another node is newer.
+func TestLiveAtOlderNode(t *testing.T) {
+	old := startLiveNode(t, wire.LiveSince-1)
+	c := dial(t, Config{Addrs: []string{old.addr}, Timeout: wiretest.Patience})
+	for range 2 {
+		m, err := c.Mirror(t.Context(), MirrorOptions{Object: "o", MaxStaleness: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(t, c)
+		wantValue(t, m, "red")
+	}
+	if got := old.Accepted(); got != 3 {
+		t.Errorf("%d connections, want 3", got)
+	}
+	_, err := c.Live(t.Context(), LiveOptions{Object: "o", Method: "get"})
+	wantCode(t, err, CodeBadArgument, "does not support live queries")
+
+	c = dialFirst(t, Config{Addrs: []string{old.addr, startLiveNode(t, 0).addr}, Timeout: wiretest.Patience})
+	wantValue(t, openLive(t, c, "o").Mirror, "red")
+}
