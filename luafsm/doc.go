@@ -51,7 +51,8 @@
 //     that were blocked by a migration or the quota.
 //   - Readers: version.go has versions, snapshots and query dispatch; describe.go, page.go
 //     and explain.go implement some of the queries. watch.go and events.go feed
-//     subscribers.
+//     subscribers. quick.go and brief.go let a host serve readers without holding a version
+//     during writes, and prefetch.go loads keys into the CPU cache ahead of their use.
 //   - Offline tools: rehearse.go and compare.go examine history; rebase.go and
 //     resetclock.go prepare a restored state for a new cluster.
 //

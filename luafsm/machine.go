@@ -231,7 +231,7 @@ func (m *Machine) Apply(e raft.Entry, r *Results) {
 		}
 	}
 	m.index = e.Index
-	m.store.Prefetch(nil) // drop the reference to the prefetched table, which may have been deleted
+	m.store.Prefetch(nil, nil) // drop the reference to the prefetched table, which may have been deleted
 	m.store.Begin()
 	t := m.store.Section(sectionMachine)
 	t.SetString("index", lua.LNumber(m.index))
@@ -259,7 +259,7 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 		failed := prog.x.protect(func() {
 			for done < h.Count && m.prog == prog && !prog.broken {
 				if done%prefetchCalls == 1 { // start after the first call, which determines the table to prefetch
-					m.store.Prefetch(m.likelyKeys)
+					m.store.Prefetch(nil, m.likelyKeys)
 				}
 				start = len(r.Buf)
 				cmd, err := m.batch.Bytes()

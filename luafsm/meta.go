@@ -113,6 +113,9 @@ func (x *exec) level(level int, k lua.LValue) {
 // index1 implements t[k], including metatables and methods.
 func (x *exec) index1(t *state.Table, k lua.LValue) lua.LValue {
 	x.must(x.Steps(lookupSteps))
+	if _, ok := k.(lua.LString); ok {
+		x.store.NoteLookup(t, x.view)
+	}
 	for level := range metaDepthMax {
 		x.level(level, k)
 		v := t.Get(x.view, k)

@@ -12,15 +12,20 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-func largeTableRig(t *testing.T) *rig {
-	r := newRig(t)
-	r.mustDeploy("t.lua", `local T = object "t"
+const largeTableScript = `local T = object "t"
 function T:init()
   self.rows = {[true] = 1, [-0.5] = 2, [""] = 3}
   for i = 1, 33000 do self.rows["row:" .. i] = i % 2 == 0 and i or {n = i} end
 end
 function T.replicated:put(k, v) local old = self.rows[k] self.rows[k] = v return old end
-function T.replicated:drop() self.rows.last = 1 self.rows = nil end`)
+function T.replicated:bump(k) local row = self.rows[k] row.n = row.n + 1 return row.n end
+function T.replicated:drop() self.rows.last = 1 self.rows = nil end
+function T.query:get(k) return self.rows[k] end
+function T.query:size() return #self.rows end`
+
+func largeTableRig(t *testing.T) *rig {
+	r := newRig(t)
+	r.mustDeploy("t.lua", largeTableScript)
 	return r
 }
 
@@ -36,6 +41,29 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 		if want := single.apply(cmds[i])[0]; show(got) != show(want) {
 			t.Errorf("command %d: %s in a batch, %s alone", i, show(got), show(want))
 		}
+	}
+}
+
+// A Querier looks ahead once per group of queries, and only after a lookup in a large table.
+// The upcoming queries may be malformed.
+func TestQueriesArePrefetchedInGroups(t *testing.T) {
+	v := largeTableRig(t).m.Publish()
+	defer v.Release()
+	get, asked := command.AppendQuery(nil, "t", "get", args("row:1")), 0
+	q := &Querier{Upcoming: func(i int) []byte {
+		asked++
+		return get[:max(len(get)-i%16, 2)]
+	}}
+	if q.Query(v, command.AppendQuery(nil, "t", "size", nil), nil); asked != 0 {
+		t.Errorf("looked at %d upcoming queries without a lookup", asked)
+	}
+	for range 2 * state.PrefetchMax {
+		if got := show(decodeResult(t, q.Query(v, get, nil))); got != "{n=1}" {
+			t.Fatalf("got %s", got)
+		}
+	}
+	if asked != 2*state.PrefetchMax {
+		t.Errorf("looked at %d upcoming queries, want %d", asked, 2*state.PrefetchMax)
 	}
 }
 
@@ -57,10 +85,15 @@ func TestPrefetchKeepsNoDeletedTable(t *testing.T) {
 	rows, _ := state.TableOf(r.m.roots.named("t").table.GetString(nil, "rows"))
 	row, _ := state.TableOf(rows.GetString(nil, "row:1"))
 	gone := weak.Make(row)
+	q, v := NewQuerier(), r.m.Publish()
+	q.Query(v, command.AppendQuery(nil, "t", "get", args("row:1")), nil)
+	v.Release()
 	r.call("t", "drop")
+	r.m.Sweep(1 << 10)
 	runtime.GC()
 	if gone.Value() != nil {
 		t.Error("a deleted table is still in memory")
 	}
 	runtime.KeepAlive(r)
+	runtime.KeepAlive(q)
 }

@@ -99,6 +99,7 @@ type runner struct {
 	printed []string
 	base    Charges // of the machines before a restore
 	seen    uint64
+	between func() // if set, is called after each command
 }
 
 func newRunner() *runner {
@@ -175,7 +176,14 @@ type report struct {
 func (r *runner) apply(e raft.Entry, query []byte) report {
 	r.res.Reset()
 	r.printed = r.printed[:0]
-	r.m.Apply(e, &r.res)
+	if r.between == nil {
+		r.m.Apply(e, &r.res)
+	} else {
+		r.m.Apply(e, &Results{Each: func(_ int, result []byte) {
+			r.res.Buf = append(r.res.Buf, result...)
+			r.between()
+		}})
+	}
 	v := r.m.Publish()
 	defer v.Release()
 	c := r.m.Charged()

@@ -152,6 +152,12 @@ type Querier struct {
 	User access.User
 	// Failed receives the query methods that end with a script or budget error.
 	Failed func(Failure)
+	// Upcoming, if set, returns the queries that will follow the running one, counting from
+	// 0, or nil after the last. Their keys are prefetched.
+	Upcoming func(i int) []byte
+
+	attempt    attempt
+	prefetched int // upcoming queries whose keys have been prefetched
 
 	code   *code
 	prog   *program
@@ -279,6 +285,7 @@ func (q *Querier) leave() {
 	q.run = queryRun{}
 	if q.prog != nil {
 		q.prog.x.view, q.prog.x.roots = nil, nil
+		q.prog.x.store.Prefetch(nil, nil)
 	}
 }
 
@@ -314,7 +321,11 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 		q.body = q.runMethod
 	}
 	var out []byte
-	switch raised := x.protect(q.body); {
+	raised := x.protect(q.body)
+	q.prefetch(v)
+	switch {
+	case q.trying() && q.abandoned(x):
+		return nil
 	case raised != nil:
 		out = x.appendError(dst, uint64(v.index), raised)
 	case q.run.failed != nil:
@@ -334,6 +345,9 @@ func (q *Querier) begin(v *Version, object string) *exec {
 	if x.yield = q.Yield; q.Yield != nil {
 		x.reserve, x.remedy = q.budget()-q.limits.instructions, remedyQuery
 	}
+	if q.trying() {
+		q.confine(x)
+	}
 	// The seed depends only on the version, so random() is the same on every node.
 	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), object, 0, q.User.Name
 	return x
@@ -350,6 +364,9 @@ func (q *Querier) runMethod() {
 		return
 	}
 	x.call(n+1, lua.MultRet)
+	if q.trying() { // don't allocate room for a result that the steps can't pay for
+		x.messageLeft = min(x.messageLeft/bytesPerStep, x.steps) * bytesPerStep
+	}
 	if r.out, err = x.appendValues(r.out); err != nil {
 		r.failed = &failure{command.CodeScript, fmt.Sprintf("%s:%s: result: %s", r.object.name, r.method.name, x.advise(err.Error()))}
 	}
@@ -439,7 +456,14 @@ func (q *Querier) get(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) 
 	}
 	out := command.AppendOKHead(dst, uint64(v.index))
 	out = codec.AppendArrayLen(out, 1)
-	out, err = state.AppendValue(out, v.state, value, state.Limits{Bytes: v.limits.messageBytes})
+	most := v.limits.messageBytes
+	if q.trying() {
+		most = min(most, q.attempt.most*getBytesPerStep)
+	}
+	out, err = state.AppendValue(out, v.state, value, state.Limits{Bytes: most})
+	if q.attempt.used = (len(out) - len(dst)) / getBytesPerStep; err != nil && q.trying() {
+		return nil, nil
+	}
 	if errors.Is(err, state.ErrBytes) {
 		return dst, &failure{command.CodeBudget, "the value exceeds the message size limit; read a part of it, or write a query method"}
 	}

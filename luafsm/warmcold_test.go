@@ -18,14 +18,16 @@ import (
 
 // twins are two machines that get the same entries and must report the same.
 //
-// The warm one keeps its caches, and is disturbed by dry runs, queries and other scripts. The
-// cold one has its fast paths disabled, and is restored from a snapshot before every entry,
-// so it starts without any cache that a machine may hold, now or in future.
+// The warm one keeps its caches, and is disturbed by dry runs, queries, other scripts and
+// versions published within an entry. The cold one has its fast paths disabled, and is
+// restored from a snapshot before every entry, so it starts without any cache that a machine
+// may hold, now or in future.
 type twins struct {
 	t          *testing.T
 	name       string
 	warm, cold *runner
 	clock      int64
+	calls      int            // commands applied so far
 	edges      map[string]int // how often each limit was reached
 
 	// held is the warm machine's version before the last entry, with a query and its result.
@@ -45,7 +47,17 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 		w.t.Fatalf("%s: %v", w.name, err)
 	}
 	w.chill()
+	var partial []*Version
+	w.warm.between = func() {
+		if w.calls++; w.calls%5 == 0 {
+			partial = append(partial, w.warm.m.PublishPartial())
+		}
+	}
+	w.warm.q.Upcoming = func(int) []byte { return query }
 	warm, cold := w.warm.apply(e, query), w.cold.apply(e, nil)
+	for _, v := range partial {
+		v.Release()
+	}
 	cold.query = w.coldQuery(query)
 	if !warm.equal(cold) {
 		w.t.Fatalf("%s: the machines differ at index %d\nwarm %v\ncold %v", w.name, e.Index, warm, cold)
@@ -58,6 +70,19 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	}
 	w.held, w.heldQuery, w.heldWas = w.warm.m.Publish(), query, warm.query
 	w.clock = w.warm.m.Clock()
+	w.tryQuery(query, cold.query)
+}
+
+// tryQuery checks that Try gives up or returns want, also at the edge of its own limit.
+func (w *twins) tryQuery(query, want []byte) {
+	w.t.Helper()
+	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
+	for _, steps := range []int{1 << 30, used, used - 1, used / 2} {
+		got, _ := w.warm.q.Try(w.held, query, nil, max(steps, 1))
+		if got != nil && !bytes.Equal(got, want) {
+			w.t.Fatalf("%s: at index %d, Try with %d steps differs from Query\ngot  %q\nwant %q", w.name, w.held.Index(), steps, got, want)
+		}
+	}
 }
 
 // chill replaces the cold machine with a restored one.
@@ -247,6 +272,18 @@ func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
 			t.Errorf("no program reached the edge of %s", limit.name)
 		}
 	}
+}
+
+// This is TestWarmAgainstCold for a table that is large enough to be prefetched.
+func TestPrefetchWarmAgainstCold(t *testing.T) {
+	w := newTwins(t, "large table", nil, nil)
+	w.apply(nil, command.AppendUpgrade(nil, MachineVersion), command.AppendSetting(nil, 0, 0, "instructions", 1e7),
+		command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: largeTableScript}}))
+	var cmds [][]byte
+	for i := range 3 * prefetchCalls {
+		cmds = append(cmds, command.AppendCall(nil, 0, 0, "t", "bump", args(fmt.Sprint("row:", 1000*i+i%3))))
+	}
+	w.apply(command.AppendQuery(nil, "t", "get", args("row:1001")), cmds...)
 }
 
 // A restored machine starts without caches of its own, but shares those of the process. Every

@@ -1,23 +1,37 @@
 package state
 
-import lua "github.com/yuin/gopher-lua"
+import (
+	"math"
+
+	lua "github.com/yuin/gopher-lua"
+)
 
 const (
 	// PrefetchMax is the maximum number of keys that Prefetch accepts.
 	PrefetchMax = 32
+	// prefetchFields is the number of values that Prefetch loads of each record.
+	prefetchFields = 8
 	// uncachedMin is the number of non-index keys at which a table probably exceeds the CPU
 	// cache.
 	uncachedMin = 1 << 15
 )
 
-// Prefetch loads entries of the most recently written large table into the CPU cache. The
-// list callback supplies their keys. It is not called if no large table was written since
-// the last Prefetch.
+// NoteLookup makes t, as v sees it, the subject of the next Prefetch if it is large. Writes
+// call it themselves. For a reader, s is its private store.
+func (s *Store) NoteLookup(t *Table, v *Version) {
+	if c := t.at(v); c.wide && c.named >= uncachedMin {
+		s.uncached = c.tree
+	}
+}
+
+// Prefetch loads entries of the most recently noted large table into the CPU cache, and
+// forgets the table. v must be the version that it was noted with, and still be held. The
+// list callback supplies the keys. It may be nil, and is not called if no table was noted.
 //
 // A lookup in a large table is a chain of cache misses. Prefetch descends the tree for all
 // keys together, one level at a time, so that their misses overlap. It compares only
 // abbreviated keys, since loading a wrong entry is harmless.
-func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) {
+func (s *Store) Prefetch(v *Version, list func(keys *[PrefetchMax][]byte) int) {
 	root := s.uncached
 	if s.uncached = nil; root == nil || list == nil || s.NoFastPaths {
 		return
@@ -53,17 +67,49 @@ func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) {
 			sum += it.key.n
 		}
 	}
+	var records [PrefetchMax]*Table
+	found := 0
 	for _, it := range items[:count] {
 		if it == nil || it.key.s == "" {
 			continue
 		}
-		sum += uint64(it.key.s[0])
-		if n, ok := it.val.(lua.LNumber); ok && n > 0 {
-			sum++
-		} else if t, ok := TableOf(it.val); ok {
-			sum += t.cur.Load().epoch
+		sum += uint64(it.key.s[0]) + loadScalar(it.val)
+		if t, ok := TableOf(it.val); ok {
+			records[found] = t
+			found++
 		}
 	}
 	clear(keys[:count])
-	s.prefetch.sum = sum
+	s.prefetch.sum = sum + loadRecords(records[:found], v)
+}
+
+// loadRecords loads the first values of each table. Every loop follows one pointer of each,
+// so that the cache misses of different tables overlap.
+func loadRecords(records []*Table, v *Version) (sum uint64) {
+	if len(records) == 0 {
+		return 0
+	}
+	var values [PrefetchMax][]lua.LValue
+	for i, t := range records {
+		vals := t.at(v).vals
+		values[i] = vals[:min(len(vals), prefetchFields)]
+		sum += uint64(t.traits) // in the table's other cache line, with the header that a write updates
+	}
+	for _, vals := range values[:len(records)] {
+		if n := len(vals); n > 0 && vals[0] != nil && vals[n-1] != nil {
+			sum++
+		}
+	}
+	for _, vals := range values[:len(records)] {
+		for _, value := range vals {
+			sum += loadScalar(value)
+		}
+	}
+	return sum
+}
+
+// loadScalar loads a number, which is stored apart from its table.
+func loadScalar(value lua.LValue) uint64 {
+	n, _ := value.(lua.LNumber)
+	return math.Float64bits(float64(n))
 }

@@ -69,7 +69,7 @@ type Store struct {
 	touched []touched
 	check   check
 
-	uncached *node // the tree of the large table written last; see Prefetch
+	uncached *node // the tree of the large table used last; see Prefetch
 	prefetch struct {
 		keys [PrefetchMax][]byte
 		sum  uint64 // sum of the prefetched words, which stops the compiler from removing the loads

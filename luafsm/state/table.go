@@ -286,9 +286,7 @@ func (t *Table) put(k key, i int, v lua.LValue) error {
 		}
 		return nil
 	}
-	if c := t.cur.Load(); c.wide && c.named >= uncachedMin {
-		s.uncached = c.tree
-	}
+	s.NoteLookup(t, nil)
 	s.touch(t)
 	at := placeOf(k)
 	t.h.sum = t.h.sum.sub(scalar(at, old)).add(scalar(at, v))

@@ -32,6 +32,9 @@ type localConn struct {
 	member bool // the user has all permissions, like a member
 }
 
+// localSteps is the most that ReadStale spends on a query, which it can't cancel.
+const localSteps = 1_000_000
+
 // queriers is a pool of Queriers for ReadStale, which runs on its caller's goroutine.
 type queriers struct{ sync.Pool }
 
@@ -53,20 +56,13 @@ func (c localConn) ReadStale(query []byte) (result []byte, ok bool) {
 	defer v.Release()
 	q, _ := n.queriers.Get().(*luafsm.Querier)
 	if q == nil {
-		q = &luafsm.Querier{Print: n.print, Failed: func(f luafsm.Failure) {
-			if f.Result.Code != command.CodeBudget { // a budget error is retried; see below
-				n.callFailed(f)
-			}
-		}}
-		// Deny extra memory, since any number of these reads may run at once. Large queries
-		// then fall back to the reader pool.
-		q.Lend = func(int) error { return &command.Error{Code: command.CodeBudget} }
+		q = &luafsm.Querier{Failed: n.callFailed}
 	}
 	defer n.queriers.Put(q)
 	var room [1]openCall
 	calls := n.calls.arrive(room[:0], burst[:], n.calls.now())
-	if result = q.Query(v, query, nil); resultCode(result) == command.CodeBudget {
-		return nil, false // fall back to the readers, which can run and cancel long queries
+	if result, _ = q.Try(v, query, nil, localSteps); result == nil {
+		return nil, false // fall back to the readers, which can lend memory and cancel long queries
 	}
 	for i := range calls {
 		n.calls.end(&calls[i], result, n.calls.now())

@@ -41,6 +41,7 @@ type Node struct {
 	dirty     queue[*clientConn]  // connections with responses to flush
 	readers   *readers
 	stale     staleReads
+	quick     quickReads // owned by the applier
 	queriers  queriers
 	watches   *watches
 	calls     *calls

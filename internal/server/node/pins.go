@@ -110,7 +110,12 @@ func (n *Node) boundVersions(a *replica.Applier) {
 		over = true
 		if ps.evictOldest(ps.dump.index) || ps.dump.done == nil && ps.evictOldest(math.MaxUint64) {
 			n.retained.Shed()
-		} else if !n.awaitDump() {
+			continue
+		}
+		if ps.dump.done != nil {
+			n.stale.hold(a) // for the stale reads that arrive during the wait
+		}
+		if !n.awaitDump() {
 			ps.horizon.Store(uint64(a.State().Index))
 			break
 		}

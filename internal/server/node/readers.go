@@ -111,7 +111,27 @@ func (r *readers) submitted(works []replica.Work) {
 
 func (r *readers) ended(q *replica.Query) { r.bytes.Add(-int64(len(q.Payload))) }
 
+// unqueued returns the number of leading queries whose clients have none in the pool. Those
+// may be answered elsewhere without overtaking their client's earlier queries.
+func (r *readers) unqueued(queries []replica.Query) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.clients) > 0 {
+		for i := range queries {
+			if r.clients[queries[i].Ticket.To] != nil {
+				return i
+			}
+		}
+	}
+	return len(queries)
+}
+
+// push queues queries to run on v, and releases the caller's reference to v.
 func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
+	defer v.Release()
+	if len(queries) == 0 {
+		return
+	}
 	var refused []replica.Query
 	r.mu.Lock()
 	for i, q := range queries {
@@ -213,6 +233,12 @@ func (r *readers) run() {
 		}
 		return r.long.nextTurn(r.node, long)
 	}
+	querier.Upcoming = func(i int) []byte {
+		if i += done + 1; i < len(turn) && long == nil {
+			return turn[i].query.Payload
+		}
+		return nil
+	}
 	borrowed := 0 // bytes borrowed by the running query
 	querier.Lend = func(n int) error {
 		if !r.node.querying.Take(int64(n)) {
@@ -276,9 +302,7 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 			c.Reply(t.ID, unreadWaits)
 			return buf
 		}
-		if c.user.Name != "" {
-			querier.User = access.User{Name: c.user.Name, Rights: c.rights()}
-		}
+		querier.User = c.sender(&d.query)
 		buf = r.cursors.query(c, querier, d.version, d.query.Payload, buf[:0])
 	} else {
 		buf = querier.Query(d.version, d.query.Payload, buf[:0])
@@ -288,4 +312,12 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 		return nil
 	}
 	return buf
+}
+
+// sender returns the user on whose behalf one of c's queries runs.
+func (c *clientConn) sender(q *replica.Query) (u access.User) {
+	if c.user.Name != "" {
+		u.Name, u.Rights = c.user.Name, c.rights()
+	}
+	return u
 }

@@ -3,10 +3,12 @@ package node
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 )
 
 // staleWait is how long a stale read waits for a busy applier. The wait means that the read
@@ -14,31 +16,36 @@ import (
 const staleWait = 20 * time.Millisecond
 
 // An entry with at least batchedCalls calls indicates that clients are pipelining. While
-// such entries arrive, the applier publishes a version only once per staleWait/2.
-// Publishing costs throughput, since the applier must then copy each table it modifies.
+// such entries arrive, the applier replaces a held version only once per staleWait/2.
 const batchedCalls = 16
 
-// If there has been no stale read for staleInterest, the applier stops publishing versions
-// before large entries. The next stale read then waits for the entry being applied.
+// After a stale read, more are expected for staleInterest.
 const staleInterest = 10 * time.Second
 
 // staleReads keeps stale reads out of the applier's queue. The applier serves them after
-// its current batch of work. If the batch takes too long, the loop serves them from the
-// last published version.
+// its current batch of work. If the batch takes too long, the loop serves them from a version
+// that the applier has published beforehand. If there is none, the applier serves them as
+// soon as its current call ends.
 type staleReads struct {
+	overdue atomic.Bool // the loop had no version for reads that have waited too long
+
 	mu      sync.Mutex
 	waiting []replica.Query
 	since   time.Time // when the oldest waiting read arrived; kept after it is served
 
 	pending   int             // number of work items that the applier has not finished
 	busy      bool            // the applier is working
-	version   *luafsm.Version // the state before the applier's current work
+	version   *luafsm.Version // the state before the applier's current work; see needsVersion
 	idle      *luafsm.Version // the current state, if a read has used it since the applier last ran
 	published time.Time
 	batchedAt time.Time // time of the last entry with at least batchedCalls calls
 }
 
-type publisher interface{ Publish() *luafsm.Version }
+type publisher interface {
+	Publish() *luafsm.Version
+	PublishPartial() *luafsm.Version
+	Brief(raft.Entry) bool
+}
 
 // readStale queues a stale read. It runs on the loop goroutine.
 func (n *Node) readStale(q replica.Query) {
@@ -67,9 +74,7 @@ func (s *staleReads) before(w *replica.Work, a publisher) {
 	s.setIdle(nil)
 	now := time.Now()
 	switch {
-	case w.Kind == replica.WorkRead:
-		s.release() // later stale reads must not see an older state than this read
-	case w.Entry.Span >= batchedCalls && now.Sub(s.since) > staleInterest && len(s.waiting) == 0:
+	case !s.needsVersion(w, a, now):
 		s.release()
 	case s.version == nil || now.Sub(s.batchedAt) > staleWait/2 || now.Sub(s.published) > staleWait/2:
 		s.release()
@@ -77,6 +82,31 @@ func (s *staleReads) before(w *replica.Work, a publisher) {
 	}
 	if w.Entry.Span >= batchedCalls {
 		s.batchedAt = now
+	}
+}
+
+// needsVersion reports whether to hold a version for stale reads while the applier does w.
+// That is costly, since each write must then copy the tree nodes above its key.
+func (s *staleReads) needsVersion(w *replica.Work, a publisher, now time.Time) bool {
+	switch w.Kind {
+	case replica.WorkApply:
+		expected := len(s.waiting) > 0 || now.Sub(s.since) <= staleInterest
+		if w.Entry.Span < batchedCalls { // the copies are cheap beside the entry's other costs
+			return expected || !a.Brief(w.Entry)
+		}
+		return expected && !a.Brief(w.Entry)
+	case replica.WorkDryRun, replica.WorkInstall:
+		return true
+	}
+	return false // the work is short, and later stale reads must not see an older state than a WorkRead
+}
+
+// hold makes sure that there is a version for the loop, before the applier blocks.
+func (s *staleReads) hold(a publisher) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.version == nil {
+		s.version, s.published = a.Publish(), time.Now()
 	}
 }
 
@@ -95,6 +125,7 @@ func (n *Node) serveStale(a publisher, works []replica.Work) {
 	queries := s.waiting
 	s.waiting, s.busy = nil, false
 	s.pending -= len(works)
+	s.overdue.Store(false)
 	if len(queries) == 0 && (len(works) == 0 || works[len(works)-1].Kind != replica.WorkRead) {
 		s.mu.Unlock()
 		return
@@ -105,6 +136,29 @@ func (n *Node) serveStale(a publisher, works []replica.Work) {
 	s.setIdle(v)
 	s.mu.Unlock()
 	effects{n}.Read(v, queries)
+}
+
+// serveStaleMidway serves the waiting reads if they are overdue. The applier calls it after
+// each call.
+func (n *Node) serveStaleMidway(a publisher) {
+	s := &n.stale
+	if !s.overdue.Load() {
+		return
+	}
+	s.overdue.Store(false)
+	s.mu.Lock()
+	var v *luafsm.Version
+	if s.version == nil { // otherwise the loop serves them, and must not go back to an older state
+		v = a.PublishPartial()
+	}
+	if v == nil {
+		s.mu.Unlock()
+		return
+	}
+	queries := s.waiting
+	s.waiting = nil
+	s.mu.Unlock()
+	n.readers.push(v, queries)
 }
 
 // dispatch passes work items to the applier. They go straight to the readers instead if
@@ -120,7 +174,7 @@ func (n *Node) dispatch(works []replica.Work) {
 	if v != nil && s.pending == 0 && len(works) == 1 && works[0].Kind == replica.WorkRead && !slices.ContainsFunc(works[0].Queries, watches) {
 		v.Retain()
 		s.mu.Unlock()
-		effects{n}.Read(v, works[0].Queries)
+		n.readers.push(v, works[0].Queries)
 		return
 	}
 	s.pending += len(works)
@@ -157,12 +211,14 @@ func (l *loop) serveOverdueStale() {
 		s.release() // the version would keep deleted state in memory
 	}
 	v, queries := s.version, s.waiting
-	if v == nil || len(queries) == 0 || time.Since(s.since) < staleWait {
+	overdue := len(queries) > 0 && time.Since(s.since) >= staleWait
+	if v == nil || !overdue {
+		s.overdue.Store(overdue)
 		s.mu.Unlock()
 		return
 	}
 	v.Retain()
 	s.waiting = nil
 	s.mu.Unlock()
-	effects{l.Node}.Read(v, queries)
+	l.readers.push(v, queries)
 }

@@ -1,36 +1,115 @@
 package node
 
 import (
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
-	"github.com/syncsh/syncsh/raft"
 )
 
 // steppedNode returns a node without goroutines, and its state machine.
-func steppedNode() (*Node, publisher) {
+func steppedNode() (*Node, *luafsm.Machine) {
 	n := &Node{}
 	n.readers = newReaders(n)
 	return n, luafsm.New(luafsm.Options{})
 }
 
-func TestBatchesPublishOnlyForStaleReaders(t *testing.T) {
-	n, a := steppedNode()
-	publishes := func(calls int) bool {
-		n.stale.before(&replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Span: uint32(calls)}}, a)
-		return n.stale.version != nil
+func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
+	call := command.AppendCall(nil, 0, 0, "counter", "inc", nil)
+	deploy := command.AppendDeploy(nil, 0, 0, nil)
+	for _, c := range []struct {
+		name          string
+		cmd           []byte
+		count         int
+		alone, beside bool // whether a version is held without a stale reader, and with one
+	}{
+		{"a call", call, 1, false, true},
+		{"pipelined calls", call, batchedCalls, false, false},
+		{"a deploy", deploy, 1, true, true},
+		{"pipelined deploys", deploy, batchedCalls, false, true},
+	} {
+		n, m := steppedNode()
+		publishes := func() bool {
+			n.stale.before(nextEntry(m, slices.Repeat([][]byte{c.cmd}, c.count)...), m)
+			return n.stale.version != nil
+		}
+		if got := publishes(); got != c.alone {
+			t.Errorf("%s without a stale reader: published is %v", c.name, got)
+		}
+		n.readStale(replica.Query{})
+		n.serveStale(m, nil)
+		if got := publishes(); got != c.beside {
+			t.Errorf("%s just after a stale read: published is %v", c.name, got)
+		}
 	}
-	if !publishes(1) {
-		t.Error("no version before a single call")
+}
+
+// stalledNode returns a node whose applier has stopped before a call to counter:inc, and has
+// never had a stale read. resume lets it continue.
+func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client, resume func()) {
+	var stall atomic.Bool
+	stalled, resumed := make(chan struct{}), make(chan struct{})
+	n = startNode(t, Config{Name: "solo", Single: true, onWork: func(w *replica.Work) {
+		if w.Kind == replica.WorkApply && stall.CompareAndSwap(true, false) {
+			close(stalled)
+			<-resumed
+		}
+	}})
+	t.Cleanup(n.Kill)
+	resume = sync.OnceFunc(func() { close(resumed) })
+	t.Cleanup(resume)
+	await(t, n)
+	cl = dial(t, n)
+	t.Cleanup(func() { cl.Close() })
+	deploy(t, cl)
+	if err := cl.SetSetting(t.Context(), "instructions", instructions); err != nil {
+		t.Fatal(err)
 	}
-	if publishes(batchedCalls) {
-		t.Error("a version before a batch, although nobody reads stale")
+	stall.Store(true)
+	cl.Do(wire.OpPropose, 0, patience, command.AppendCall(nil, 0, 0, "counter", "inc", nil), func(command.Result, error) {})
+	<-stalled
+	return n, cl, resume
+}
+
+// Even the first stale read does not wait for a call that may run for long.
+func TestFirstStaleReadPassesALongCall(t *testing.T) {
+	_, cl, _ := stalledNode(t, 1e9)
+	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); one(t, v, err) != int64(0) {
+		t.Errorf("read %v beside a stalled applier", v)
 	}
-	n.readStale(replica.Query{})
-	n.serveStale(a, nil)
-	if !publishes(batchedCalls) {
-		t.Error("no version before a batch, just after a stale read")
+}
+
+// Without a version, an overdue stale read waits for the current call, but not for the rest
+// of the applier's work.
+func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
+	n, cl, resume := stalledNode(t, 1e6)
+	got := make(chan []any, 1)
+	go func() {
+		v, _ := cl.Reading(client.Stale).Query(t.Context(), "counter", "get")
+		got <- v
+	}()
+	for end := time.Now().Add(patience); !n.stale.overdue.Load(); time.Sleep(TickInterval) {
+		if time.Now().After(end) {
+			t.Fatal("the read did not become overdue")
+		}
+	}
+	n.inbox.mu.Lock() // blocks the applier's report, which precedes serveStale
+	defer n.inbox.mu.Unlock()
+	resume()
+	select {
+	case v := <-got:
+		if one(t, v, nil) != int64(1) {
+			t.Errorf("read %v after one call", v)
+		}
+	case <-time.After(patience):
+		t.Error("the read waited for the end of the applier's work")
 	}
 }
 

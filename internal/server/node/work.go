@@ -39,6 +39,7 @@ func (n *Node) apply(a *replica.Applier) {
 	var works []replica.Work
 	n.backups.changedAt.Store(uint64(a.State().Index))
 	n.pins.applier = a
+	a.Between = func() { n.serveStaleMidway(a) }
 	n.census.take(a)
 	n.account(a)
 	var sweep <-chan time.Time
@@ -93,6 +94,7 @@ func (n *Node) apply(a *replica.Applier) {
 			now := time.Since(n.started)
 			if works[i].Kind == replica.WorkApply {
 				done.ApplyNs += int64(now - began)
+				n.quick.earn(works[i].Entry.Span)
 			}
 			if done.Bytes > doneBytes || done.Installed != nil || now-reported > reportEvery || n.ctx.Err() != nil {
 				n.report(a, done)
@@ -119,8 +121,7 @@ func (n *Node) report(a *replica.Applier, done replica.Done) {
 type effects struct{ n *Node }
 
 func (e effects) Read(v *luafsm.Version, queries []replica.Query) {
-	e.n.readers.push(v, queries)
-	v.Release()
+	e.n.readers.push(v, e.n.quick.answer(e.n, v, queries))
 }
 
 // Dump writes a snapshot on a separate goroutine while calls continue.

@@ -34,6 +34,9 @@ type Effects interface {
 // An Applier owns the state machine and executes a replica's Work in order. It may run on a
 // different goroutine from the replica.
 type Applier struct {
+	// Between, if set, is called after each call of an entry. It may call PublishPartial.
+	Between func()
+
 	machine *luafsm.Machine
 	lost    error // why the machine field is nil
 	effects Effects
@@ -72,6 +75,18 @@ func (a *Applier) Sweep(tables int) bool { return a.machine.Sweep(tables) }
 
 // Publish returns a version of the current state, which the caller must release.
 func (a *Applier) Publish() *luafsm.Version { return a.machine.Publish() }
+
+// Brief reports whether Between will be called often while e, the next entry, is applied.
+func (a *Applier) Brief(e raft.Entry) bool { return a.machine.Brief(e) }
+
+// PublishPartial is like Publish, for Between. It returns nil if the entry has changed the
+// users, because Effects.Users must precede any read of that state.
+func (a *Applier) PublishPartial() *luafsm.Version {
+	if a.machine.Users() != a.users {
+		return nil
+	}
+	return a.machine.PublishPartial()
+}
 
 // Largest returns the largest objects in descending order of size, up to the given number.
 func (a *Applier) Largest(most int) []luafsm.ObjectSize { return a.machine.Largest(most) }
@@ -221,10 +236,13 @@ func (a *Applier) apply(w *Work, done *Done) {
 // fit in memory together.
 func (a *Applier) answer(i int, result []byte) {
 	a.timer.callEnded()
-	if a.tickets == nil || a.machine.Err() != nil { // after an error the call was not applied
+	if a.machine.Err() != nil { // the call was not applied
 		return
 	}
-	if t := a.tickets[i]; t.To != nil {
-		t.To.Reply(t.ID, result)
+	if a.tickets != nil && a.tickets[i].To != nil {
+		a.tickets[i].To.Reply(a.tickets[i].ID, result)
+	}
+	if a.Between != nil {
+		a.Between()
 	}
 }
