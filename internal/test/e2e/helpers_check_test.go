@@ -23,6 +23,11 @@ import (
 //	event tick N          the Nth event has arrived
 //	mirror pair UP DOWN   a mirror of probe.pair was read
 //	own-write - N WRITTEN a mirror of the counter was read after a call that returned WRITTEN
+//	live pair UP DOWN     the live query probe:both was read
+//	changed pair UP       its callback was called
+//	visit USER N          a call of probe:visit for USER has returned N
+//	visit-failed USER     such a call has failed, and may have happened
+//	mine USER N NAME      the live query probe:mine of USER was read after that, and had these fields
 //	took WHAT MS          a call or a wait has ended
 //	outage, error WHAT    a helper has raised an error that may pass, or another
 //	left - N              the driver is done, and has N threads or tasks left
@@ -53,6 +58,7 @@ func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.M
 type history struct {
 	drivers    []string
 	mirrors    []string // the drivers that have them
+	live       []string // the drivers that have live queries and act for users
 	records    []record // of each driver in order
 	exactTries bool     // the queue can give a job back without using a try
 
@@ -137,6 +143,12 @@ func (h *history) check() []violation {
 	for _, driver := range h.mirrors {
 		h.checkMirrors(driver, during)
 	}
+	for _, driver := range h.live {
+		h.checkPair("live", driver, during)
+		h.checkCallbacks(driver)
+		h.checkVisits(driver, driver+"-a")
+		h.checkVisits(driver, driver+"-b")
+	}
 	for _, r := range h.of("left", "") {
 		if r.n > 0 {
 			h.report("leak", r.driver, "%d left: %s", r.n, r.text)
@@ -195,23 +207,28 @@ func (h *history) checkEvents(driver string) {
 	}
 }
 
-func (h *history) checkMirrors(driver string, during faultFinder) {
+// checkPair checks the reads of probe's pair. The kind of their records is mirror or live.
+func (h *history) checkPair(kind, driver string, during faultFinder) {
 	const age = helperTTL/2 + helperTTL/10 // the limit, and the time to record a read
 	emits, last := h.of("emit", ""), int64(0)
-	for _, r := range h.of("mirror", driver) {
+	for _, r := range h.of(kind, driver) {
 		switch since := r.at.Add(-age); {
 		case r.text != fmt.Sprint(-r.n):
-			h.report("mirror", driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
+			h.report(kind, driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
 		case r.n < last:
-			h.report("mirror", driver, "went back from %d to %d at %v", last, r.n, r.at)
+			h.report(kind, driver, "went back from %d to %d at %v", last, r.n, r.at)
 		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !during("stall", driver, since, r.at):
-			h.report("mirror", driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
+			h.report(kind, driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
 		}
 		last = r.n
 	}
 	if last != int64(len(emits)) {
-		h.report("mirror", driver, "ended at tick %d of %d", last, len(emits))
+		h.report(kind, driver, "ended at tick %d of %d", last, len(emits))
 	}
+}
+
+func (h *history) checkMirrors(driver string, during faultFinder) {
+	h.checkPair("mirror", driver, during)
 	reads := h.of("own-write", driver)
 	for _, r := range reads {
 		if written, err := strconv.ParseInt(r.text, 10, 64); err != nil || r.n < written {
@@ -220,6 +237,52 @@ func (h *history) checkMirrors(driver string, during faultFinder) {
 	}
 	if len(reads) == 0 {
 		h.report("progress", driver, "never read its own write")
+	}
+}
+
+// checkCallbacks checks that a live query's callback gets only new results, and gets the last.
+func (h *history) checkCallbacks(driver string) {
+	last := int64(0)
+	for _, r := range h.of("changed", driver) {
+		if r.n <= last {
+			h.report("live", driver, "had a callback for tick %d at %v, after one for tick %d", r.n, r.at, last)
+		}
+		last = r.n
+	}
+	if ticks := int64(len(h.of("emit", ""))); last != ticks {
+		h.report("live", driver, "had its last callback for tick %d of %d", last, ticks)
+	}
+}
+
+// checkVisits checks that each call for a user ran once and under that name, and that the
+// user's live query then showed it.
+func (h *history) checkVisits(driver, user string) {
+	var visits, unknown, reads int64
+	for _, r := range h.records {
+		if r.driver != driver || r.subject != user {
+			continue
+		}
+		switch r.kind {
+		case "visit-failed":
+			unknown++
+		case "visit":
+			if r.n <= visits || r.n > visits+unknown+1 {
+				h.report("acting", driver, "made visit %d of %s at %v, after visit %d and %d failed calls", r.n, user, r.at, visits, unknown)
+			} else {
+				unknown -= r.n - visits - 1
+			}
+			visits = r.n
+		case "mine":
+			reads++
+			if r.text != user {
+				h.report("acting", driver, "read the result of %s instead of %s at %v", r.text, user, r.at)
+			} else if r.n < visits {
+				h.report("live", driver, "read %d visits of %s at %v after making visit %d", r.n, user, r.at, visits)
+			}
+		}
+	}
+	if reads == 0 {
+		h.report("progress", driver, "never read the visits of %s", user)
 	}
 }
 
@@ -293,6 +356,15 @@ a 2 event tick 2
 a 1.5 mirror pair 1 -1
 a 2.5 mirror pair 2 -2
 a 3 own-write counter 7 7
+a 1.6 live pair 1 -1
+a 2.6 live pair 2 -2
+a 1.1 changed pair 1
+a 2.1 changed pair 2
+a 3 visit a-a 1
+a 3 mine a-a 1 a-a
+a 3 visit-failed a-b 0
+a 4 visit a-b 2
+a 4 mine a-b 2 a-b
 a 20 took call 10
 a 21 left - 0
 a 22 exit - 0`
@@ -317,13 +389,22 @@ a 22 exit - 0`
 		{"mirror", "a 1.5 mirror", "a 5 mirror"},
 		{"mirror", "a 2.5 mirror pair 2 -2\n", ""},
 		{"mirror", "counter 7 7", "counter 6 7"},
+		{"live", "live pair 1 -1", "live pair 1 0"},
+		{"live", "a 1.6 live", "a 5 live"},
+		{"live", "changed pair 1", "changed pair 2"},
+		{"live", "a 2.1 changed pair 2\n", ""},
+		{"live", "mine a-a 1", "mine a-a 0"},
+		{"acting", "1 a-a", "1 a-b"},
+		{"acting", "a 3 visit-failed a-b 0\n", ""},
+		{"acting", "a 3 visit a-a 1", "a 2 visit a-a 1\na 3 visit a-a 1"},
+		{"progress", "a 4 mine a-b 2 a-b\n", ""},
 		{"deadline", "call 10", "call 19000"},
 		{"deadline", "a 21 left - 0\n", ""},
 		{"error", "took call 10", "error consume 0"},
 		{"leak", "left - 0", "left - 1"},
 		{"leak", "\na 22 exit - 0", ""},
 	} {
-		h := history{drivers: []string{"a"}, mirrors: []string{"a"}, exactTries: true}
+		h := history{drivers: []string{"a"}, mirrors: []string{"a"}, live: []string{"a"}, exactTries: true}
 		for line := range strings.SplitSeq(strings.Replace(correct, c.right, c.wrong, 1), "\n") {
 			driver, rest, _ := strings.Cut(line, " ")
 			h.records = append(h.records, parseRecord(driver, rest))

@@ -38,6 +38,9 @@ const (
 	driversEnd = client.DefaultTimeout + 3*helperTTL
 )
 
+// liveDrivers are the drivers that use live queries and act for users.
+var liveDrivers = []string{}
+
 // TestHelpers runs the real clients against three nodes under faults, and checks the history
 // that they record against docs/GUARANTEES.md.
 //
@@ -46,7 +49,8 @@ const (
 // and takes "brief-NAME" again and again, staying after a slow acquisition. It waits a second
 // for the lock "taken", calls a counter, and calls an object that is sometimes migrating. It
 // consumes jobs, stopping its consumer often, and follows the topic "tick". Lua also campaigns;
-// the others read mirrors.
+// the others read mirrors. Those in liveDrivers also read the live query probe:both, and act for
+// the users NAME-a and NAME-b, each of whom calls probe:visit and reads the live query probe:mine.
 //
 // The seed fixes the faults and the jobs, but not how the processes interleave.
 func TestHelpers(t *testing.T) {
@@ -177,6 +181,9 @@ func (r *helperRun) startDrivers(seed uint64) {
 	if _, err := os.Stat(filepath.Join(tree, "client/mirror.go")); err == nil {
 		sources = append(sources, "helpers_mirror.go")
 		r.history.mirrors = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
+	}
+	if _, err := os.Stat(filepath.Join(tree, "internal/server/watch")); err == nil {
+		r.history.live = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return !slices.Contains(liveDrivers, name) })
 	}
 	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver")}
 	for _, name := range sources {
@@ -383,6 +390,8 @@ func (r *helperRun) windDown() {
 	}
 	r.awaitRecord(r.history.drivers, "event", ticks.(int64))
 	r.awaitRecord(r.history.mirrors, "mirror", ticks.(int64))
+	r.awaitRecord(r.history.live, "live", ticks.(int64))
+	r.awaitRecord(r.history.live, "changed", ticks.(int64))
 	if err := os.WriteFile(filepath.Join(r.work, "stop"), nil, 0o600); err != nil {
 		r.t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ local Probe = object "probe"
 function Probe:init()
   self.pair = {up = 0, down = 0}             -- their sum is 0 between calls
   self.held = {}                             -- locks that were held at the last tick
+  self.visits = {}                           -- user -> count
 end
 
 --- Emits the next number, and briefly takes each lock that has become free.
@@ -24,4 +25,23 @@ function Probe.replicated:tick(names)
   emit("tick", self.pair.up)
   self.pair.down = self.pair.down - 1
   return self.pair.up, tokens
+end
+
+---@return {up: integer, down: integer}
+function Probe.query:both()
+  return {up = self.pair.up, down = self.pair.down}
+end
+
+--- Counts a visit of the calling user.
+---@return integer visits
+function Probe.replicated:visit()
+  local _, user = caller()
+  self.visits[user] = (self.visits[user] or 0) + 1
+  return self.visits[user]
+end
+
+---@return {user: string, visits: integer}
+function Probe.query:mine()
+  local _, user = caller()
+  return {user = user, visits = self.visits[user] or 0}
 end
