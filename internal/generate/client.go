@@ -27,6 +27,7 @@ type client struct {
 type language struct {
 	head    string
 	modules string // names of the runtime's modules
+	waiting string // further modules that the module "recipes" needs
 	join    func(modules string) string
 	export  string // format of the line that exports a runtime class under its public name
 	// reserved lists the words that can't be class names. Adding a word could rename a
@@ -68,7 +69,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 	}
 	modules := l.modules
 	if slices.ContainsFunc(objects, isLock) || slices.ContainsFunc(objects, isQueue) {
-		modules += " recipes"
+		modules += " " + l.waiting + " recipes"
 	}
 	c.WriteString(l.head + l.join(modules))
 	classes := make([]string, len(objects)) // name the objects first, so that records can't take their names

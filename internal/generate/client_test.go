@@ -46,6 +46,8 @@ function Map.query:__init__(t) end
 function Map.query:__slots__() end
 function Map.query:submit() end
 function Map.query:property() end
+function Map.query:live(options) end
+function Map.query:__proto__() end
 local AsyncMap = object "async_map"
 local Any = object "any"                     -- a type in Python
 function Any:init() end
@@ -62,7 +64,7 @@ function B:init() end
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
 	// The runtimes must work with an object named after any word in them.
-	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" recipes")+joinTypeScript(typescriptModules+" recipes"), -1)
+	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})
 	}

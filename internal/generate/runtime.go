@@ -17,7 +17,7 @@ var sources embed.FS
 // The runtimes' modules, in dependency order.
 const (
 	pythonModules     = "values process threads link call lane order dispatcher backlog watch tree listener copy stream mirror sender cluster containers child localnode"
-	typescriptModules = "values time nodes lane dispatcher watch tree mirror store pages cluster child localnode"
+	typescriptModules = "values time nodes lane dispatcher messages link streams watch tree content mirror store pages cluster child localnode"
 )
 
 var (

@@ -40,6 +40,9 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 			case "/v1/session":
 				fmt.Fprintf(w, "{\"session\":%d}\n", c.sessions.Add(1))
 				return
+			case "/v1/stream": // as at an older node, each stream has its own connection
+				http.NotFound(w, r)
+				return
 			case "/v1/calls":
 				c.calls.Add(1)
 			}
@@ -380,6 +383,52 @@ print(futures[249].result(), futures[250].done())`,
 			io.WriteString(w, strings.Replace(refusal("not_found", 404, "false"), "a text", "there is nothing at "+r.URL.Path, 1))
 		},
 		want: "mirrors require a newer version of syncsh: upgrade the nodes",
+	},
+	{
+		name: "a mirror whose load is interrupted, and which resumes without one",
+		ts: `
+const m = await cluster.mirror("o");
+while (m.index < 2) await new Promise((resolve) => setTimeout(resolve, 10));
+console.log(m.value.join())`,
+		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Last-Event-ID") != "" {
+				io.WriteString(w, "id: c.2\n"+`data: [{"kind":"progress","index":2,"elapsed":0,"stream":"third"}]`+"\n\n")
+				return
+			}
+			io.WriteString(w, "id: c.1\n"+`data: [{"kind":"load","stream":"first","value":[1,2]},{"kind":"progress","index":1,"elapsed":0}]`+"\n\n")
+			io.WriteString(w, `data: [{"kind":"load","stream":"second","value":[]}]`+"\n\n")
+		},
+		want: "1,2",
+	},
+	{
+		name: "a batch acts for one user, and a caller's calls keep their order across users",
+		ts: `
+const users = [cluster.actingAs("ann"), cluster.actingAs("ann"), cluster, cluster.actingAs(" é%"), cluster.actingAs("ann")];
+console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m", [])))))`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			for range strings.Lines(string(body)) {
+				fmt.Fprintf(w, "{\"values\":[\"%d/%d:%s:%s\"]}\n", c.executed.Add(1), c.calls.Load(), r.Header.Get("Syncsh-As"), r.URL.Query().Get("acting"))
+			}
+		},
+		want: "1/1:ann:true 2/1:ann:true 3/2:: 4/3:%20%C3%A9%25:true 5/4:ann:true",
+	},
+	{
+		name: "a user's call to an object overtakes another user's",
+		ts: `
+const slow = cluster.actingAs("ann").call("o", "m", []);
+await new Promise((resolve) => setTimeout(resolve));
+console.log(await cluster.actingAs("ben").call("o", "m", []), await slow)`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+			switch r.Header.Get("Syncsh-As") {
+			case "ann":
+				<-c.released
+			case "ben":
+				defer c.release()
+			}
+			c.execute(w, r, func(string) bool { return true })
+		},
+		want: "1 2",
 	},
 	{
 		name: "a mirror whose first request is slow to arrive",

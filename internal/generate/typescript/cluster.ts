@@ -1,38 +1,76 @@
 // The client's public interface.
+import { _Result, _State } from "./content.js";
 import { _Dispatcher } from "./dispatcher.js";
 import { type _Answer, type _Call, type _Kind, _Lane } from "./lane.js";
-import { _Mirror } from "./mirror.js";
-import { _Nodes } from "./nodes.js";
+import { type _MirrorOptions, type _Source, _Mirror } from "./mirror.js";
+import { type _Request, _Nodes } from "./nodes.js";
 import { type _Entries, allPages } from "./pages.js";
 import { _Store } from "./store.js";
+import { type _Records, _Streams } from "./streams.js";
 import { after, now } from "./time.js";
-import { type _Value, SyncshError, encode, lost } from "./values.js";
-import { type Change, type Emitted, follow, updates, urlPath } from "./watch.js";
+import { type _Value, SyncshError, encode, lost, returned } from "./values.js";
+import { type Change, type Emitted, updates, urlPath } from "./watch.js";
+
+const _NAME = 256; // bytes in the name of a user to act for
 
 /** The keys of a path, and optionally a mirror's options. */
-type _MirrorPath = (string | number | boolean | Uint8Array | { maxStaleness?: number | null })[];
+type _MirrorPath = (string | number | boolean | Uint8Array | _MirrorOptions)[];
+
+/** What close() ends or waits for. */
+class _Activity {
+  calls = new globalThis.Set<Promise<_Answer>>();
+  streams = new globalThis.Set<AbortController>();
+}
+
+/** What a Cluster and its views have in common. */
+class _Shared {
+  nodes: _Nodes;
+  streams: _Streams;
+  writes: _Dispatcher;
+  queries: _Dispatcher;
+  mirrors = new globalThis.Set<_Mirror>();
+  activity = new _Activity();
+  caller: object | undefined; // stands for the code that is running now: its calls keep their order
+
+  constructor(target: string | undefined, timeout: number) {
+    this.nodes = new _Nodes(target);
+    this.streams = new _Streams(this.nodes, timeout);
+    this.writes = new _Dispatcher(this.nodes, "write");
+    this.queries = new _Dispatcher(this.nodes, "query");
+  }
+}
 
 /** A client of a cluster. One per program is enough. */
 export class Cluster {
-  #nodes: _Nodes;
+  #shared: _Shared;
   #timeout: number;
-  #writes: _Dispatcher;
-  #queries: _Dispatcher;
-  #caller: object | undefined; // stands for the code that is running now: its calls keep their order
-  #inFlight = new globalThis.Set<Promise<_Answer>>();
-  #streams = new globalThis.Set<AbortController>();
-  #mirrors = new globalThis.Set<_Mirror>();
+  #acting: string | undefined; // set in a view
+  #activity: _Activity; // a view's own is also part of the shared one
 
   /**
    * @param target "host:port,host:port", the line that `syncsh user add` prints, for HTTPS, or the address of `syncsh web`; by
    *   default SYNCSH_CONNECT. A browser gives the path at which its own server passes requests on, such as "/syncsh".
    * @param timeout the deadline of a call in milliseconds, including its retries
+   * @param _view only for actingAs()
    */
-  constructor(target?: string, timeout = 10_000) {
-    this.#nodes = new _Nodes(target);
+  constructor(target?: string, timeout = 10_000, _view?: { shared: _Shared; acting: string }) {
+    this.#shared = _view?.shared ?? new _Shared(target, timeout);
     this.#timeout = timeout;
-    this.#writes = new _Dispatcher(this.#nodes, "write");
-    this.#queries = new _Dispatcher(this.#nodes, "query");
+    this.#acting = _view?.acting;
+    this.#activity = _view ? new _Activity() : this.#shared.activity;
+  }
+
+  /**
+   * Returns a view of this client whose calls and queries run for a user: caller() returns that name. The login needs the
+   * permission `as:` for it. A view shares the connections, so it is cheap, and needs no close().
+   */
+  actingAs(name: string): Cluster {
+    // A missing name must not leave the view with the login's own identity.
+    if (typeof name !== "string") throw new globalThis.TypeError(`the name to act for must be a string, not ${name === null ? name : typeof name}`);
+    if (!/^[^\p{Cc}\p{Cs}]+$/u.test(name) || new globalThis.TextEncoder().encode(name).length > _NAME) {
+      throw new globalThis.RangeError(`the name to act for must be 1 to ${_NAME} bytes of text without control characters`);
+    }
+    return new Cluster(undefined, this.#timeout, { shared: this.#shared, acting: name });
   }
 
   /** Calls a replicated method exactly once. Returns its value, or a list of at least `returns` values, which is always truthy. */
@@ -62,20 +100,30 @@ export class Cluster {
    */
   async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<_Mirror<T>> {
     const last = path.at(-1), options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
-    const { maxStaleness = 10_000 } = options ?? {}, limit = maxStaleness ?? Infinity;
-    if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null"); // two heartbeats
-    const stop = this.#newStream(), mirror = new _Mirror<T>(this.#nodes, object, options ? path.slice(0, -1) : path, limit, this.#timeout, stop);
-    this.#mirrors.add(mirror);
-    stop.signal.addEventListener("abort", () => this.#mirrors.delete(mirror));
-    return mirror._loaded(this.#timeout);
+    const keys = options ? path.slice(0, -1) : path;
+    return this.#open({ object, request: this.#get(`mirror/${urlPath(object, keys)}?`), content: new _State(object, keys.length) }, options);
+  }
+
+  /**
+   * Resolves to a mirror of a query's result, once that has arrived. It needs only the permission to run the query. While the
+   * query raises an error, reads throw it. `returns` is as for query().
+   */
+  async live<T = _Value>(object: string, method: string, args: _Value[] = [], options: _MirrorOptions & { returns?: number } = {}): Promise<_Mirror<T>> {
+    if (!Array.isArray(args)) throw new globalThis.TypeError("the arguments of a live query must be an array");
+    const path = `live/${encodeURIComponent(object)}/${encodeURIComponent(method)}?`;
+    const request: _Request = { method: "POST", path, body: encode(args), acting: this.#acting };
+    return this.#open({ object, request, content: new _Result(object, method, options.returns ?? 1) }, options);
   }
 
   /**
    * Returns at once a mirror for a component that is also rendered on a server. It shows `initial` until it has loaded, and
-   * connects only while it has subscribers, which it never has on the server.
+   * connects only while it has subscribers, which it never has on the server. It takes an object and a path, or a function that
+   * opens a live query, such as `() => box.live.mine()`.
    */
-  store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T> {
-    return new _Store(initial, () => this.mirror<T>(object, ...path));
+  store<T>(initial: T, open: () => Promise<_Mirror<T>>): _Store<T>;
+  store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T>;
+  store<T>(initial: T, source: string | (() => Promise<_Mirror<T>>), ...path: _MirrorPath): _Store<T> {
+    return new _Store(initial, typeof source === "function" ? source : () => this.mirror<T>(source, ...path));
   }
 
   /**
@@ -83,8 +131,8 @@ export class Cluster {
    * the latest. To stop, leave the loop or call return(), which also works while the loop is waiting.
    */
   watch(object: string, ...path: _Value[]): AsyncGenerator<Change, void> {
-    const url = `watch/${urlPath(object, path)}?`, stop = this.#newStream();
-    return updates(follow(this.#nodes, url, "", this.#timeout, stop.signal), stop);
+    const request = this.#get(`watch/${urlPath(object, path)}?`), stop = this.#newStream();
+    return updates(this.#shared.streams.follow(request, "", stop.signal), stop);
   }
 
   /**
@@ -93,16 +141,17 @@ export class Cluster {
    */
   events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
     const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();
-    const stream = follow(this.#nodes, `watch?topic=${encodeURIComponent(topic)}&${from}`, from ? "" : `${start ?? ""}`, this.#timeout, stop.signal);
+    const request = this.#get(`watch?topic=${encodeURIComponent(topic)}&${from}`);
+    const stream = this.#shared.streams.follow(request, from ? "" : `${start ?? ""}`, stop.signal);
     const first = (start ?? null) === null ? stream.next() : undefined, ready = Promise.resolve(first).then(() => {});
-    if (first) this.#writes.barrier(ready);
+    if (first) this.#shared.writes.barrier(ready);
     return Object.assign(updates<Emitted>(stream, stop, first), { ready });
   }
 
-  /** Ends watches and mirrors, and waits for calls in flight. */
+  /** Ends watches, mirrors and live queries, and waits for calls in flight: a view's own, or all of the client and its views. */
   async close(): Promise<void> {
-    for (const stop of this.#streams) stop.abort();
-    await Promise.all(this.#inFlight);
+    for (const stop of this.#activity.streams) stop.abort();
+    await Promise.all(this.#activity.calls);
   }
 
   /** @internal A call of a helper: no other call has to follow it. It has the client's timeout, but at most `most` and at least `least`. */
@@ -115,24 +164,46 @@ export class Cluster {
     return allPages(this, object, what, cursor);
   }
 
+  /** @internal Follows a topic from now on. The events of an object whose state the login may not read have no values. */
+  _signals(topic: string, stop: AbortController): AsyncGenerator<_Records, void> {
+    const request = { ...this.#get(`watch?topic=${encodeURIComponent(topic)}&`), signals: true };
+    return this.#shared.streams.follow(request, "", this.#newStream(stop).signal);
+  }
+
   /** @internal Adds the addresses that are new, in the form host:port. */
   _learn(addresses: string[]) {
-    this.#nodes.learn(addresses);
+    this.#shared.nodes.learn(addresses);
   }
 
   #thisCaller(): object {
-    if (!this.#caller) queueMicrotask(() => (this.#caller = undefined));
-    return (this.#caller ??= {});
+    const shared = this.#shared;
+    if (!shared.caller) queueMicrotask(() => (shared.caller = undefined));
+    return (shared.caller ??= {});
   }
 
-  #newStream(): AbortController {
-    const stop = new AbortController();
-    this.#streams.add(stop);
-    stop.signal.addEventListener("abort", () => this.#streams.delete(stop));
+  #get(path: string): _Request {
+    return { method: "GET", path, acting: this.#acting };
+  }
+
+  #newStream(stop = new AbortController()): AbortController {
+    for (const { streams } of [this.#activity, this.#shared.activity]) {
+      streams.add(stop);
+      stop.signal.addEventListener("abort", () => streams.delete(stop));
+    }
     return stop;
   }
 
+  #open<T>(source: _Source, { maxStaleness = 10_000 }: _MirrorOptions = {}): Promise<_Mirror<T>> {
+    const { streams, mirrors } = this.#shared, limit = maxStaleness ?? Infinity;
+    if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null"); // two heartbeats
+    const stop = this.#newStream(), mirror = new _Mirror<T>(streams, source, limit, stop);
+    mirrors.add(mirror);
+    stop.signal.addEventListener("abort", () => mirrors.delete(mirror));
+    return mirror._loaded(this.#timeout);
+  }
+
   async #run(kind: _Kind, object: string, call: unknown, returns: number, timeout: number, caller?: object): Promise<_Value> {
+    const { nodes, writes, queries, mirrors, activity } = this.#shared;
     const line = encode(call), by = now() + timeout;
     const ended = new Promise<_Answer>((resolve) => {
       const end = (answer: _Answer) => {
@@ -140,22 +211,22 @@ export class Cluster {
         clearTimeout(timer);
         resolve(answer);
       };
-      const c: _Call = { object, line, timeout, by, caller, inFlight: false, maybe: false, ended: false, end };
+      const c: _Call = { object, line, timeout, by, acting: this.#acting, caller, inFlight: false, maybe: false, ended: false, end };
       const timer = after(timeout, () => {
         end({ ...(c.last ?? lost({ message: `waited ${timeout} ms` })), happened: c.inFlight || c.maybe ? null : false });
       });
-      if (kind === "renewal") void new _Lane(this.#nodes, kind).send([c], () => {}); // it waits for nothing
-      else (kind === "write" ? this.#writes : this.#queries).add(c);
+      if (kind === "renewal") void new _Lane(nodes, kind).send([c], () => {}); // it waits for nothing
+      else (kind === "write" ? writes : queries).add(c);
     });
-    this.#inFlight.add(ended);
+    activity.calls.add(ended);
+    this.#activity.calls.add(ended);
     const answer = await ended, { index } = answer;
-    this.#inFlight.delete(ended);
-    if (kind === "write" && this.#mirrors.size > 0 && index && ("values" in answer || answer.happened)) {
-      await Promise.all([...this.#mirrors].map((mirror) => mirror._require(object, index, by)));
+    activity.calls.delete(ended);
+    this.#activity.calls.delete(ended);
+    if (kind === "write" && mirrors.size > 0 && index && ("values" in answer || answer.happened)) {
+      await Promise.all([...mirrors].map((mirror) => mirror._require(object, index, by)));
     }
     if (!("values" in answer)) throw new SyncshError(answer);
-    const { values } = answer;
-    while (values.length < returns) values.push(null);
-    return returns === 1 ? values[0] : values;
+    return returned(answer.values, returns);
   }
 }

@@ -14,7 +14,9 @@ export interface _Call {
   timeout: number;
   /** The deadline. */
   by: number;
-  /** Set if later calls of this caller, or to this object, must follow this one. */
+  /** The user that it acts for. The calls of a batch have the same one. */
+  acting: string | undefined;
+  /** Set if later calls of this caller, or to this object for this user, must follow this one. */
   caller: unknown;
   inFlight: boolean;
   /** An earlier attempt may have taken effect. */
@@ -94,7 +96,7 @@ export class _Lane {
     let sent = false;
     try {
       if (this.#kind === "write" && this.#session === 0) {
-        this.#session = decode(await nodes.post("session?", { node: nodes.current, patience, by })).session;
+        this.#session = decode(await nodes.text({ method: "POST", path: "session?" }, { node: nodes.current, patience, by })).session;
         this.#serial = 1;
       }
       sent = true;
@@ -103,7 +105,7 @@ export class _Lane {
       const path = this.#kind === "query" ? "calls?read=linearizable&" : "calls?"; // the option refuses writes
       const head: Record<string, string> = this.#kind === "write" ? { "Idempotency-Key": `${this.#session}.${this.#serial}` } : {};
       let position = -1;
-      for await (const lines of nodes.request(path, head, body, { node, patience, by })) {
+      for await (const lines of nodes.request({ method: "POST", path, head, body, acting: calls[0]!.acting }, { node, patience, by })) {
         for (const { position: given, ...answer } of decode(`[${lines.trim().replaceAll("\n", ",")}]`)) {
           const c = calls[(position = given ?? position + 1)];
           if (!c || c.ended) continue;

@@ -1,9 +1,9 @@
-// Live local copies of state.
-import { type _Nodes, _TRY } from "./nodes.js";
+// Live local copies of state and of query results.
+import { type _Content, _Result } from "./content.js";
+import type { _Request } from "./nodes.js";
+import type { _Origin, _Streams } from "./streams.js";
 import { after, now, sleep, suspended, uptime } from "./time.js";
-import { _Tree } from "./tree.js";
 import { type _Value, SyncshError } from "./values.js";
-import { follow, urlPath } from "./watch.js";
 
 const _KEEPS_UP = 2000; // the greatest age of a mirror that gets its heartbeats
 const _CATCH_UP = 250; // milliseconds that a call gives an older mirror, which may be about to recover
@@ -12,47 +12,57 @@ const _RECHECK = 1000; // between checks of the age: a suspension ages a mirror 
 /** A mirror's last value, and the error that reading it would throw. */
 export interface _Snapshot<T> { readonly value: T; readonly error: SyncshError | undefined }
 
-/** A live local copy of an object's state, from Cluster.mirror(). */
+export interface _MirrorOptions {
+  /** Reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null for no limit. */
+  maxStaleness?: number | null;
+}
+
+/** What a mirror follows. */
+export interface _Source { object: string; request: _Request; content: _Content }
+
+/** A live local copy of an object's state, from Cluster.mirror(), or of a query's result, from Cluster.live(). */
 export class _Mirror<T = _Value> {
-  #nodes: _Nodes;
   #name: string;
+  #content: _Content;
   #limit: number;
   #stop: AbortController;
-  #tree: _Tree | undefined;
+  #changes = 0; // how often the content has changed
   #index = 0;
   #current = -Infinity; // the uptime() at which it was last known to be current
   #loadingAt = now(); // when a page came
   #wanted = 0; // the index of this client's latest write
   #required = 0; // the same among the calls that have resolved before the mirror reflected them
   #error: SyncshError | undefined; // final
-  #stream: { id: string; node: string; synced: number; syncing: boolean } | undefined;
+  #stream: { token: string; origin: _Origin; synced: number; syncing: boolean } | undefined;
   #snapshot: _Snapshot<T> | undefined;
-  #readable = false; // as the listeners last learned
+  #fresh = false; // as the listeners last learned
   #listeners = new globalThis.Set<() => void>();
   #waiters = new globalThis.Set<() => void>();
   #timer: ReturnType<typeof after> | undefined;
 
   /** @internal */
-  constructor(nodes: _Nodes, object: string, path: _Value[], limit: number, timeout: number, stop: AbortController) {
-    this.#nodes = nodes;
+  constructor(streams: _Streams, { object, request, content }: _Source, limit: number, stop: AbortController) {
     this.#name = object;
+    this.#content = content;
     this.#limit = limit;
     this.#stop = stop;
-    const heartbeat = Math.round(Math.max(Math.min(limit / 4, 1000), 100)), url = `mirror/${urlPath(object, path)}?heartbeat=${heartbeat}ms&`;
+    const heartbeat = Math.round(Math.max(Math.min(limit / 4, 1000), 100));
     stop.signal.addEventListener("abort", () => this.#end(new SyncshError({ code: "closed", detail: "the mirror is closed", happened: false, status: 409 })));
-    this.#receive(url, path.length, timeout, heartbeat).catch((e) => {
-      const detail = `invalid data in the mirror of ${object}: ${e}`;
+    this.#receive(streams, { ...request, path: `${request.path}heartbeat=${heartbeat}ms&` }, heartbeat).catch((e) => {
+      const detail = `invalid data in ${content.title}: ${e}`;
       this.#end(e instanceof SyncshError ? e : new SyncshError({ code: "bad_argument", detail, happened: false, status: 502 }));
     });
   }
 
   /**
-   * The state at one log index. It never changes once returned; don't modify it.
-   * Throws the code "stale" while older than maxStaleness, and "not_found" after a drop or a restore.
+   * The state, or the query's result, at one log index. It never changes once returned; don't modify it.
+   * Throws the code "stale" while older than maxStaleness, "not_found" after a drop or a restore, and a query's error while it
+   * raises one.
    */
   get value(): T {
-    if (!this.#isReadable()) throw this.#problem();
-    return this.#tree!.share();
+    if (!this.#isFresh()) throw this.#problem();
+    if (this.#content.failure) throw this.#content.failure;
+    return this.#content.share();
   }
 
   /** The log index that the value reflects. */
@@ -69,28 +79,39 @@ export class _Mirror<T = _Value> {
   subscribe = (listener: () => void): (() => void) => {
     const own = () => listener(); // distinct from another subscription of the same listener
     this.#listeners.add(own);
-    if (!this.#readable) this.#tell(own); // it has missed the notification
+    if (!this.#fresh || this.#content.failure) this.#tell(own); // it has missed the notification
     return () => void this.#listeners.delete(own);
   };
 
   /**
    * Returns the last value and the error that reading `value` would throw: the same object until either changes.
-   * With subscribe, it is what React's useSyncExternalStore expects.
+   * With subscribe, it is what React's useSyncExternalStore expects. The value is null if a query has only failed so far.
    */
   getSnapshot = (): _Snapshot<T> => {
-    if (this.#readable && !this.#isReadable()) this.#notify(false); // the timer is late
-    const value = this.#tree!.share(), last = this.#snapshot;
-    const error = this.#readable ? undefined : (this.#error ?? last?.error ?? this.#problem());
+    if (this.#fresh && !this.#isFresh()) this.#notify(false); // the timer is late
+    const value = this.#content.share(), last = this.#snapshot;
+    const stale = last?.error?.code === "stale" ? last.error : undefined;
+    const error = this.#fresh ? this.#content.failure : (this.#error ?? stale ?? this.#problem());
     if (!last || !Object.is(last.value, value) || last.error !== error) this.#snapshot = { value, error };
     return this.#snapshot!;
   };
 
-  /** Calls `callback` with each new value, and `onError` when it is or becomes stale or ended. Returns an unsubscribe function. */
+  /**
+   * Calls `callback` with each new value, and `onError` when it is or becomes stale or ended, or its query fails. After `onError`,
+   * `callback` reports the recovery. Returns an unsubscribe function.
+   */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
+    // A live query never repeats a result to a listener that has it.
+    let known = this.#fresh ? this.#changes : undefined;
     return this.subscribe(() => {
       const { value, error } = this.getSnapshot();
-      if (error) onError?.(error);
-      else callback(value);
+      if (error) {
+        if (onError) known = undefined;
+        onError?.(error);
+      } else if (known !== this.#changes || !(this.#content instanceof _Result)) {
+        known = this.#changes;
+        callback(value);
+      }
     });
   }
 
@@ -98,9 +119,14 @@ export class _Mirror<T = _Value> {
     this.#stop.abort();
   }
 
+  /** @internal Sets the value that a snapshot has until a query has succeeded. */
+  _assume(value: T) {
+    if (this.#content instanceof _Result) this.#content.assume(value);
+  }
+
   /** @internal Resolves once it is loaded and current. A load may take any time while pages arrive. */
   async _loaded(timeout: number): Promise<this> {
-    while (!this.#isReadable()) {
+    while (!this.#isFresh()) {
       const rest = this.#loadingAt + timeout + 100 - now(); // the stream's own error comes first
       if (this.#error || rest <= 0) {
         this.#end(this.#problem());
@@ -132,13 +158,13 @@ export class _Mirror<T = _Value> {
     this.#notify(false);
   }
 
-  #isReadable(): boolean {
-    return !this.#error && !!this.#tree && this.#index >= this.#required && this.age < this.#limit;
+  #isFresh(): boolean {
+    return !this.#error && this.#content.loaded && this.#index >= this.#required && this.age < this.#limit;
   }
 
   #problem(): SyncshError {
-    const why = this.#tree ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
-    return this.#error ?? new SyncshError({ code: "stale", detail: `the mirror of ${this.#name} ${why}`, happened: false, status: 503 });
+    const why = this.#content.loaded ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
+    return this.#error ?? new SyncshError({ code: "stale", detail: `${this.#content.title} ${why}`, happened: false, status: 503 });
   }
 
   /** Waits for the next message, at most so long. */
@@ -159,10 +185,10 @@ export class _Mirror<T = _Value> {
   #notify(changed: boolean) {
     for (const wake of this.#waiters) wake();
     clearTimeout(this.#timer);
-    const was = this.#readable;
-    this.#readable = this.#isReadable();
-    if (this.#readable) this.#timer = after(Math.min(this.#limit - this.age + 1, _RECHECK), () => this.#notify(false));
-    if (!changed && was === this.#readable) return;
+    const was = this.#fresh;
+    this.#fresh = this.#isFresh();
+    if (this.#fresh) this.#timer = after(Math.min(this.#limit - this.age + 1, _RECHECK), () => this.#notify(false));
+    if (!changed && was === this.#fresh) return;
     for (const listener of this.#listeners) this.#tell(listener);
   }
 
@@ -171,40 +197,35 @@ export class _Mirror<T = _Value> {
     queueMicrotask(() => this.#listeners.has(listener) && listener());
   }
 
-  async #receive(url: string, depth: number, timeout: number, heartbeat: number) {
-    let loading: _Tree | undefined, request = -1, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
+  async #receive(streams: _Streams, request: _Request, heartbeat: number) {
+    let present: _Origin | undefined, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
     let slept = suspended();
     const late = () => uptime() - confirmed > 2 * heartbeat;
-    for await (const { records, node, began } of follow(this.#nodes, url, "", timeout, this.#stop.signal, () => repeat)) {
-      if (request !== began) {
-        [request, confirmed, elapsed] = [began, began, 0];
+    for await (const { records, origin } of streams.follow(request, "", this.#stop.signal, () => repeat)) {
+      if (present !== origin) {
+        [present, confirmed, elapsed] = [origin, origin.began, 0];
         [slow, repeat] = [late(), false];
         if (!slow) repeatAfter = 0;
       }
       // If the wall clock was only set forward, the gap would stay in the age like the delay of a slow request.
       if (slept !== suspended()) [slept, slow] = [suspended(), true];
-      let changed = false, call: _Value[] = [];
+      const before = this.#changes;
       for (const r of records) {
-        if (r.stream) { // in a load, or in the progress that replaces it during a migration
-          this.#stream = { id: r.stream, node, synced: 0, syncing: false };
+        if (r.stream) { // in a load, or in the first progress if there is none
+          this.#stream = { token: r.stream, origin, synced: 0, syncing: false };
           void this.#sync();
         }
-        if (r.kind === "change" || r.kind === "removed") {
-          call.push(r);
-          if (r.more) continue;
-          this.#tree!.apply(call);
-          [this.#index, changed, call] = [r.index, true, []];
-        } else if (r.kind === "load") {
-          [loading, this.#loadingAt] = [new _Tree(r.value ?? null, depth), now()];
-        } else if (r.kind === "page") {
-          loading!.load(r);
+        if (this.#content.apply(r)) {
+          this.#changes++;
+          this.#index = Math.max(this.#index, r.index);
+        }
+        if (r.kind === "load" || r.kind === "page") {
           this.#loadingAt = now();
         } else if (r.kind === "progress") {
           // The node's clock dates the message, since it may have waited in a buffer. 1 % allows for drift.
           [confirmed, elapsed] = [Math.min(uptime(), confirmed + (r.elapsed - elapsed) * 1.01), r.elapsed];
           this.#current = Math.max(this.#current, confirmed);
           this.#index = Math.max(this.#index, r.index);
-          if (loading) [this.#tree, changed, loading] = [loading, true, undefined];
           // The time that a request took to arrive stays in the age, so repeat a slow one: less and less often, in case the
           // network is always slow. After a quick response, lateness is only a backlog.
           if (slow && !repeat && late() && elapsed >= repeatAfter) [repeat, repeatAfter] = [true, 2 * repeatAfter + 1000];
@@ -212,7 +233,7 @@ export class _Mirror<T = _Value> {
           throw new SyncshError(r.problem);
         }
       }
-      this.#notify(changed);
+      this.#notify(this.#changes !== before);
     }
   }
 
@@ -223,8 +244,8 @@ export class _Mirror<T = _Value> {
     stream.syncing = true;
     // Behind a load balancer, another attempt may reach the right node.
     for (let failures = 0; failures < 4 && stream === this.#stream && !this.#error && this.#wanted > Math.max(this.#index, stream.synced); ) {
-      const index = this.#wanted, attempt = { node: stream.node, patience: _TRY, by: now() + _TRY, stop: this.#stop.signal, pinned: true };
-      await this.#nodes.post(`sync/${stream.id}?index=${index}&`, attempt).then(() => (stream.synced = index), () => failures++);
+      const index = this.#wanted;
+      await stream.origin.sync(stream.token, index).then(() => (stream.synced = index), () => failures++);
     }
     stream.syncing = false;
   }

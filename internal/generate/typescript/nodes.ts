@@ -8,6 +8,20 @@ const SILENCE = 4000, SILENCE_OLD = 40_000; // of a stream: heartbeats come ever
 const _NEAR = 50; // a request that takes longer starts a search for a nearer node
 const _SEEK = 5000, _SEEK_MAX = 300_000; // between two searches; it doubles
 
+export interface _Request {
+  method: "GET" | "POST" | "DELETE";
+  /** What follows /v1/. It ends with "?" or "&". */
+  path: string;
+  head?: Record<string, string>;
+  body?: string;
+  /** The user that it acts for. */
+  acting?: string | undefined;
+  /** It asks for events without their values, if the permissions allow no more. */
+  signals?: boolean;
+  /** The response has no end. */
+  stream?: boolean;
+}
+
 /** One attempt of a request. */
 export interface _Attempt {
   node: string;
@@ -81,11 +95,9 @@ export class _Nodes {
     void Promise.allSettled(this.#nodes.map(probe)).then(() => clearTimeout(timer));
   }
 
-  /**
-   * Yields a response as it arrives, in whole lines. Without a body it is a stream. Throws a _Problem, and further requests
-   * then go to the next node.
-   */
-  async *request(path: string, head: Record<string, string>, body: string | null, attempt: _Attempt): AsyncGenerator<string, void> {
+  /** Yields a response as it arrives, in whole lines. Throws a _Problem, and further requests then go to the next node. */
+  async *request(request: _Request, attempt: _Attempt): AsyncGenerator<string, void> {
+    const { method, body = null, acting, stream } = request;
     const { node, patience, stop } = attempt, end = new AbortController(), decoder = new TextDecoder(), began = now();
     let { by } = attempt;
     stop?.addEventListener("abort", () => end.abort(), { signal: end.signal });
@@ -97,12 +109,14 @@ export class _Nodes {
     const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * (by - now()), 3_600_000), 1));
     let problem: _Problem | undefined, silence = patience + Math.min(patience / 4, 1000);
     try {
-      const headers = { ...this.#login, Prefer: "values=exact, heartbeat=1, order=any", ...head };
-      const init = { method: body === null ? "GET" : "POST", headers, body, signal: end.signal };
-      const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(`${node}/v1/${path}timeout=${timeout}ms`, init));
+      // An older node would ignore the header and run the request as the login, but it rejects the parameter.
+      const url = `${node}/v1/${request.path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
+      const init = { method, headers: this.#headers(request), body, signal: end.signal };
+      const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(url, init));
       if (!r.ok) {
         problem = problemOf(r.status, await within(silence, r.text()));
-      } else if (body === null) {
+        if (problem.detail.startsWith('unknown option "acting"')) problem.detail = "acting for a user requires a newer version of syncsh: upgrade the nodes";
+      } else if (stream) {
         by = Infinity;
         silence = r.headers.get("Preference-Applied")?.split(/, */).includes("heartbeat=1") ? SILENCE : SILENCE_OLD;
       } else if (now() - began > _NEAR) {
@@ -116,21 +130,26 @@ export class _Nodes {
         if (whole > 0) yield rest + text.slice(0, whole);
         rest = (whole > 0 ? "" : rest) + text.slice(whole);
       }
-      if (rest && body !== null) yield rest;
+      if (rest && !stream) yield rest;
     } catch (e) {
       problem = lost(e);
     } finally {
       end.abort();
     }
     if (stop?.aborted) return; // that is no error of the node
-    if ((problem || body === null) && !attempt.pinned) this.leave(node); // a node that ends a stream is out of service
+    if ((problem || stream) && !attempt.pinned) this.leave(node); // a node that ends a stream is out of service
     if (problem) throw problem;
   }
 
   /** Returns a whole response. */
-  async post(path: string, attempt: _Attempt): Promise<string> {
+  async text(request: _Request, attempt: _Attempt): Promise<string> {
     let text = "";
-    for await (const lines of this.request(path, {}, "", attempt)) text += lines;
+    for await (const lines of this.request(request, attempt)) text += lines;
     return text;
+  }
+
+  #headers({ head, acting, signals }: _Request): Record<string, string> {
+    const headers = { ...this.#login, Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`, ...head };
+    return acting === undefined ? headers : { ...headers, "Syncsh-As": encodeURIComponent(acting) };
   }
 }

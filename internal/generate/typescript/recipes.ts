@@ -2,6 +2,7 @@
 import type { Cluster } from "./cluster.js";
 import { after, now, sleep } from "./time.js";
 import { SyncshError } from "./values.js";
+import { type _Wait, until } from "./waiting.js";
 
 export interface HoldOptions {
   /** Default: a name that is unique to this call. */
@@ -102,53 +103,21 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, re
   return { check, stop: () => (check(), stop()) };
 }
 
-interface _Wait {
-  path: [string, ...unknown[]];
-  /** Whether a value at the path is worth another attempt. */
-  promising(value: unknown): boolean;
-  interval: number;
-  by: number;
-  /** Whether a node has responded before: then outages are outlasted. */
-  connected: boolean;
-  signal: AbortSignal | undefined;
-}
-
-/** Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted. */
-async function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T | null>): Promise<T | null> {
-  let wake = new AbortController(), changes: ReturnType<Cluster["watch"]> | undefined;
-  const nudge = () => wake.abort();
-  const listen = async (steps: NonNullable<typeof changes>) => {
-    for await (const { value } of steps) if (wait.promising(value ?? null)) nudge();
-  };
-  wait.signal?.addEventListener("abort", nudge);
-  try {
-    while (!wait.signal?.aborted) {
-      wake = new AbortController();
-      try {
-        const result = await attempt();
-        wait.connected = true;
-        if (result !== null || now() >= wait.by) return result;
-      } catch (e) {
-        const transient = e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
-        if (!transient || !wait.connected || now() >= wait.by) throw e;
-        continue;
-      }
-      if (!changes) listen((changes = cluster.watch(...wait.path))).catch(() => {}); // polling remains
-      await sleep(Math.min(wait.interval, wait.by - now()), wake.signal);
-    }
-    return null;
-  } finally {
-    wait.signal?.removeEventListener("abort", nudge);
-    void changes?.return();
-  }
-}
-
 /** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
 export async function holdLock<T>(cluster: Cluster, object: string, name: string, work: (lock: HeldLock) => T, options: HoldOptions = {}): Promise<Awaited<T>> {
   const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
   const patience = Math.max(ttl, 5); // for how long a place in line is kept
   const promising = (value: unknown) => value === null || value === owner;
-  const line: _Wait = { path: [object, "held", name, "owner"], promising, interval: (patience * 1000) / 3, by: now() + wait * 1000, connected: false, signal };
+  const line: _Wait = {
+    path: [object, "held", name, "owner"],
+    promising,
+    topic: "acquired", // a lock is handed to the first in line
+    worthwhile: async () => promising(await cluster.query(object, "is_acquired", [name])),
+    interval: (patience * 1000) / 3,
+    by: now() + wait * 1000,
+    connected: false,
+    signal,
+  };
   let sent = 0, holder: string | null = null, token: number | null = null;
   let claimed = false; // the cluster may have granted the lock or a place in line
   const release = () => cluster._call("write", [object, "release", name, owner, token], 1, ttl * 1000).catch(() => null); // or it expires
@@ -217,7 +186,7 @@ class _Reserver<T> {
 
   constructor(cluster: Cluster, object: string, seconds: number, signal: AbortSignal | undefined) {
     this.#cluster = cluster;
-    this.#wait = { path: [object, "ready_count"], promising: (count) => !!count, interval: 5000, by: Infinity, connected: false, signal };
+    this.#wait = { path: [object, "ready_count"], promising: (count) => !!count, topic: "ready", interval: 5000, by: Infinity, connected: false, signal };
     this.#object = object;
     this.#seconds = seconds;
   }

@@ -1,4 +1,4 @@
-// Mirrors for components that are rendered on a server.
+// Mirrors and live queries for components that are rendered on a server.
 import type { _Mirror, _Snapshot } from "./mirror.js";
 import { sleep } from "./time.js";
 import { SyncshError } from "./values.js";
@@ -44,6 +44,7 @@ export class _Store<T> {
       try {
         const mirror = await this.#open();
         if (stop.aborted) return mirror.close();
+        mirror._assume(this.#last.value);
         this.#mirror = mirror;
         mirror.subscribe(() => this.#notify());
         return this.#notify();

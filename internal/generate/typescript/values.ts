@@ -51,6 +51,12 @@ export function lost(why: _Value): _Problem {
   return { code: "timeout", detail: `no answer: ${why.cause?.message || why.message}`, happened, status: 504 };
 }
 
+/** Returns a method's only value if `returns` is 1, and otherwise a list of at least so many. */
+export function returned(values: _Value[], returns: number): _Value {
+  while (values.length < returns) values.push(null);
+  return returns === 1 ? values[0] : values;
+}
+
 // What JSON has no form for: docs/HTTP.md#values.
 const FORMS: Record<string, (v: _Value) => _Value> = {
   $number: (v) => Number(v.replace("inf", "Infinity")),

@@ -1,0 +1,90 @@
+// The streams of a client: their choice of a connection, and their reconnection.
+import { _Link } from "./link.js";
+import { type _Message, messagesOf } from "./messages.js";
+import { type _Attempt, type _Nodes, type _Request, _TRY } from "./nodes.js";
+import { now, sleep, uptime } from "./time.js";
+import { type _Value, SyncshError, decode } from "./values.js";
+
+/** The request that a stream's messages respond to. */
+export interface _Origin {
+  /** The uptime() at which it was sent. */
+  began: number;
+  /** Requests progress up to an index. The token comes from a record of the stream. */
+  sync(token: string, index: number): Promise<unknown>;
+}
+
+/** The records of whole messages, possibly none. */
+export interface _Records { records: _Value[]; origin: _Origin }
+
+/** Opens streams, on a shared connection where the node allows that. */
+export class _Streams {
+  #nodes: _Nodes;
+  #timeout: number;
+  #links = new Map<string, _Link>(); // by node; there are several only after a node has failed some items and kept others
+
+  constructor(nodes: _Nodes, timeout: number) {
+    this.#nodes = nodes;
+    this.#timeout = timeout;
+  }
+
+  /**
+   * Follows a stream from the id `last` until `stop` aborts. Once begun, it outlasts outages. After each yield, `reconnect` says
+   * whether to replace the request.
+   */
+  async *follow(request: _Request, last: string, stop: AbortSignal, reconnect = () => false): AsyncGenerator<_Records, void> {
+    let patience = this.#nodes.firstTry(this.#timeout), by = now() + this.#timeout;
+    for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {
+      const node = [...this.#links.values()].find((link) => !link.suspect)?.node ?? this.#nodes.current;
+      const resumed: _Request = { ...request, head: last ? { "Last-Event-ID": last } : {}, stream: true };
+      try {
+        for await (const [messages, origin] of this.#read(resumed, { node, patience, by, stop })) {
+          const records = messages.flatMap(({ data }) => decode(data ?? "[]"));
+          for (const { id } of messages) last = id ?? last;
+          [patience, by] = [_TRY, Infinity];
+          yield { records, origin };
+          if (reconnect()) break;
+        }
+      } catch (e: _Value) {
+        if (!e.status) throw e;
+        const route = e.status === 404 && /^there is nothing at \/v1\/(mirror|live)/.exec(e.detail)?.[1];
+        if (route) {
+          const detail = `${route === "live" ? "live queries" : "mirrors"} require a newer version of syncsh: upgrade the nodes`;
+          if (++outdated >= this.#nodes.count && by < Infinity) throw new SyncshError({ ...e, detail });
+        } else if (e.status < 503 || now() + patience / 10 > by) {
+          throw new SyncshError(e);
+        }
+      }
+    }
+  }
+
+  /** Yields the messages of one attempt. Throws a _Problem. */
+  async *#read(request: _Request, attempt: _Attempt & { stop: AbortSignal }): AsyncGenerator<[_Message[], _Origin], void> {
+    const { stop } = attempt, link = this.#linkFor(attempt), item = link.open(request, attempt), close = () => item.end("closed");
+    stop.addEventListener("abort", close);
+    try {
+      for (let origin, messages; (messages = await item.take()).length > 0 && !stop.aborted; ) {
+        origin ??= { began: item.began, sync: (_: string, index: number) => link.sync(index) };
+        yield [messages, origin];
+      }
+    } finally {
+      stop.removeEventListener("abort", close);
+      close();
+    }
+    if (stop.aborted || item.ending === "closed") return;
+    if (item.ending !== "unshared") throw item.ending;
+
+    const sync = (token: string, index: number) =>
+      this.#nodes.text({ method: "POST", path: `sync/${token}?index=${index}&` }, { ...attempt, patience: _TRY, by: now() + _TRY, pinned: true });
+    const origin = { began: uptime(), sync };
+    for await (const messages of messagesOf(this.#nodes.request(request, attempt))) yield [messages, origin];
+  }
+
+  #linkFor(attempt: _Attempt): _Link {
+    let link = this.#links.get(attempt.node);
+    if (!link) {
+      this.#links.set(attempt.node, (link = new _Link(this.#nodes, attempt)));
+      link.ended.signal.addEventListener("abort", () => this.#links.delete(attempt.node));
+    }
+    return link;
+  }
+}
