@@ -86,3 +86,13 @@ func (r Result) Err() error {
 	}
 	return &Error{Code: r.Code, Message: r.Message, Traceback: r.Traceback, Value: r.Value, Index: r.Index}
 }
+
+// Result returns e's code and message as an encoded result.
+func (e *Error) Result() []byte { return AppendError(nil, 0, e.Code, e.Message, "", nil) }
+
+// ParseResult decodes a result that is known to be well formed, and returns its error.
+func ParseResult(result []byte) (Result, error) {
+	d := codec.NewDecoder(result)
+	res, _ := DecodeResult(&d)
+	return res, res.Err()
+}

@@ -77,6 +77,11 @@ func TestChangedBytes(t *testing.T) {
 	}
 }
 
+// formOf returns the name of the form that a sample is a variant of.
+func formOf(sample string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
+}
+
 // No other form accepts a form's frames. Transfer and member-change are payloads,
 // without a type.
 func TestFrameTypes(t *testing.T) {
@@ -84,7 +89,7 @@ func TestFrameTypes(t *testing.T) {
 	for _, f := range forms() {
 		frame := f.append(nil, f.make(r))
 		for _, other := range forms() {
-			sameForm := strings.TrimSuffix(f.name, "-options") == strings.TrimSuffix(other.name, "-options")
+			sameForm := formOf(f.name) == formOf(other.name)
 			if sameForm || isPeer(f.name) && isPeer(other.name) || other.name == "transfer" || other.name == "member-change" {
 				continue
 			}

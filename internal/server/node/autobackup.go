@@ -37,7 +37,7 @@ func (n *Node) OpenBackup(ctx context.Context) (*persist.RawSnapshot, error) {
 type errorReplier chan error
 
 func (done errorReplier) Reply(_ uint64, result []byte) {
-	_, err := decodeResult(result)
+	_, err := command.ParseResult(result)
 	done <- err
 }
 

@@ -306,7 +306,7 @@ func (l *loop) startReplica() error {
 	l.publishMeta()
 	l.group.Go(func() { l.apply(applier) })
 	l.readers.start()
-	l.group.Go(l.watches.run)
+	l.group.Go(l.watches.Run)
 	l.inbox.wake.set()
 	return nil
 }

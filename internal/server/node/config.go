@@ -87,8 +87,8 @@ type Config struct {
 	onWork func(*replica.Work)
 	// segmentBytes, if not 0, overrides the size of log segments.
 	segmentBytes int64
-	// onNews is a test hook that runs before the watch distributor takes its tasks.
-	onNews func()
+	// onWatchTasks is a test hook that runs before the watch distributor takes its tasks.
+	onWatchTasks func()
 }
 
 // OptionNames holds the names that messages use for a node's options.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -169,7 +170,8 @@ type clientConn struct {
 
 	// Also guarded by out.mu:
 	open    openCalls
-	watches map[*Watch]bool
+	watches map[uint64]*watch.Watch // by request id
+	group   *watch.Group            // delivers the updates of the watches; nil before the first
 }
 
 // Reply queues a response; Node.flushReplies sends it. Unread responses are bounded per

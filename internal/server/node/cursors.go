@@ -58,7 +58,7 @@ func (cs *cursors) query(c *clientConn, querier *luafsm.Querier, current *luafsm
 	return querier.Query(current, query, dst)
 }
 
-// use retains and returns the version of q's cursor, or returns nil if there is none.
+// Use retains and returns the version of q's cursor, or returns nil if there is none.
 func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 	if q.Index == 0 {
 		return nil
@@ -72,7 +72,7 @@ func (cs *cursors) use(c *clientConn, q command.PageQuery) *luafsm.Version {
 	k := cs.open[i]
 	cs.open = append(slices.Delete(cs.open, i, i+1), k)
 	k.idle.Reset(cursorIdle)
-	return k.pin.use()
+	return k.pin.Use()
 }
 
 // keep opens a cursor on v, replacing any with the same id.
@@ -110,7 +110,7 @@ func (cs *cursors) closeLocked(which func(*cursor) bool) {
 			return false
 		}
 		k.idle.Stop()
-		k.pin.close()
+		k.pin.Close()
 		return true
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -242,7 +243,7 @@ func TestWatchPathIsBounded(t *testing.T) {
 		return path(func(b []byte) []byte { return codec.AppendString(b, strings.Repeat("k", k)) })
 	}
 	for _, r := range []wire.Request{
-		long(watchPathBytesMax),
+		long(watch.PayloadBytesMax),
 		path(func(b []byte) []byte { return codec.AppendNumber(b, math.NaN()) }),
 		path(func(b []byte) []byte { return codec.AppendArrayLen(b, 0) }),
 	} {
@@ -251,22 +252,22 @@ func TestWatchPathIsBounded(t *testing.T) {
 			t.Errorf("%d bytes, %x...: %v", len(r.Payload), r.Payload[:12], res.Code)
 		}
 	}
-	if open := n.watches.open.Load(); open != 0 {
+	if open := n.watches.Len(); open != 0 {
 		t.Errorf("%d watches are open", open)
 	}
-	c.send(long(watchPathBytesMax / 2))
+	c.send(long(watch.PayloadBytesMax / 2))
 	if res := c.answer(); res.Code != command.CodeOK {
-		t.Errorf("a path of %d bytes: %v %s", watchPathBytesMax/2, res.Code, res.Message)
+		t.Errorf("a path of %d bytes: %v %s", watch.PayloadBytesMax/2, res.Code, res.Message)
 	}
 	conn := &clientConn{node: n, out: newOutbox(), ctx: t.Context()}
 	r := long(100)
-	onLoop(n, func(l *loop) { n.watches.subscribe(l, conn, r) })
+	onLoop(n, func(l *loop) { l.subscribe(conn, r) })
 	clear(r.Payload)
 	onLoop(n, func(l *loop) {
 		conn.out.mu.Lock()
 		defer conn.out.mu.Unlock()
-		for w := range conn.watches {
-			if want := long(100); !bytes.Equal(wire.AppendWatch(nil, w.spec), want.Payload) {
+		for _, w := range conn.watches {
+			if want := long(100); !bytes.Equal(wire.AppendWatch(nil, w.Spec()), want.Payload) {
 				t.Error("the watch keeps the bytes of the request")
 			}
 		}

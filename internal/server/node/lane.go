@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	// aliveEvery is the keepalive interval for inbound peer connections.
+	aliveEvery = time.Second
 	// A dial may take dialTimeout plus three round trips, for TCP, TLS and authentication.
 	dialTimeout = 3 * time.Second
 	// silenceMax is how long the node waits for a peer's keepalive before it redials. After

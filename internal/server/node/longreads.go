@@ -7,6 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 // longReadsMax bounds the long queries in progress. Each pins a version of the state.
@@ -77,7 +78,7 @@ func (ls *longReads) nextTurn(n *Node, l *longRead) error {
 	g, _ := l.ticket.To.(gone)
 	switch {
 	case n.ctx.Err() != nil:
-		return errStopping
+		return watch.ErrStopping
 	case l.cancelled.Load() || g != nil && g.Gone():
 		return &command.Error{Code: command.CodeTimeout, Message: "the query was cancelled"}
 	case l.ticket.Deadline <= n.clock.Load():

@@ -14,6 +14,10 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
+// leaderlessTicks (3 s) is how long a node may lag or lack a leader before it ends its
+// watches, since the rest of the cluster may be making progress without it.
+const leaderlessTicks = 150
+
 // loop holds the private state of the goroutine that feeds the replica. Other goroutines
 // have access only to the Node, and reach the loop through inbox.do.
 type loop struct {
@@ -141,7 +145,7 @@ func (l *loop) submit(q *request) {
 		l.backup(q.from, q.req)
 		return
 	case wire.OpWatch:
-		l.watches.subscribe(l, q.from, q.req)
+		l.subscribe(q.from, q.req)
 		return
 	case wire.OpQuery:
 		if !l.readers.admit(q) {
@@ -353,7 +357,7 @@ func (l *loop) everyTick() error {
 	} else if l.ticks-l.ledAt >= leaderlessTicks {
 		l.ledAt = l.ticks
 		l.lags.Store(true)
-		l.watches.add(func() { l.watches.endAll(wire.EndNoLeader, 0) })
+		l.watches.EndAll(wire.EndNoLeader, 0)
 	}
 	return l.watchTrust()
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -218,7 +219,7 @@ func TestWatchLargeValue(t *testing.T) {
 	if e := w.picture(); !reflect.DeepEqual(e.Value, want) {
 		t.Error("the initial value differs from the state")
 	}
-	const calls = 3 * backlogBytes / 1_000_000
+	const calls = 3 * watch.BacklogBytes / 1_000_000
 	for i := range calls {
 		mustCall(t, cl, "bank", "fill", 1, 100, 10_000+i)
 	}
@@ -268,10 +269,10 @@ func TestWatchQuietTopic(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	moved := false
-	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: heartbeatMin, OnProgress: func(p client.Progress) {
+	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: watch.HeartbeatMin, OnProgress: func(p client.Progress) {
 		if p.Seq > noise && !moved {
 			moved = true
-			n.watches.replaced(raft.Index(p.Index)) // it has to resume
+			n.watches.Replaced(raft.Index(p.Index)) // it has to resume
 			mustCall(t, cl, "tally", "shout", 2)
 		}
 	}})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/syncsh/syncsh/gossip"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -43,7 +44,7 @@ type Node struct {
 	stale     staleReads
 	quick     quickReads // owned by the applier
 	queriers  queriers
-	watches   *watches
+	watches   *watch.Hub
 	calls     *calls
 	backups   backups
 	reports   queue[reportAsk] // status requests that include call statistics
@@ -108,7 +109,7 @@ func StartContext(starting context.Context, cfg Config) (*Node, error) {
 	}
 	n.setBudget(replica.NewBudget(cfg.Memory, n.durability()))
 	n.inbox = newInbox(&n.budget)
-	n.readers, n.watches, n.calls = newReaders(n), newWatches(n), newCalls()
+	n.readers, n.watches, n.calls = newReaders(n), newHub(n), newCalls()
 	if err := cmp.Or(n.loadKeys(), n.loadCertificate()); err != nil {
 		n.release(nil)
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -22,10 +23,7 @@ func needOf(req *wire.Request) (access.Need, error) {
 		return access.OfQuery(head.Query, req.Payload[head.Bytes:])
 	case wire.OpWatch:
 		w, err := wire.DecodeWatch(req.Payload)
-		if w.Topic != "" { // only events of objects that the user may read are delivered
-			return access.Need{Right: access.Read, Any: true, Whole: true}, err
-		}
-		return access.Need{Right: access.Read, Object: w.Object}, err
+		return watch.Need(w), err
 	case wire.OpStatus:
 		if ask, _ := wire.DecodeStatusAsk(req.Payload); ask&^wire.AskMember != 0 { // call statistics reveal other users' calls and errors
 			return access.Need{Right: access.Read}, nil

@@ -117,10 +117,9 @@ func TestReplacedLoginHasNoRights(t *testing.T) {
 	n.guard.changed = newSignal()
 	u := user(access.Read)
 	c := &clientConn{node: n, user: u, login: u.Login()}
-	w := &Watch{s: newWatches(n), user: u, login: u.Login()}
 	for _, u := range []access.User{c.user, user(access.Admin)} {
 		n.setUsers(access.Users{"anna": u})
-		if want := u.Rights[0].Right == access.Read; w.mayRead("counter") != want || (c.rights() != nil) != want {
+		if want := u.Rights[0].Right == access.Read; (c.rights() != nil) != want {
 			t.Errorf("may read: %v, want %v", !want, want)
 		}
 	}

@@ -45,8 +45,8 @@ func (ps *pins) pin(v *luafsm.Version) *pin {
 	return p
 }
 
-// use retains and returns the version, or returns nil if the pin was evicted or closed.
-func (p *pin) use() *luafsm.Version {
+// Use retains and returns the version, or returns nil if the pin was evicted or closed.
+func (p *pin) Use() *luafsm.Version {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
 	if p.version != nil {
@@ -55,8 +55,8 @@ func (p *pin) use() *luafsm.Version {
 	return p.version
 }
 
-// close releases the version. It may be called more than once.
-func (p *pin) close() {
+// Close releases the version. It may be called more than once.
+func (p *pin) Close() {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
 	p.closeLocked()

@@ -10,6 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -290,12 +291,13 @@ func (r *readers) answer(querier *luafsm.Querier, d *read, buf []byte) []byte {
 		r.long.cancel(t.To, id)
 	}
 	if r.node.outdated(d.version.Index()) {
-		t.To.Reply(t.ID, errorResult(errOutdated))
+		t.To.Reply(t.ID, errOutdated.Result())
 		return buf
 	}
 	querier.User = access.User{} // a watch checks permissions itself
-	if w, ok := t.To.(*Watch); ok {
-		return w.answer(querier, d.version, buf[:0])
+	if w, ok := t.To.(*watch.Watch); ok {
+		w.Answer(querier, d.version)
+		return buf
 	}
 	if c, ok := t.To.(*clientConn); ok {
 		if c.congested() {

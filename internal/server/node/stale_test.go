@@ -10,6 +10,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -116,7 +117,7 @@ func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
 	n, a := steppedNode()
 	read := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{}}}}
-	watch := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{Ticket: replica.Ticket{To: &Watch{}}}}}}
+	watching := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{Ticket: replica.Ticket{To: &watch.Watch{}}}}}}
 	bypasses := func(works []replica.Work) bool {
 		before := n.readers.queued
 		n.dispatch(works)
@@ -130,7 +131,7 @@ func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
 	if finish(); !bypasses(read) {
 		t.Error("a read waited for an idle applier")
 	}
-	if bypasses(watch) {
+	if bypasses(watching) {
 		t.Error("a watch bypassed the applier, which must register it")
 	}
 	finish()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 const telling = `local T = object "tally"
@@ -330,7 +331,7 @@ func TestWatchLagged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if b := n.unfetched.Load() + n.watching.Load(); b > 2*backlogBytes {
+	if b := n.unfetched.Load() + n.watching.Load(); b > 2*watch.BacklogBytes {
 		t.Errorf("%d bytes wait for two clients", b)
 	}
 	next, lagged := 0, false
@@ -379,7 +380,7 @@ func TestWatchLagged(t *testing.T) {
 // TestWatchBehind: when the distributor itself is behind, all who watch are told.
 func TestWatchBehind(t *testing.T) {
 	hold := make(chan struct{})
-	n, cl := solo(t, Config{onNews: func() { <-hold }})
+	n, cl := solo(t, Config{onWatchTasks: func() { <-hold }})
 	release := sync.OnceFunc(func() { close(hold) })
 	t.Cleanup(release)
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
@@ -571,11 +572,11 @@ func TestWatchLeaks(t *testing.T) {
 		}
 	}
 	deadline := time.Now().Add(patience)
-	for (n.watches.open.Load() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0) && time.Now().Before(deadline) {
+	for (n.watches.Len() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0) && time.Now().Before(deadline) {
 		time.Sleep(TickInterval)
 	}
-	if n.watches.open.Load() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0 {
-		t.Errorf("%d watches and %d+%d bytes are left", n.watches.open.Load(), n.unfetched.Load(), n.watching.Load())
+	if n.watches.Len() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0 {
+		t.Errorf("%d watches and %d+%d bytes are left", n.watches.Len(), n.unfetched.Load(), n.watching.Load())
 	}
 	cl.Close()
 	stop(t, n)

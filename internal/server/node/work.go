@@ -82,7 +82,7 @@ func (n *Node) apply(a *replica.Applier) {
 				return
 			}
 			if works[i].Kind == replica.WorkApply {
-				n.watches.applied.Store(uint64(works[i].Entry.Index))
+				n.watches.Applied(works[i].Entry.Index)
 			}
 			if works[i].Tickets != nil {
 				n.flushReplies()
@@ -143,18 +143,18 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-func (e effects) Changed(changes []luafsm.Change) { e.n.watches.addChanges(changes) }
+func (e effects) Changed(changes []luafsm.Change) { e.n.watches.Changed(changes) }
 
 // Replaced makes all watches and cursors start over after the state was replaced.
 func (e effects) Replaced(index raft.Index) {
-	e.n.watches.replaced(index)
+	e.n.watches.Replaced(index)
 	e.n.evictPins()
 	e.n.pins.horizon.Store(0)
 }
 
 func (e effects) Users(u access.Users) {
 	e.n.setUsers(u)
-	e.n.watches.usersChanged()
+	e.n.watches.UsersChanged()
 }
 
 // discardState releases the state machine and everything that refers to it.
@@ -162,7 +162,7 @@ func (n *Node) discardState(index raft.Index) {
 	n.log.Info("discarding the state to make room for the leader's snapshot", "index", index)
 	n.pins.horizon.Store(math.MaxUint64)
 	n.evictPins()
-	n.watches.add(func() { n.watches.endAll(wire.EndReplaced, index) })
+	n.watches.EndAll(wire.EndReplaced, index)
 	n.stale.mu.Lock()
 	n.stale.release()
 	n.stale.mu.Unlock()

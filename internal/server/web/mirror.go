@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 // heartbeatMin is the shortest progress interval that a mirror may request.
@@ -82,7 +82,7 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 // loadMirror sends a mirror's initial value. It fails if that value is older than the
 // client's copy. The read is linearizable, so an older value means that the cluster was
 // restored or replaced.
-func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
+func (st *stream) loadMirror(index uint64, pages func(encode func(watch.Page) ([]byte, error)) error) error {
 	if index < st.spec.Seen {
 		return errReplaced(fmt.Sprintf("the mirror's index %d belongs to a different history", st.spec.Seen))
 	}
@@ -93,7 +93,7 @@ func (st *stream) loadMirror(index uint64, pages func(encode func(node.Page) ([]
 }
 
 // progress returns the record for an update that carries neither changes nor an event.
-func (st *stream) progress(u *node.Update) []byte {
+func (st *stream) progress(u *watch.Update) []byte {
 	m := st.mirror
 	m.elapsed = max(m.elapsed, u.Current.Sub(st.arrived).Milliseconds())
 	b := fmt.Appendf(nil, `{"kind":"progress","index":%d,"elapsed":%d`, u.Index, m.elapsed)

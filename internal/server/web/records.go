@@ -8,7 +8,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
-	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 // A record builds the JSON records of a stream from msgpack values, and keeps the first
@@ -59,12 +59,12 @@ func elements(array []byte) [][]byte {
 
 // text returns the comma-separated records for an event or for one call's changes. It
 // caches the result in u, which is safe because only streams on the same path share u.
-func (st *stream) text(u *node.Update) ([]byte, error) {
+func (st *stream) text(u *watch.Update) ([]byte, error) {
 	encoding := 0
 	if st.o.exact {
 		encoding = 1
 	}
-	return u.Text(encoding, func(u *node.Update) ([]byte, error) {
+	return u.Text(encoding, func(u *watch.Update) ([]byte, error) {
 		r := &record{b: make([]byte, 0, 128), exact: st.o.exact}
 		if e := u.Event; e != nil {
 			r.raw(`{"kind":"event","index":`).number(e.Index).raw(`,"number":`).number(e.Seq).raw(`,"object":`).name(e.Object)
@@ -90,10 +90,10 @@ func (st *stream) text(u *node.Update) ([]byte, error) {
 }
 
 // picture returns an encoder that turns the pages of an initial value into one message.
-func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
+func (st *stream) picture(index uint64) func(watch.Page) ([]byte, error) {
 	var tables []*jsonvalue.Table // stack of open tables, outermost first
 	r := &record{exact: st.o.exact}
-	return func(p node.Page) ([]byte, error) {
+	return func(p watch.Page) ([]byte, error) {
 		if r.b = r.b[:0]; p.First && len(tables) == 0 {
 			r.b = fmt.Appendf(r.b, "id: %d\ndata: [{\"kind\":\"picture\",\"index\":%[1]d,\"object\":", index)
 			r.name(st.spec.Object).raw(`,"path":`).list(st.path).raw(`,"value":`)
@@ -122,7 +122,7 @@ func (st *stream) picture(index uint64) func(node.Page) ([]byte, error) {
 }
 
 // whole returns the encoded value if it fits entirely in page p, and nil otherwise.
-func whole(p node.Page) []byte {
+func whole(p watch.Page) []byte {
 	if p.Scalar != nil || !p.First || p.More {
 		return p.Scalar
 	}
@@ -140,9 +140,9 @@ func whole(p node.Page) []byte {
 }
 
 // pages returns an encoder that turns each page of a mirror's initial value into a message.
-func (st *stream) pages(index uint64, stream string) func(node.Page) ([]byte, error) {
+func (st *stream) pages(index uint64, stream string) func(watch.Page) ([]byte, error) {
 	r, inList := &record{exact: st.o.exact}, false // inList is set if the previous page belonged to an array
-	return func(p node.Page) ([]byte, error) {
+	return func(p watch.Page) ([]byte, error) {
 		r.b = append(r.b[:0], "data: ["...)
 		empty := "{}"
 		if p.Array {

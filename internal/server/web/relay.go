@@ -8,7 +8,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -30,7 +30,7 @@ func (st *stream) relay(ctx context.Context) error {
 			fail(err)
 		}
 	}
-	send := func(updates ...*node.Update) {
+	send := func(updates ...*watch.Update) {
 		do(func() error { _, err := st.send(updates); return err })
 	}
 	var keepalive sync.WaitGroup
@@ -56,7 +56,7 @@ func (st *stream) relay(ctx context.Context) error {
 		o.From, o.HasValue = spec.Seen, spec.HasValue
 	}
 	if spec.HeartbeatMs > 0 {
-		o.OnProgress = func(p client.Progress) { send(&node.Update{Index: p.Index, Seq: p.Seq, Current: p.Current}) }
+		o.OnProgress = func(p client.Progress) { send(&watch.Update{Index: p.Index, Seq: p.Seq, Current: p.Current}) }
 	}
 	o.OnStart = func(_, seq uint64) {
 		do(st.checkCluster)
@@ -81,8 +81,8 @@ func (st *stream) relay(ctx context.Context) error {
 }
 
 func (st *stream) relayValue(e client.WatchEvent) error {
-	return st.load(e.Index, func(encode func(node.Page) ([]byte, error)) error {
-		text, err := encode(node.Page{TablePage: command.TablePage{Scalar: encoded(e.Value)[1:]}, First: true})
+	return st.load(e.Index, func(encode func(watch.Page) ([]byte, error)) error {
+		text, err := encode(watch.Page{TablePage: command.TablePage{Scalar: encoded(e.Value)[1:]}, First: true})
 		answers := &st.a.server.answers
 		if err != nil {
 			return err
@@ -95,8 +95,8 @@ func (st *stream) relayValue(e client.WatchEvent) error {
 	})
 }
 
-func updateOf(e client.WatchEvent) *node.Update {
-	u := &node.Update{Index: e.Index}
+func updateOf(e client.WatchEvent) *watch.Update {
+	u := &watch.Update{Index: e.Index}
 	if e.Kind == client.WatchEmitted {
 		u.Event = &wire.Event{Index: e.Index, Seq: e.Event.Seq, Object: e.Event.Object, Topic: e.Event.Topic, Values: encoded(e.Event.Values...)}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -177,7 +177,7 @@ func (st *stream) follow(ctx context.Context) error {
 
 // start opens a watch. It retries while there is no leader or no memory for the initial
 // value.
-func (st *stream) start(ctx context.Context) (*node.Watch, client.Result, error) {
+func (st *stream) start(ctx context.Context) (*watch.Watch, client.Result, error) {
 	ctx, cancel := st.o.within(ctx)
 	defer cancel()
 	by, _ := ctx.Deadline()
@@ -218,10 +218,10 @@ func (st *stream) watch(ctx context.Context) error {
 	case st.spec.Topic != "":
 		err = st.replay(res)
 	case !wire.ValueOmitted(res.Values):
-		err = st.load(res.Index, func(encode func(node.Page) ([]byte, error)) error { return w.Load(ctx, res.Values, encode, st.write) })
+		err = st.load(res.Index, func(encode func(watch.Page) ([]byte, error)) error { return w.Load(ctx, res.Values, encode, st.write) })
 	}
 	for err == nil {
-		var updates []*node.Update
+		var updates []*watch.Update
 		if updates, err = w.Next(ctx); err != nil {
 			break
 		}
@@ -239,9 +239,9 @@ func (st *stream) replay(res client.Result) error {
 	if err != nil {
 		return err
 	}
-	updates := make([]*node.Update, len(r.Events))
+	updates := make([]*watch.Update, len(r.Events))
 	for i := range r.Events {
-		updates[i] = &node.Update{Index: r.Events[i].Index, Event: &r.Events[i]}
+		updates[i] = &watch.Update{Index: r.Events[i].Index, Event: &r.Events[i]}
 	}
 	if _, err = st.send(updates); err == nil {
 		err = st.advance(r.Last) // a client that disconnects before the first event resumes here
@@ -260,7 +260,7 @@ func (st *stream) advance(seq uint64) error {
 }
 
 // load sends an initial value. The pages function must encode and write each page.
-func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, error)) error) error {
+func (st *stream) load(index uint64, pages func(encode func(watch.Page) ([]byte, error)) error) error {
 	if st.mirror != nil {
 		return st.loadMirror(index, pages)
 	}
@@ -273,7 +273,7 @@ func (st *stream) load(index uint64, pages func(encode func(node.Page) ([]byte, 
 
 // send sends updates as one message and returns its size. With no updates, it sends a
 // keepalive if one is due.
-func (st *stream) send(updates []*node.Update) (bytes int, err error) {
+func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
 	pieces, id, seq := make([][]byte, 0, 2*len(updates)), uint64(0), uint64(0)
 	for _, u := range updates {
 		var text []byte

@@ -1,0 +1,78 @@
+// Package watch delivers a node's state changes, events and live query results to the
+// clients that have subscribed to them.
+//
+// The applier reports to a [Hub], and never waits for it. The Hub queues an [Update] for
+// each [Watch] that is affected, within one memory limit. A consumer drains a Watch at its
+// own pace, or leaves that to a [Group]. A consumer that falls too far behind loses its
+// watch, and starts over.
+//
+// The package has no connections and no encodings for clients: package node serves the
+// native protocol, and package web serves HTTP. It reaches its node only through [Host].
+package watch
+
+import (
+	"log/slog"
+
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// A Host is the node of a Hub. Any goroutine may call its methods, which must not block.
+type Host interface {
+	// Submit passes a request to the replica.
+	Submit(from replica.Replier, req wire.Request)
+	// SetWatched calls Replica.SetWatched.
+	SetWatched(watched bool)
+	// Clock returns a value that changes regularly while the node is responsive.
+	Clock() int64
+	// Users returns the cluster's current users.
+	Users() access.Users
+	// LoggedIn reports whether a user still exists unchanged.
+	LoggedIn(access.User) bool
+	// Pin retains a version, which the caller must hold.
+	Pin(*luafsm.Version) Pin
+}
+
+// A Pin retains a version until it is closed, or evicted by the node to free memory.
+type Pin interface {
+	// Use retains and returns the version, or returns nil if the pin was evicted or closed.
+	Use() *luafsm.Version
+	Close()
+}
+
+// Memory is a share of the node's memory budget, in bytes.
+type Memory interface {
+	Add(n int64) int64
+	Limit() int64
+	// Shed records that something was refused or evicted because of the limit.
+	Shed()
+}
+
+// Config holds what a Hub needs from its node.
+type Config struct {
+	Host   Host
+	Memory Memory
+	Log    *slog.Logger
+	// Done is closed when the node stops.
+	Done <-chan struct{}
+	// ConnectionsMax is the node's limit on client connections. A watch of a path or a topic
+	// may use as much memory as a connection, so the same limit applies to those.
+	ConnectionsMax int
+	// BeforeTasks, if not nil, is called before the distributor takes its tasks. Tests use it
+	// to delay the distributor.
+	BeforeTasks func()
+}
+
+// A signal wakes one goroutine. Setting it never blocks.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) set() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}

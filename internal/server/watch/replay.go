@@ -1,0 +1,93 @@
+package watch
+
+import (
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+const (
+	// These limits apply to one response with retained events. They bound the number and
+	// size of the events returned, and the number of events scanned.
+	replayEventsMax = 1000
+	replayBytesMax  = 256 << 10
+	replayScanMax   = 10_000
+)
+
+// replay returns a topic watch's initial result, which holds the retained events.
+func (w *Watch) replay(v *luafsm.Version) []byte {
+	index := uint64(v.Index())
+	var events []luafsm.Event
+	complete, unit, newest := true, "index", index
+	switch w.spec.Start {
+	case wire.WatchAfterIndex:
+		events, complete = v.EventsFrom(raft.Index(w.spec.After)+1, replayScanMax)
+	case wire.WatchAfterNumber:
+		unit, newest = "event", v.LastEvent()
+		events, complete = v.EventsAfter(w.spec.After, replayScanMax)
+	}
+	if w.mode == wire.Linearizable && w.spec.After > newest { // the cursor is from another cluster, or from before a restore
+		text := fmt.Sprintf("there is no %s %d yet, the newest is %d", unit, w.spec.After, newest)
+		return command.AppendError(nil, index, command.CodeBadArgument, text, "", nil)
+	}
+	if before, after, skipped := v.Skipped(raft.Index(w.spec.After)); skipped && w.spec.Start == wire.WatchAfterIndex {
+		text := fmt.Sprintf("index %d was lost in a restore: the cluster was restored to index %d, and new entries have indexes above %d", w.spec.After, before, after)
+		return command.AppendError(nil, index, command.CodeNotFound, text, "", nil)
+	}
+	if !complete {
+		return expired(v, unit, w.spec.After)
+	}
+	r := wire.Replay{Live: len(events) < replayScanMax}
+	bytes := 0
+	for _, e := range events {
+		if len(r.Events) == replayEventsMax || bytes > replayBytesMax {
+			r.Live = false
+			break
+		}
+		r.Last = e.Seq
+		if w.spec.Topic != luafsm.TopicAll && w.spec.Topic != e.Topic {
+			continue
+		}
+		switch w.eventView(e.Object) {
+		case noEvents:
+			continue
+		case signalOnly:
+			e.Values = noValues
+		}
+		r.Events = append(r.Events, wireEvent(e))
+		bytes += len(e.Values)
+	}
+	if r.Live {
+		r.Last = v.LastEvent()
+		if w.spec.Start == wire.WatchAfterNumber { // a lagging node may not have reached the client's position
+			r.Last = max(r.Last, w.spec.After)
+		}
+	}
+	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
+}
+
+// expired returns the error for a start position that precedes the retained events. The
+// unit argument is "index" or "event". The message gives the oldest valid position in that
+// unit, and the error value gives it in both units.
+func expired(v *luafsm.Version, unit string, cursor uint64) []byte {
+	index, number := uint64(v.EventsLost()), v.LastEvent()
+	if kept, _ := v.EventsAfter(0, 1); len(kept) > 0 {
+		number = kept[0].Seq - 1
+	}
+	oldest := index
+	if unit == "event" {
+		oldest = number
+	}
+	value := codec.AppendUint(codec.AppendString(codec.AppendMapLen(nil, 2), "index"), index)
+	value = codec.AppendUint(codec.AppendString(value, "number"), number)
+	text := fmt.Sprintf("events after %s %d are no longer kept; the oldest valid cursor is %[1]s %[3]d", unit, cursor, oldest)
+	return command.AppendError(nil, uint64(v.Index()), command.CodeNotFound, text, "", value)
+}
+
+func wireEvent(e luafsm.Event) wire.Event {
+	return wire.Event{Index: uint64(e.Index), Seq: e.Seq, Object: e.Object, Topic: e.Topic, Values: e.Values}
+}
