@@ -80,6 +80,16 @@ type Config struct {
 // Client is a connection to a cluster. It reconnects automatically and is safe for
 // concurrent use.
 type Client struct {
+	*core
+
+	// These fields are set in a view, which As returns.
+	isView  bool
+	acting  string // the name that requests act for
+	badName *Error // set if that name is invalid; all requests then fail
+}
+
+// core is the state that a client has in common with its views.
+type core struct {
 	mailboxes sync.Pool // of *mailbox
 
 	cfg     Config
@@ -143,7 +153,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		}
 	}
 	cfg.Addrs = slices.Clone(cfg.Addrs)
-	c := &Client{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}
+	c := &Client{core: &core{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}}
 	var ahead []byte
 	if cfg.OneShot {
 		ahead = appendPrefetch(nil)
@@ -168,8 +178,11 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 
 // Close aborts all pending calls and stops the client's goroutines. Calls that were already
 // sent fail with CodeTimeout, the others with CodeClosed. Close must not be called from a
-// callback.
+// callback. It does nothing on a view that As returned.
 func (c *Client) Close() error {
+	if c.isView {
+		return nil
+	}
 	c.mu.Lock()
 	if !c.closed {
 		c.closed = true
@@ -228,7 +241,7 @@ func (c *Client) connected() (name, addr string) {
 // Exec sends a request and waits for its result. If the request fails with no effect, Exec
 // retries until ctx is done or Config.Timeout expires, switching nodes if that may help.
 func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Result, error) {
-	if op == wire.OpQuery && mode == Stale && ctx.Err() == nil {
+	if op == wire.OpQuery && mode == Stale && !c.isView && ctx.Err() == nil {
 		if res, ok := c.readLocal(payload); ok {
 			return res, res.Err()
 		}

@@ -469,10 +469,10 @@ func TestUnreachable(t *testing.T) {
 func TestClosedWhileConnecting(t *testing.T) {
 	for range 1000 {
 		ctx, cancel := context.WithCancel(t.Context())
-		c := &Client{cfg: Config{Dial: func(context.Context, string) (net.Conn, error) {
+		c := &Client{core: &core{cfg: Config{Dial: func(context.Context, string) (net.Conn, error) {
 			go cancel()
 			return nil, io.EOF
-		}}}
+		}}}}
 		if k, err := c.connect(ctx, []string{"a", "b", "c"}); err == nil {
 			t.Fatalf("connected to %s", k.addr)
 		}

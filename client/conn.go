@@ -75,6 +75,10 @@ func (k *conn) Read(b []byte) (int, error) {
 }
 
 func (k *conn) send(r *request) {
+	if err := k.cannotAct(r.as); err != nil {
+		k.c.refuse(r, err)
+		return
+	}
 	if s := r.sess; s != nil && s.unconfirmed != 0 {
 		k.c.confirm(k, s)
 	}
@@ -95,7 +99,7 @@ func (k *conn) send(r *request) {
 	if s := r.sess; s != nil {
 		head = command.AppendHeadIn(head, r.kind, s.id, r.serial, s.floor)
 	}
-	req := wire.Request{ID: uint64(id), Op: r.op, Mode: r.mode, TimeoutMs: millis(k.c.beginTry(r)), Payload: r.payload}
+	req := wire.Request{ID: uint64(id), Op: r.op, Mode: r.mode, TimeoutMs: millis(k.c.beginTry(r)), Payload: r.payload, As: r.as}
 	if k.sentAhead > 0 {
 		k.sentAhead--
 		return

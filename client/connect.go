@@ -353,11 +353,7 @@ func (c *Client) endWaiting(why *Error) {
 	waiting := c.waiting
 	c.waiting = nil
 	for _, r := range waiting {
-		err := why
-		if r.maybe && !r.repeatable() {
-			err = errorf(CodeTimeout, "%s; outcome unknown", why.Message)
-		}
-		c.ended = append(c.ended, c.end(r, err))
+		c.refuse(r, why)
 	}
 }
 

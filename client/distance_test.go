@@ -143,7 +143,7 @@ func TestOneShot(t *testing.T) {
 // An attempt has the time that distance and size need, and more while it is queued behind
 // requests that are being answered.
 func TestAttemptsAllowForTheNetwork(t *testing.T) {
-	c := &Client{started: time.Now(), kicked: make(chan struct{}, 1)}
+	c := &Client{core: &core{started: time.Now(), kicked: make(chan struct{}, 1)}}
 	call := func(bytes int) *request {
 		return &request{sess: &session{}, payload: make([]byte, bytes), timeoutMs: 9000, limit: int64(time.Hour), deadline: int64(time.Hour)}
 	}

@@ -108,14 +108,25 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 	return execOne(ctx, c, wire.OpQuery, c.cfg.Mode, command.AppendUsers(nil), command.DecodeUserInfos)
 }
 
-// AddUser creates a user with permissions such as "read", "call:counter,kv*", "deploy" and
-// "admin". It returns the user's new secret, which cannot be recovered later: the cluster
-// stores only a verifier. If the user exists, its permissions and secret are replaced.
+// AddUser creates a user with permissions such as "read", "call:counter,kv*", "as:shop:*",
+// "deploy" and "admin". It returns the user's new secret, which cannot be recovered later:
+// the cluster stores only a verifier. If the user exists, its permissions and secret are
+// replaced.
 func (c *Client) AddUser(ctx context.Context, name string, rights ...string) (secret string, err error) {
 	s := secure.NewSecret()
 	v := s.Verifier()
 	_, err = c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendSetUser(nil, 0, 0, name, v.Public, v.Node, rights))
 	return s.String(), err
+}
+
+// SetPermissions replaces the permissions of an existing user, whose secret stays valid. It
+// requires machine version 4.
+func (c *Client) SetPermissions(ctx context.Context, name string, rights ...string) error {
+	if len(rights) == 0 { // the command would remove the user
+		return badArgument("a user needs at least one permission")
+	}
+	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendSetUser(nil, 0, 0, name, nil, nil, rights))
+	return err
 }
 
 // RemoveUser deletes a user and closes the user's connections.

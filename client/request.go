@@ -32,6 +32,7 @@ type request struct {
 	// written that many bytes, no node can have seen the request.
 	end     uint64
 	payload []byte // for a session call, excludes the command header
+	as      string // the name to act for, if any
 	done    func(command.Result, error)
 	left    <-chan struct{} // closed when the caller stops waiting; may be nil
 
@@ -98,6 +99,7 @@ func (c *Client) Do(op Op, mode Mode, timeout time.Duration, payload []byte, don
 
 func (c *Client) do(r request, timeout time.Duration) {
 	payload := r.payload
+	r.as = c.acting
 	if r.mode == wire.Renewal {
 		r.mode, r.renews = Linearizable, true
 	}
@@ -110,6 +112,8 @@ func (c *Client) do(r request, timeout time.Duration) {
 	switch {
 	case c.closed:
 		refused = errorf(CodeClosed, "the client is closed")
+	case c.badName != nil:
+		refused = c.badName
 	case len(payload) > payloadBytesMax:
 		refused = badArgument("request too large: %d bytes, the limit is %d", len(payload), payloadBytesMax)
 	case !r.renews && (c.open >= inFlightMax || c.openBytes+len(payload) > openBytesMax):

@@ -422,7 +422,11 @@ func (w *watch) ask(f feed) (live bool, err error) {
 	}
 	w.current, w.elapsed = time.Now(), 0
 	w.checked = w.current
-	res, err := f.ask(wire.Request{Mode: w.mode, TimeoutMs: millis(timeout)}, spec)
+	req := wire.Request{Mode: w.mode, TimeoutMs: millis(timeout)}
+	if err := w.c.actOn(k, &req); err != nil {
+		return false, err
+	}
+	res, err := f.ask(req, spec)
 	if err != nil {
 		return false, err
 	}

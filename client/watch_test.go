@@ -117,7 +117,7 @@ func beforeSuspension(t *testing.T, d time.Duration) time.Time {
 // A mirror's age includes the time for which the host was suspended, and a report that waited
 // in a buffer meanwhile does not make it current.
 func TestMirrorAfterSuspension(t *testing.T) {
-	m := &Mirror{c: &Client{}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
+	m := &Mirror{c: &Client{core: &core{}}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
 	if _, err := m.Get(t.Context()); CodeOf(err) != CodeStale || m.Age() < time.Hour {
 		t.Errorf("after an hour: an age of %v, and %v", m.Age(), err)
 	}

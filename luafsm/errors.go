@@ -81,6 +81,7 @@ type Failure struct {
 	Object, Method string
 	Prototype      string // the object that defines the method
 	User           string
+	Acting         string // the name that User acted for, if any
 	Args           []byte // a msgpack array, valid during the callback only
 	Clock          int64  // log clock in Unix milliseconds; 0 for a query
 	Result         command.Result

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -22,7 +23,8 @@ const (
 // and appends an explanation. In Lua, index() returns the next log index, but random
 // numbers and the session id differ from those of a real call.
 func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, dst []byte) ([]byte, error) {
-	user := access.User{Name: q.User.Name, Rights: mayCallAll} // a reader may see what a call would do
+	user := q.User
+	user.Rights = slices.Concat(user.Rights, mayCallAll) // a reader may see what a call would do
 	if kind == command.ExplainAs {
 		name, err := d.String()
 		if err == nil {
@@ -31,6 +33,7 @@ func (q *Querier) explain(v *Version, kind command.QueryKind, d *codec.Decoder, 
 		if err != nil {
 			return dst, err
 		}
+		user.Acting = q.User.Acting
 	}
 	object, err := d.String()
 	if err != nil {
@@ -118,12 +121,19 @@ func (v *Version) copy() (*Machine, *state.Version, error) {
 }
 
 func (q *Querier) explainCall(v *Version, user access.User, e *command.Explanation, cmd []byte) error {
+	if user.Acting != "" && v.limits.has(quirkNoActing) {
+		return &failure{command.CodeBadArgument, command.NeedsUpgrade("acting for a user", command.ActingSince)}
+	}
 	m, view, err := v.copy()
 	if err != nil {
 		return err
 	}
+	by := command.Sender{As: user.Acting}
 	if user.Name != "" {
-		m.users, cmd = &access.Users{user.Name: user}, command.AppendBy(nil, user.Login(), cmd)
+		m.users, by.Login = &access.Users{user.Name: user}, user.Login()
+	}
+	if by != (command.Sender{}) {
+		cmd = by.Append(nil, cmd)
 	}
 	m.clock = max(m.clock, q.Clock)
 	m.current.seed = uint64(m.index) + 1

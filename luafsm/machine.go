@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,6 +63,7 @@ type Machine struct {
 		seed   uint64
 		caller uint64
 		user   string // the sender; empty for a cluster member
+		acting string // the name that the sender acts for, if any
 		login  []byte // the user's public key
 		open   bool   // the command has an open transaction
 		dry    bool   // running in DryRun
@@ -319,7 +321,7 @@ func (m *Machine) failed(b []byte, x *exec, r *raised) []byte {
 // at b[start:] to Options.Failed.
 func (m *Machine) reported(start int, b []byte) []byte {
 	if m.current.call != nil && !m.current.dry {
-		m.prog.report(m.opts.Failed, Failure{User: m.current.user, Clock: m.clock}, m.current.call, b[start:])
+		m.prog.report(m.opts.Failed, Failure{User: m.current.user, Acting: m.current.acting, Clock: m.clock}, m.current.call, b[start:])
 	}
 	return b
 }
@@ -340,8 +342,8 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	if m.err != nil {
 		return m.stopped(b)
 	}
-	login, cmd := command.DecodeBy(cmd)
-	user := command.UserOf(login)
+	by, cmd := m.unwrap(cmd)
+	user := command.UserOf(by.Login)
 	d := &m.dec
 	d.Reset(cmd)
 	h, err := command.DecodeHead(d)
@@ -360,10 +362,10 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		}
 		return m.refuse(b, command.CodeBadArgument, "unreadable command: %v", err)
 	}
-	m.current.caller, m.current.user, m.current.login = h.Session, user, nil
+	m.current.caller, m.current.user, m.current.acting, m.current.login = h.Session, user, by.As, nil
 	var rights access.Rights
 	if user != "" {
-		u, known := m.users.Of(login)
+		u, known := m.users.Of(by.Login)
 		switch {
 		case known:
 			m.current.login, rights = u.Public, u.Rights
@@ -389,6 +391,9 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		if err != nil || !rights.Allow(need) {
 			return m.deny(b, user, rights, need)
 		}
+		if by.As != "" && !rights.ActFor(by.As) {
+			return m.refuse(b, command.CodeDenied, "%s", access.DeniedActing(user, by.As))
+		}
 	}
 	switch h.Kind {
 	case command.Call:
@@ -402,6 +407,15 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 		return m.tick(b)
 	}
 	return m.administer(b, h, d)
+}
+
+// unwrap returns the sender of a command, and the command without its By wrapper.
+func (m *Machine) unwrap(cmd []byte) (command.Sender, []byte) {
+	by, inner := command.DecodeBy(cmd)
+	if by.As != "" && m.limits.has(quirkNoActing) {
+		return command.Sender{}, cmd
+	}
+	return by, inner
 }
 
 // administer decodes and runs a command that changes code, objects or configuration.
@@ -437,7 +451,7 @@ func (m *Machine) administer(b []byte, h command.Head, d *codec.Decoder) []byte 
 func (m *Machine) begins(x *exec, steps int) {
 	x.spent = &m.charged
 	x.start(modeReplicated, steps)
-	x.index, x.clock, x.seed, x.caller, x.user = m.current.index, m.clock, m.current.seed, m.current.caller, m.current.user
+	x.index, x.clock, x.seed, x.caller, x.user = m.current.index, m.clock, m.current.seed, m.current.caller, cmp.Or(m.current.acting, m.current.user)
 	m.begin()
 	m.store.KeepRemovedKeys = m.limits.has(quirkRemovedKeys)
 	m.store.Fresh, m.current.ceiling = x.fresh, max(m.ceiling(), m.current.fired)

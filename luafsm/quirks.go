@@ -120,6 +120,10 @@ const (
 	// A strict object ignores near misses such as --@private, and misreads some annotations:
 	// see package machine3. A script keeps this quirk until it changes: see code.rules.
 	quirkLenientAnnotations quirk = 4
+	// A command that acts for a user is unreadable, and "as" is an unknown permission.
+	quirkNoActing quirk = 4
+	// A user's permissions can't be changed without new keys.
+	quirkPermissionsNeedKeys quirk = 4
 )
 
 // has reports whether the machine version in effect has a quirk.

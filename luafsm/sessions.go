@@ -57,7 +57,7 @@ const (
 type inSession struct {
 	session // t is nil without a session; floor includes this command's acknowledgement
 	serial  uint64
-	request uint64 // hash of the command, excluding the session header
+	request uint64 // hash of the command and the name it acts for, excluding the session header
 	keep    bool   // this is the first attempt, so its result must be kept
 }
 
@@ -260,6 +260,9 @@ func (m *Machine) enter(b []byte, h command.Head, fields []byte) ([]byte, bool) 
 	}
 	s.floor = max(s.floor, h.Acked)
 	m.current.in = inSession{session: s, serial: h.Serial, request: xxh3.Hash(fields) + uint64(h.Kind)}
+	if m.current.acting != "" { // one user must never get another's result
+		m.current.in.request = xxh3.HashStringSeed(m.current.acting, m.current.in.request)
+	}
 	switch {
 	case h.Serial <= s.floor:
 		return m.refuse(b, command.CodeForgotten, "call %d of session %016x was acknowledged already", h.Serial, h.Session), true

@@ -23,7 +23,7 @@ const userKeyBytes = 32
 // pointer.
 func (m *Machine) Users() *access.Users { return m.users }
 
-func newUser(name string, public, node []byte, rights []string) (u access.User, err error) {
+func newUser(name string, public, node []byte, rights []string, parse func([]string) (access.Rights, error)) (u access.User, err error) {
 	if err := access.CheckName(name); err != nil {
 		return u, err
 	}
@@ -31,22 +31,31 @@ func newUser(name string, public, node []byte, rights []string) (u access.User, 
 		return u, fmt.Errorf("user %s: keys of %d and %d bytes, want %d", name, len(public), len(node), userKeyBytes)
 	}
 	u = access.User{Name: name, Public: bytes.Clone(public), Node: bytes.Clone(node)}
-	u.Rights, err = access.ParseRights(rights)
+	u.Rights, err = parse(rights)
 	return u, err
 }
 
 func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []string) []byte {
 	users := maps.Clone(*m.users)
-	_, known := users[name]
+	old, known := users[name]
+	removes := len(public)+len(node)+len(rights) == 0
+	keepsKeys := len(public)+len(node) == 0 && !m.limits.has(quirkPermissionsNeedKeys)
 	var value lua.LValue = lua.LNil
 	m.begin()
-	if len(public)+len(node)+len(rights) == 0 {
-		if !known {
-			return m.refuse(b, command.CodeNotFound, "no user %q", clip([]byte(name)))
-		}
+	if (removes || keepsKeys) && !known {
+		return m.refuse(b, command.CodeNotFound, "no user %q", clip([]byte(name)))
+	}
+	if removes {
 		delete(users, name)
 	} else {
-		u, err := newUser(name, public, node, rights)
+		if keepsKeys {
+			public, node = old.Public, old.Node
+		}
+		parse := access.ParseRights
+		if m.limits.has(quirkNoActing) {
+			parse = access.ParseOldRights
+		}
+		u, err := newUser(name, public, node, rights, parse)
 		if err == nil && !m.limits.has(quirkUncheckedPermissions) {
 			err = u.Rights.Check()
 		}
@@ -61,7 +70,7 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 		case full:
 			return m.refuse(b, command.CodeBudget, "the limit of %d users has been reached", len(users))
 		}
-		grows := !known || len(strings.Join(rights, "")) > len(strings.Join(users[name].Rights.Strings(), ""))
+		grows := !known || len(strings.Join(rights, "")) > len(strings.Join(old.Rights.Strings(), ""))
 		if size := m.sizeOf(sectionUsers); grows && size >= int64(m.limits.usersBytes()) && !m.limits.has(quirkFixedBounds) {
 			return m.refuse(b, command.CodeBudget, "users take %d bytes, the limit is %d; remove users or shorten their permissions", size, m.limits.usersBytes())
 		}
@@ -111,7 +120,7 @@ func readUsers(store *state.Store) (*access.Users, error) {
 			return false
 		}
 		var u access.User
-		if u, err = newUser(string(name), []byte(parts[0]), []byte(parts[1]), parts[2:]); err != nil {
+		if u, err = newUser(string(name), []byte(parts[0]), []byte(parts[1]), parts[2:], access.ParseRights); err != nil {
 			err = fmt.Errorf("%w: %v", ErrBadDump, err)
 			return false
 		}

@@ -147,8 +147,8 @@ type Querier struct {
 	// returns.
 	Lend func(n int) error
 	// User is the sender of the queries. Its permissions determine which queries are
-	// allowed and which objects are described, and caller() returns its name. If the name
-	// is empty, everything is allowed.
+	// allowed and which objects are described, and caller() returns User.Caller. If
+	// the name is empty, everything is allowed.
 	User access.User
 	// Failed receives the query methods that end with a script or budget error.
 	Failed func(Failure)
@@ -193,6 +193,8 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 	if err == nil && q.User.Name != "" {
 		if need, unreadable := access.OfQuery(kind, query[d.Offset():]); unreadable != nil || !q.User.Rights.Allow(need) {
 			err = &failure{command.CodeDenied, q.User.Rights.Denied(q.User.Name, need)}
+		} else if q.User.Acting != "" && !q.User.Rights.ActFor(q.User.Acting) {
+			err = &failure{command.CodeDenied, access.DeniedActing(q.User.Name, q.User.Acting)}
 		}
 	}
 	if err == nil {
@@ -333,7 +335,7 @@ func (q *Querier) method(v *Version, d *codec.Decoder, dst []byte) []byte {
 	default:
 		return q.run.out
 	}
-	q.prog.report(q.Failed, Failure{User: q.User.Name}, request.Rest(), out[len(dst):])
+	q.prog.report(q.Failed, Failure{User: q.User.Name, Acting: q.User.Acting}, request.Rest(), out[len(dst):])
 	return out
 }
 
@@ -349,7 +351,7 @@ func (q *Querier) begin(v *Version, object string) *exec {
 		q.confine(x)
 	}
 	// The seed depends only on the version, so random() is the same on every node.
-	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), object, 0, q.User.Name
+	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), object, 0, q.User.Caller()
 	return x
 }
 

@@ -34,13 +34,18 @@ var rightNames = [...]string{None: "none", Read: "read", Call: "call", Deploy: "
 
 func (r Right) String() string { return rightNames[min(r, Nobody)] }
 
-// A Grant is one permission. Read and Call may be limited to some objects or methods.
+// A Grant is one permission. Read and Call may be limited to some objects or methods. The
+// permission to act for others has Names, and the level None.
 type Grant struct {
 	Right   Right
 	Objects []string // OBJECT or OBJECT.METHOD, where a final * matches any suffix; empty means all objects
+	Names   []string // whom the user may act for, where a final * matches any suffix
 }
 
 func (g Grant) String() string {
+	if len(g.Names) > 0 {
+		return actingPermission + ":" + strings.Join(g.Names, ",")
+	}
 	if len(g.Objects) == 0 {
 		return g.Right.String()
 	}
@@ -73,6 +78,8 @@ type User struct {
 	Public []byte // public key that verifies the user's signatures
 	Node   []byte // key that nodes use to authenticate to the user
 	Rights Rights
+	// Acting is the name for which the user makes one request, or "". It is never stored.
+	Acting string
 }
 
 // Login returns the string that identifies u as the sender of a command: NAME:KEY, where
@@ -118,12 +125,20 @@ func CheckName(name string) error {
 	return nil
 }
 
-// ParseGrant parses a permission such as "read" or "call:counter,kv*".
+// ParseGrant parses a permission such as "read", "call:counter,kv*" or "as:shop:*".
 func ParseGrant(text string) (Grant, error) {
+	if IsActingPermission(text) {
+		return parseActing(text)
+	}
+	return parseLevel(text)
+}
+
+// parseLevel parses any permission other than "as".
+func parseLevel(text string) (Grant, error) {
 	name, objects, some := strings.Cut(text, ":")
 	right := Right(slices.Index(rightNames[:Nobody], name))
 	if slices.Index(rightNames[:Nobody], name) < int(Read) {
-		return Grant{}, reworded("unknown permission %q: expected read, call, deploy or admin",
+		return Grant{}, reworded("unknown permission %q: expected read, call, deploy, admin or as",
 			"right %q: want read, call, deploy or admin", name)
 	}
 	g := Grant{Right: right}
@@ -149,14 +164,19 @@ func ParseGrant(text string) (Grant, error) {
 }
 
 // ParseRights parses a list of permissions.
-func ParseRights(texts []string) (Rights, error) {
+func ParseRights(texts []string) (Rights, error) { return parseRights(texts, ParseGrant) }
+
+// ParseOldRights is ParseRights up to machine version 3, which has no permission "as".
+func ParseOldRights(texts []string) (Rights, error) { return parseRights(texts, parseLevel) }
+
+func parseRights(texts []string, parse func(string) (Grant, error)) (Rights, error) {
 	if len(texts) == 0 || len(texts) > grantsMax {
 		return nil, reworded("got %d permissions, expected 1 to %d", "%d rights given, want 1 to %d", len(texts), grantsMax)
 	}
 	rights := make(Rights, len(texts))
 	for i, text := range texts {
 		var err error
-		if rights[i], err = ParseGrant(text); err != nil {
+		if rights[i], err = parse(text); err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +263,7 @@ func (r Rights) denial(user string, n Need) error {
 		return fmt.Errorf("%s may not %s %s:%s", user, n.Right, n.Object, n.Method)
 	case methods && n.Right == Read:
 		return fmt.Errorf("%s may not read the state of %s, only use some of its methods", user, n.Object)
-	case n.Whole && len(r) > 0:
+	case n.Whole && r.Allow(Need{Right: Read, Any: true}):
 		return reworded("%s has permissions only for individual methods", "%s may only use single methods", user)
 	case n.Right == Nobody:
 		return reworded("%s may not do this: it is reserved for cluster members", "%s may not do this: only members may", user)

@@ -26,7 +26,7 @@ const (
 	Tick    Kind = 6 // [6, 0, 0]: proposed by the leader when a replicated timer is due
 	Open    Kind = 7 // [7, 0, 0]: opens a session and returns its id
 	// Kind 8 is Upgrade, declared below.
-	SetUser Kind = 9 // [9, session, serial, name, public key, node key, [permission...]]; empty keys remove the user
+	SetUser Kind = 9 // [9, session, serial, name, public key, node key, [permission...]]; empty keys keep the secret or, without permissions, remove the user
 	// Kind 10 is By, declared below.
 	Startup Kind = 11 // [11, session, serial, [[name, source]...], node]: a Deploy that skips scripts replaced by a later deploy
 	Timers  Kind = 12 // [12, session, serial, action, id]: retries or discards failed timers
@@ -65,6 +65,12 @@ func (k Kind) Since() int {
 		return 2
 	}
 	return 1
+}
+
+// NeedsUpgrade returns the error message for a feature that the machine version in effect
+// lacks.
+func NeedsUpgrade(feature string, version int) string {
+	return fmt.Sprintf("%s requires machine version %d: upgrade all members first (see 'syncsh status')", feature, version)
 }
 
 // QueryKind is the kind of a query, which reads a single version of the state.
@@ -177,7 +183,8 @@ func AppendSetting(b []byte, session, serial uint64, name string, value float64)
 	return codec.AppendNumber(b, value)
 }
 
-// AppendSetUser appends a command that sets a user, or removes it if the keys are nil.
+// AppendSetUser appends a command that sets a user. If the keys are nil, it changes only the
+// user's permissions or, if there are none, removes the user.
 func AppendSetUser(b []byte, session, serial uint64, name string, public, node []byte, rights []string) []byte {
 	b = appendHead(b, lengths[SetUser], Head{Kind: SetUser, Session: session, Serial: serial})
 	b = codec.AppendBytes(codec.AppendBytes(codec.AppendString(b, name), public), node)
@@ -383,7 +390,16 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 // the request, and the leader adds the wrapper. DecodeHead rejects this kind, so a client
 // cannot impersonate another user. A command without a wrapper comes from a member or a
 // holder of the cluster key.
+//
+// If the sender acts for a user, the encoding is [10, login, command binary, name], and the
+// login may be empty.
 const By Kind = 10
+
+// A Sender is the content of a By wrapper.
+type Sender struct {
+	Login string // empty for a member or a holder of the cluster key
+	As    string // the name that the sender acts for, if any
+}
 
 // UserOf returns the user name in a login created by access.User.Login.
 func UserOf(login string) string {
@@ -392,22 +408,38 @@ func UserOf(login string) string {
 }
 
 func AppendBy(b []byte, login string, cmd []byte) []byte {
-	b = slices.Grow(b, 16+len(login)+len(cmd))
-	b = codec.AppendUint(codec.AppendArrayLen(b, 3), uint64(By))
-	return codec.AppendBytes(codec.AppendString(b, login), cmd)
+	return Sender{Login: login}.Append(b, cmd)
 }
 
-// DecodeBy unwraps a By command. Any other command is returned with an empty login.
-func DecodeBy(cmd []byte) (login string, inner []byte) {
+// Append appends cmd in a By wrapper.
+func (s Sender) Append(b, cmd []byte) []byte {
+	fields := 3
+	if s.As != "" {
+		fields++
+	}
+	b = slices.Grow(b, 16+len(s.Login)+len(cmd)+len(s.As))
+	b = codec.AppendUint(codec.AppendArrayLen(b, fields), uint64(By))
+	b = codec.AppendBytes(codec.AppendString(b, s.Login), cmd)
+	if s.As != "" {
+		b = codec.AppendString(b, s.As)
+	}
+	return b
+}
+
+// DecodeBy unwraps a By command. Any other command is returned with a zero Sender.
+func DecodeBy(cmd []byte) (s Sender, inner []byte) {
 	if len(cmd) < 2 || cmd[1] != byte(By) {
-		return "", cmd
+		return Sender{}, cmd
 	}
 	r := codec.NewReader(cmd)
-	r.Array(3)
+	fields := r.Len()
 	r.Uint()
-	login, inner = r.String(), r.Binary()
-	if r.End() != nil || login == "" {
-		return "", cmd // DecodeHead will report the error
+	s.Login, inner = r.String(), r.Binary()
+	if fields == 4 {
+		s.As = r.StringMax(ActingBytesMax)
 	}
-	return login, inner
+	if r.End() != nil || s.As == "" && (fields != 3 || s.Login == "") {
+		return Sender{}, cmd // DecodeHead will report the error
+	}
+	return s, inner
 }

@@ -11,6 +11,7 @@ import (
 type Command struct {
 	Head
 	Login string // the sender; empty for a member or a holder of the cluster key
+	As    string // the name that the sender acts for, if any
 
 	Object    string // Call, Create, Drop
 	Method    string // Call
@@ -39,19 +40,19 @@ type Command struct {
 
 // Decode decodes a command from the log, including the kinds that only a leader proposes.
 func Decode(b []byte) (Command, error) {
-	login, b := DecodeBy(b)
+	by, b := DecodeBy(b)
 	d := codec.NewDecoder(b)
 	h, err := DecodeHead(&d)
 	if err == nil {
 		c, err := DecodeFields(h, &d)
-		c.Login = login
+		c.Login, c.As = by.Login, by.As
 		return c, err
 	}
 	if version, ok := DecodeUpgrade(b); ok {
-		return Command{Head: Head{Kind: Upgrade}, Login: login, Version: version}, nil
+		return Command{Head: Head{Kind: Upgrade}, Login: by.Login, Version: version}, nil
 	}
 	if member, demoted, ok := DecodeDemoted(b); ok {
-		return Command{Head: Head{Kind: Demoted}, Login: login, Member: member, Demoted: demoted}, nil
+		return Command{Head: Head{Kind: Demoted}, Login: by.Login, Member: member, Demoted: demoted}, nil
 	}
 	return Command{}, err
 }

@@ -33,17 +33,17 @@ func TestUpgrade(t *testing.T) {
 func TestBy(t *testing.T) {
 	call := AppendCall(nil, 0, 0, "counter", "inc", nil)
 	b := AppendBy(nil, "anna", call)
-	if user, inner := DecodeBy(b); user != "anna" || !bytes.Equal(inner, call) {
-		t.Errorf("%q % x", user, inner)
+	if by, inner := DecodeBy(b); by != (Sender{Login: "anna"}) || !bytes.Equal(inner, call) {
+		t.Errorf("%q % x", by, inner)
 	}
 	for _, c := range append([][]byte{nil, {0x93}, append(bytes.Clone(b), 0), AppendBy(nil, "", call)}, call, AppendTick(nil), AppendUpgrade(nil, 2)) {
-		if user, inner := DecodeBy(c); user != "" || !bytes.Equal(inner, c) {
-			t.Errorf("% x: user %q, % x", c, user, inner)
+		if by, inner := DecodeBy(c); by != (Sender{}) || !bytes.Equal(inner, c) {
+			t.Errorf("% x: user %q, % x", c, by, inner)
 		}
 	}
 	for i := range b {
-		if user, _ := DecodeBy(b[:i]); user != "" {
-			t.Errorf("cut at %d: user %q", i, user)
+		if by, _ := DecodeBy(b[:i]); by != (Sender{}) {
+			t.Errorf("cut at %d: user %q", i, by)
 		}
 	}
 	d := codec.NewDecoder(b)

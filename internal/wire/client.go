@@ -86,30 +86,57 @@ func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r,
 
 // AppendSplitRequest appends a request whose payload is head followed by r.Payload.
 func AppendSplitRequest(b []byte, r Request, head []byte) []byte {
-	return appendRequest(appendFrameHead(b, 6, FrameRequest), r, head)
+	return appendRequest(appendFrameHead(b, r.values(6), FrameRequest), r, head)
+}
+
+// values returns the length of a frame for r, given its length without r.As.
+func (r *Request) values(plain int) int {
+	if r.As != "" {
+		return plain + 1
+	}
+	return plain
+}
+
+// openRequest is like openFrame for a frame that carries a request. It reports whether the
+// frame has one more value than plain: the name to act for.
+func openRequest(r *codec.Reader, plain int, frameType uint64) (acts bool) {
+	ahead := *r
+	if acts = ahead.Len() == plain+1; acts {
+		plain++
+	}
+	openFrame(r, plain, frameType)
+	return acts
 }
 
 func appendRequest(b []byte, r Request, head []byte) []byte {
 	b = codec.AppendUints(b, r.ID, uint64(r.Op), uint64(r.Mode), uint64(r.TimeoutMs))
 	b = codec.AppendBytesLen(b, len(head)+len(r.Payload))
-	return append(append(b, head...), r.Payload...)
+	b = append(append(b, head...), r.Payload...)
+	if r.As != "" {
+		b = codec.AppendString(b, r.As)
+	}
+	return b
 }
 
 // DecodeRequest decodes a Request frame. Payload aliases the frame and is not validated.
 func DecodeRequest(frame []byte) (Request, error) {
 	r := codec.NewReader(frame)
-	openFrame(&r, 6, FrameRequest)
-	q := readRequest(&r)
+	q := readRequest(&r, openRequest(&r, 6, FrameRequest))
 	return q, r.End()
 }
 
-func readRequest(r *codec.Reader) Request {
+func readRequest(r *codec.Reader, acts bool) Request {
 	q := Request{
 		ID: r.Uint(), Op: Op(r.UintIn("operation", uint64(OpPropose), uint64(opMax))), Mode: Mode(r.Uint()),
 		TimeoutMs: uint32(r.UintIn("timeout", 0, math.MaxUint32)), Payload: r.Binary(),
 	}
 	if !q.Mode.valid(q.Op) {
 		r.Refuse(fmt.Errorf("invalid request mode %d: %w", q.Mode, codec.ErrRange))
+	}
+	if acts {
+		if q.As = r.StringMax(command.ActingBytesMax); q.As == "" {
+			r.Refuse(fmt.Errorf("the name to act for is empty: %w", codec.ErrRange))
+		}
 	}
 	return q
 }

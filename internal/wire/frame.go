@@ -112,7 +112,7 @@ func (r *Reader) SkipRequest() (id uint64, err error) {
 	size, _ := r.bodyBytes()
 	body := r.chunk[r.start+FrameHeadBytes : r.end]
 	head := codec.NewReader(body)
-	openFrame(&head, 6, FrameRequest)
+	openRequest(&head, 6, FrameRequest)
 	id, rest := head.Uint(), int64(size-len(body))
 	r.chunk, r.start, r.end = nil, 0, 0
 	if err = cmp.Or(head.Err(), r.holds(0, 0)); err == nil {

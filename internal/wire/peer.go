@@ -53,6 +53,9 @@ const LanesSince = 5
 
 // Since returns the first protocol version that supports m.
 func (m PeerMessage) Since() int {
+	if m.Forward != nil && m.Forward.As != "" {
+		return ActingSince
+	}
 	if m.Ping != nil {
 		return LanesSince
 	}
@@ -89,7 +92,7 @@ func AppendPeer(b []byte, m PeerMessage) []byte {
 	case m.Raft != nil:
 		return appendRaft(b, m.Raft)
 	case m.Forward != nil:
-		return appendRequest(codec.AppendString(appendFrameHead(b, 7, FrameForward), m.Forward.Login), *m.Forward, nil)
+		return appendRequest(codec.AppendString(appendFrameHead(b, m.Forward.values(7), FrameForward), m.Forward.Login), *m.Forward, nil)
 	case m.ForwardReply != nil:
 		return appendReply(b, FrameForwardReply, m.ForwardReply.ID, m.ForwardReply.Result)
 	case m.Join != nil:
@@ -125,9 +128,9 @@ func DecodePeer(frame []byte) (m PeerMessage, err error) {
 	switch frameType {
 	case FrameForward:
 		r := codec.NewReader(frame)
-		openFrame(&r, 7, FrameForward)
+		acts := openRequest(&r, 7, FrameForward)
 		login := r.StringMax(NameBytesMax)
-		q := readRequest(&r)
+		q := readRequest(&r, acts)
 		q.Login = login
 		return PeerMessage{Forward: &q}, r.End()
 	case FrameJoin:

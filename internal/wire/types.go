@@ -39,7 +39,7 @@ const (
 const (
 	FrameHello   = 1 // [1, lowest version, highest version, client name]
 	FrameWelcome = 2 // [2, version, cluster, node name, node id, build, run]
-	FrameRequest = 3 // [3, id, op, mode, timeout ms, payload binary]
+	FrameRequest = 3 // [3, id, op, mode, timeout ms, payload binary], then the name to act for, if any
 	FrameReply   = 4 // [4, id, result] where result is a command.Result
 	FrameRefuse  = 5 // [5, reason, message]: sent just before the connection is closed
 
@@ -127,7 +127,13 @@ type Request struct {
 	// Login identifies the user, as authenticated by the node that received the request. It
 	// is empty for members and holders of the cluster key, and in a cluster without a key.
 	Login string
+	// As is the name that the user acts for, or "". It requires protocol version ActingSince:
+	// an older node rejects the frame and closes the connection.
+	As string
 }
+
+// ActingSince is the first protocol version with Request.As.
+const ActingSince = 7
 
 // Head is the header of a request's payload. It is zero if the payload is neither a command
 // nor a query, or cannot be decoded.
@@ -284,7 +290,7 @@ const (
 	FramePeerHello    = 16 // [16, lowest version, highest version, cluster, from id, to id, name, addr, run]; the response is FramePeerWelcome or FrameRefuse
 	FramePeerWelcome  = 17 // [17, version]
 	FrameRaft         = 18 // [18, message fields...]; see raftFields
-	FrameForward      = 19 // [19, login, id, op, mode, timeout ms, payload]: a follower forwards a client's request to the leader, once
+	FrameForward      = 19 // [19, login, id, op, mode, timeout ms, payload], then as in a request: a follower forwards a client's request to the leader, once
 	FrameForwardReply = 20 // [20, id, result]
 	FrameJoin         = 21 // [21, id, role, name, addr]: asks the leader to add the sender
 	FrameDigest       = 22 // [22, index, digest]: the sender's state digest at that index

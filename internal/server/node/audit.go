@@ -28,7 +28,16 @@ func (c *clientConn) audit(req *wire.Request) replica.Replier {
 }
 
 func (c *clientConn) auditAttrs(req *wire.Request) []any {
-	return []any{"what", what(req), "user", c.user.Name, "from", c.conn.RemoteAddr(), "target", clipAudit(c.node.auditTarget(req))}
+	attrs := appendSender([]any{"what", what(req)}, c.user.Name, req.As)
+	return append(attrs, "from", c.conn.RemoteAddr(), "target", clipAudit(c.node.auditTarget(req)))
+}
+
+// appendSender appends the log attributes for a user and the name that it acts for, if any.
+func appendSender(attrs []any, user, acting string) []any {
+	if acting == "" {
+		return append(attrs, "user", user)
+	}
+	return append(attrs, "user", user, "as", acting)
 }
 
 func (a *audited) Reply(id uint64, result []byte) {
@@ -112,11 +121,14 @@ func commandTarget(kind command.Kind, fields *codec.Reader) string {
 	case command.Setting:
 		return name + "=" + strconv.FormatFloat(fields.Number(), 'f', -1, 64)
 	case command.SetUser:
-		if len(fields.Bytes()) == 0 {
-			return "remove " + name
+		public, _, rights := fields.Bytes(), fields.Bytes(), list(fields.String)
+		switch {
+		case len(public) > 0:
+			return "set " + name + ": " + rights
+		case rights != "":
+			return "permit " + name + ": " + rights
 		}
-		fields.Bytes()
-		return "set " + name + ": " + list(fields.String)
+		return "remove " + name
 	}
 	return name
 }

@@ -34,8 +34,8 @@ func (n *Node) callFailed(f luafsm.Failure) {
 	if f.Clock == 0 {
 		what = "query failed"
 	}
-	n.log.Warn(what, "object", f.Object, "method", f.Method, "user", f.User, "index", f.Result.Index,
-		"at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)
+	attrs := appendSender([]any{"object", f.Object, "method", f.Method}, f.User, f.Acting)
+	n.log.Warn(what, append(attrs, "index", f.Result.Index, "at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)...)
 }
 
 // position matches the source position at the start of a script's error message.

@@ -153,7 +153,7 @@ func (l *loop) submit(q *request) {
 		}
 		// Until the node is ready, a stale read waits for the log replay.
 		if q.req.Mode == wire.Stale && l.isReady && !l.replica.Consistency().Diverged {
-			l.readStale(replica.Query{Ticket: l.replica.Ticket(q.from, q.req), Payload: q.req.Payload})
+			l.readStale(replica.Query{Ticket: l.replica.Ticket(q.from, q.req), Payload: q.req.Payload, As: q.req.As})
 			return
 		}
 	}

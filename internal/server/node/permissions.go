@@ -39,6 +39,12 @@ func needOf(req *wire.Request) (access.Need, error) {
 // is allowed, admit returns the Replier for it. Otherwise admit sends the error itself.
 func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed bool) {
 	n := c.node
+	if req.As != "" {
+		if err := command.CheckActing(req.As); err != nil {
+			c.reject(req, command.CodeBadArgument, err.Error())
+			return nil, false
+		}
+	}
 	head, _ := req.ReadHead() // needOf reports the error
 	if c.user.Name == "" && (req.Op == wire.OpQuery || req.Op == wire.OpStatus || req.Op == wire.OpWatch || head.Command == command.Call) {
 		return c, true
@@ -47,14 +53,24 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	need, err := needOf(req)
 	if c.user.Name != "" && (err != nil || !c.rights().Allow(need)) {
 		n.log.Warn("refused", append(c.auditAttrs(req), "outcome", command.CodeDenied.String(), "needs", need.Right)...)
-		c.Reply(req.ID, command.AppendError(nil, 0, command.CodeDenied, c.rights().Denied(c.user.Name, need), "", nil))
-		n.flushReplies()
+		c.reject(req, command.CodeDenied, c.rights().Denied(c.user.Name, need))
+		return nil, false
+	}
+	if c.user.Name != "" && req.As != "" && !c.rights().ActFor(req.As) {
+		n.log.Warn("refused", append(c.auditAttrs(req), "outcome", command.CodeDenied.String(), "needs", "as")...)
+		c.reject(req, command.CodeDenied, access.DeniedActing(c.user.Name, req.As))
 		return nil, false
 	}
 	if need.Right >= access.Deploy && isAct(req) {
 		return c.audit(req), true
 	}
 	return c, true
+}
+
+// reject responds to a request with an error.
+func (c *clientConn) reject(req *wire.Request, code command.Code, message string) {
+	c.Reply(req.ID, command.AppendError(nil, 0, code, message, "", nil))
+	c.node.flushReplies()
 }
 
 // denied rechecks the permissions of a forwarded request. The forwarding node may be

@@ -321,5 +321,6 @@ func (c *clientConn) sender(q *replica.Query) (u access.User) {
 	if c.user.Name != "" {
 		u.Name, u.Rights = c.user.Name, c.rights()
 	}
+	u.Acting = q.As
 	return u
 }

@@ -99,7 +99,7 @@ func (d *Driver) Next() (*Output, error) {
 	}
 	for _, p := range out.peer {
 		if !d.send(p.to, p.msg) && p.msg.Forward != nil {
-			d.notForwarded(p.msg.Forward.ID)
+			d.notForwarded(p.msg.Forward)
 		}
 	}
 	for _, a := range out.answers {

@@ -120,6 +120,7 @@ type Ticket struct {
 type Query struct {
 	Ticket  Ticket
 	Payload []byte
+	As      string // see wire.Request.As
 }
 
 // A proposal is a command that is waiting to enter the log.
@@ -431,10 +432,15 @@ func (r *Replica) LostPeer(id raft.ID) {
 }
 
 // notForwarded fails a forwarded request that could not be sent, and so had no effect.
-func (r *Replica) notForwarded(id uint64) {
-	if _, ok := r.forwards[id]; ok {
-		r.fail(r.endForward(id), command.CodeNoLeader, "there is no connection to the leader")
+func (r *Replica) notForwarded(req *wire.Request) {
+	if _, ok := r.forwards[req.ID]; !ok {
+		return
 	}
+	why := "there is no connection to the leader"
+	if req.As != "" && r.applied.Version < command.ActingSince { // the host doesn't send such a request to an older node
+		why = "the leader is too old or unreachable; " + command.NeedsUpgrade(acting, command.ActingSince)
+	}
+	r.fail(r.endForward(req.ID), command.CodeNoLeader, why)
 }
 
 func (r *Replica) IsLeader() bool { return r.raft.State() == raft.Leader }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -53,9 +54,13 @@ func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 	}
 	switch req.Op {
 	case wire.OpQuery:
-		r.submitRead(Query{t, req.Payload}, req.Mode)
+		r.submitRead(Query{t, req.Payload, req.As}, req.Mode)
 		return
 	case wire.OpCheck:
+		if req.As != "" && r.applied.Version < command.ActingSince {
+			r.fail(t, command.CodeBadArgument, command.NeedsUpgrade(acting, command.ActingSince))
+			return
+		}
 		r.tryOut(DryRun{Ticket: t, Payload: logged(req)})
 		return
 	case wire.OpSnapshot:
@@ -127,27 +132,51 @@ func (r *Replica) sendForward(t Ticket, req wire.Request) {
 	r.tell(leader, wire.PeerMessage{Forward: &req})
 }
 
-// logged returns a request's command in its log form, which includes the sender's login.
+// logged returns a request's command in its log form, which includes the sender.
 func logged(req wire.Request) []byte {
-	if req.Login == "" {
+	if req.Login == "" && req.As == "" {
 		return req.Payload
 	}
-	return command.AppendBy(nil, req.Login, req.Payload)
+	return command.Sender{Login: req.Login, As: req.As}.Append(nil, req.Payload)
+}
+
+// acting names that feature in error messages.
+const acting = "acting for a user"
+
+// newestFeature returns the feature of a command that needs the latest machine version, and
+// that version.
+func newestFeature(req *wire.Request, head wire.Head) (feature string, since int) {
+	if req.As != "" {
+		return acting, command.ActingSince
+	}
+	if head.Command == command.SetUser {
+		switch c, _ := command.Decode(req.Payload); { // the state machine reports a malformed command
+		case slices.ContainsFunc(c.Rights, access.IsActingPermission):
+			return "the permission as", command.ActingSince
+		case len(c.Rights) > 0 && len(c.PublicKey)+len(c.NodeKey) == 0:
+			return "changing permissions without a new secret", command.ActingSince
+		}
+	}
+	if since = head.Command.Since(); since > 1 {
+		feature = head.Command.String()
+	}
+	return feature, since
 }
 
 // submitCommand proposes a command. A deploy gets a dry run first; see dryRunDone.
 func (r *Replica) submitCommand(t Ticket, req wire.Request) {
 	r.considerUpgrade()
 	head, err := req.ReadHead()
+	feature, since := newestFeature(&req, head)
 	switch deploy := req.Op == wire.OpDeploy; {
 	case err != nil:
 		r.fail(t, command.CodeBadArgument, "unreadable command: "+err.Error())
 	case deploy != head.Command.Deploys(), head.Command == command.Tick:
 		r.fail(t, command.CodeBadArgument, "this command can't be proposed by a client")
-	case (deploy || head.Command == command.Setting || head.Command.Since() > 1) && r.versionPending():
+	case (deploy || head.Command == command.Setting || since > 1) && r.versionPending():
 		r.hold(t, req)
-	case head.Command.Since() > max(r.applied.Version, 1):
-		r.fail(t, command.CodeBadArgument, fmt.Sprintf("%s requires machine version %d: upgrade all members first (see 'syncsh status')", head.Command, head.Command.Since()))
+	case since > max(r.applied.Version, 1):
+		r.fail(t, command.CodeBadArgument, command.NeedsUpgrade(feature, since))
 	case deploy && r.emittedTerm != r.Term():
 		// An earlier attempt may be committed but not yet applied here. An error from the
 		// dry run or lint would then wrongly imply that nothing happened.

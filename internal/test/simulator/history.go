@@ -209,13 +209,13 @@ func (h *history) extend(e raft.Entry) {
 			h.states = append(h.states, state)
 			continue
 		}
-		login, payload := command.DecodeBy(payload)
+		by, payload := command.DecodeBy(payload)
 		cmd := codec.NewDecoder(payload)
 		c, err := command.DecodeHead(&cmd)
 		if err != nil {
 			h.w.fail(prefixAgrees, "entry %d: %v", e.Index, err)
 		}
-		o := h.allowed(command.UserOf(login), c)
+		o := h.allowed(command.UserOf(by.Login), c)
 		if o == nil {
 			h.states = append(h.states, state)
 			continue
