@@ -1,0 +1,212 @@
+package lint
+
+import (
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+)
+
+// This file walks the syntax tree, and passes each construct to the checks that concern it.
+
+func (c *checker) block(list []ast.Stmt) {
+	n := len(c.vars)
+	for _, s := range list {
+		c.stmt(s)
+	}
+	c.vars = c.vars[:n]
+}
+
+func (c *checker) stmt(s ast.Stmt) {
+	switch s := s.(type) {
+	case *ast.AssignStmt:
+		for i, e := range s.Lhs {
+			var v ast.Expr
+			if i < len(s.Rhs) {
+				v = s.Rhs[i]
+			}
+			c.assign(e, v)
+		}
+		c.exprs(s.Rhs)
+	case *ast.LocalAssignStmt:
+		c.localAssign(s)
+	case *ast.FuncCallStmt:
+		c.expr(s.Expr)
+	case *ast.DoBlockStmt:
+		c.block(s.Stmts)
+	case *ast.WhileStmt:
+		c.expr(s.Condition)
+		c.block(s.Stmts)
+	case *ast.RepeatStmt:
+		n := len(c.vars)
+		for _, s := range s.Stmts {
+			c.stmt(s)
+		}
+		c.expr(s.Condition)
+		c.vars = c.vars[:n]
+	case *ast.IfStmt:
+		c.expr(s.Condition)
+		c.block(s.Then)
+		c.block(s.Else)
+	case *ast.NumberForStmt:
+		c.note(s.Name, s.Line())
+		c.expr(s.Init)
+		c.expr(s.Limit)
+		if s.Step != nil {
+			c.expr(s.Step)
+		}
+		n := len(c.vars)
+		c.declare(s.Name, 0)
+		c.block(s.Stmts)
+		c.vars = c.vars[:n]
+	case *ast.GenericForStmt:
+		for _, v := range s.Names {
+			c.note(v, s.Line())
+		}
+		c.exprs(s.Exprs)
+		part := c.visits(s.Exprs)
+		n := len(c.vars)
+		for i, v := range s.Names {
+			if l := c.declare(v, 0); i == 1 {
+				l.holds = part
+			}
+		}
+		c.block(s.Stmts)
+		c.vars = c.vars[:n]
+	case *ast.FuncDefStmt:
+		c.funcDef(s)
+	case *ast.ReturnStmt:
+		c.exprs(s.Exprs)
+	}
+}
+
+func (c *checker) localAssign(s *ast.LocalAssignStmt) {
+	if luacode.IsLocalFunction(s) {
+		l := c.declare(s.Names[0], s.Line())
+		l.body = &checkedFunc{}
+		c.define(nil, 0, s.Names[0], s.Exprs[0], false)
+		c.function(s.Exprs[0].(*ast.FunctionExpr), l.body, false)
+		c.helpers = append(c.helpers, l.body)
+		return
+	}
+	for _, n := range s.Names {
+		c.note(n, s.Line())
+	}
+	c.exprs(s.Exprs)
+	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
+	builtins := make([]string, len(s.Names))
+	for i := range min(len(s.Names), len(s.Exprs)) {
+		builtins[i] = c.builtinName(s.Exprs[i])
+		held[i] = c.placeOf(s.Exprs[i])
+	}
+	for i, n := range s.Names {
+		l := c.declare(n, 0)
+		l.holds = held[i]
+		l.builtin = builtins[i]
+		if i < len(s.Exprs) {
+			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
+			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
+				dry := c.dry
+				c.dry = true // any problems were already reported with the call
+				l.object = c.definition(call)
+				c.dry = dry
+				if l.object != nil && dry {
+					l.object.held++
+				}
+				l.keeps = i == 0 && c.fn.chunk && c.makesIterator(call)
+			}
+		}
+	}
+}
+
+// function checks the body of f and records its details in inner. The self argument is true
+// if f is defined with a colon.
+func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
+	inner.outer = c.fn
+	c.fn.inner = append(c.fn.inner, inner)
+	if inner.method != 0 {
+		c.methods = append(c.methods, inner)
+	}
+	c.fn = inner
+	n := len(c.vars)
+	if self {
+		if l := c.declare("self", 0); inner.method != 0 {
+			l.holds = statePlace{object: inner.object, root: true}
+		}
+	}
+	for _, p := range f.ParList.Names {
+		c.declare(p, f.Line())
+	}
+	c.block(f.Stmts)
+	c.vars = c.vars[:n]
+	c.fn = inner.outer
+}
+
+func (c *checker) exprs(l []ast.Expr) {
+	for _, e := range l {
+		c.expr(e)
+	}
+}
+
+func (c *checker) expr(e ast.Expr) {
+	switch e := e.(type) {
+	case *ast.IdentExpr:
+		c.use(e)
+	case *ast.AttrGetExpr:
+		c.attr(e)
+	case *ast.TableExpr:
+		for _, f := range e.Fields {
+			if k, ok := f.Key.(*ast.StringExpr); ok {
+				c.note(k.Value, k.Line())
+			} else if f.Key != nil {
+				c.expr(f.Key)
+			}
+			c.expr(f.Value)
+		}
+	case *ast.FuncCallExpr:
+		c.call(e)
+	case *ast.LogicalOpExpr:
+		c.expr(e.Lhs)
+		c.expr(e.Rhs)
+	case *ast.RelationalOpExpr:
+		c.expr(e.Lhs)
+		c.expr(e.Rhs)
+	case *ast.StringConcatOpExpr:
+		c.expr(e.Lhs)
+		c.expr(e.Rhs)
+	case *ast.ArithmeticOpExpr:
+		c.expr(e.Lhs)
+		c.expr(e.Rhs)
+	case *ast.UnaryMinusOpExpr:
+		c.expr(e.Expr)
+	case *ast.UnaryNotOpExpr:
+		c.expr(e.Expr)
+	case *ast.UnaryLenOpExpr:
+		c.expr(e.Expr)
+	case *ast.FunctionExpr:
+		c.function(e, &checkedFunc{literal: true}, false)
+	}
+}
+
+func (c *checker) call(e *ast.FuncCallExpr) {
+	if c.require(e) {
+		return
+	}
+	if e.Func != nil {
+		c.applied = e.Func
+		c.expr(e.Func)
+		if o := c.definition(e); o != nil && c.dry && o.prototype == "" {
+			o.made++
+		}
+		c.functionCall(e)
+		c.arguments(e)
+		c.exprs(e.Args)
+		return
+	}
+	c.applied = e.Receiver
+	c.expr(e.Receiver)
+	c.note(e.Method, e.Line())
+	c.referToMember(e.Receiver, e.Method, e.Line())
+	c.methodCall(e)
+	c.methodArguments(e)
+	c.exprs(e.Args)
+}
