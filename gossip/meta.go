@@ -113,12 +113,12 @@ func decodeMeta(b []byte) (Meta, error) {
 
 func readMeta(b []byte) (Meta, error) {
 	if len(b) > metaBytesMax {
-		return Meta{}, fmt.Errorf("%w: %d bytes", errBadMeta, len(b))
+		return Meta{}, fmt.Errorf("%w: length %d", errBadMeta, len(b))
 	}
 	r := codec.NewReader(b)
 	n := r.Len()
 	if n < metaValues {
-		r.Refuse(fmt.Errorf("%w: got %d values, expected %d", errBadMeta, n, metaValues))
+		r.Refuse(fmt.Errorf("%w: expected %d values, got %d", errBadMeta, metaValues, n))
 	}
 	if v := r.Uint(); v != metaVersion {
 		r.Refuse(fmt.Errorf("%w: unsupported version %d, expected %d", errBadMeta, v, metaVersion))

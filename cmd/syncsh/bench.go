@@ -88,6 +88,6 @@ no longer responds at the end.`,
 }
 
 func showBench(bar *tty.Bar, duration time.Duration, p bench.Progress) {
-	bar.Show("bench", min(float64(p.Elapsed)/float64(duration), 1), fmt.Sprintf("%d of %d s  %.0f calls/s  %d errors",
-		int(p.Elapsed.Seconds()), int(duration.Seconds()), p.PerSecond, p.Errors))
+	bar.Show("bench", min(float64(p.Elapsed)/float64(duration), 1), fmt.Sprintf("%d of %d s  %.0f calls/s  %s",
+		int(p.Elapsed.Seconds()), int(duration.Seconds()), p.PerSecond, tty.Count(int(p.Errors), "error")))
 }

@@ -328,3 +328,12 @@ func BenchmarkRun(b *testing.B) {
 		}
 	}
 }
+
+func TestSingulars(t *testing.T) {
+	r := &Report{Clients: 1, Acknowledged: 1}
+	r.compare(0, 5, 1)
+	var text strings.Builder
+	if err := r.WriteText(&text); err != nil || !strings.Contains(text.String(), "1 client x") || !strings.HasPrefix(r.CheckDetail, "1 acknowledged call and") {
+		t.Errorf("%v\n%s%s", err, &text, r.CheckDetail)
+	}
+}

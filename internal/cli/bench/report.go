@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 // Values of Report.Check.
@@ -83,7 +85,8 @@ func (r *Report) compare(before, after, step float64) {
 	r.Check, r.CheckDetail = CheckOK, ""
 	if !(r.Grew >= least && r.Grew <= most) {
 		r.Check = CheckFailed
-		r.CheckDetail = fmt.Sprintf("%d calls were acknowledged and %d have an unknown outcome, but the value grew by %s; did another client change it?", r.Acknowledged, r.Unknown, r.grewText())
+		r.CheckDetail = fmt.Sprintf("%s and %d with an unknown outcome, but the value grew by %s; did another client change it?",
+			tty.Count(int(r.Acknowledged), "acknowledged call"), r.Unknown, r.grewText())
 	}
 }
 
@@ -92,7 +95,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }
 	line("call", "%s.%s", r.Object, r.Method)
-	line("load", "%d clients x %d in flight, %.1f s", r.Clients, r.Pipeline, r.Seconds)
+	line("load", "%s x %d in flight, %.1f s", tty.Count(r.Clients, "client"), r.Pipeline, r.Seconds)
 	line("calls/s", "%.0f", r.CallsPerSecond)
 	for _, q := range []struct {
 		name string

@@ -71,7 +71,7 @@ var allowed = map[string][]string{
 	"internal/test/chaos":     {},
 	"internal/test/release":   {},
 	"internal/test/fault":     {"persist"},
-	"internal/cli/bench":      {"raft", "client", "internal/codec", "internal/command", "internal/wire"},
+	"internal/cli/bench":      {"raft", "client", "internal/codec", "internal/command", "internal/wire", "internal/cli/tty"},
 	"internal/cli/render":     {"client", "internal/api", "internal/command", "internal/wire", "internal/cli/tty"},
 	"internal/cli/deploy":     {"client", "luafsm", "scripts", "internal/api", "internal/command", "internal/lua/lint", "raft", "internal/codec"},
 	"internal/cli/tty":        {},
