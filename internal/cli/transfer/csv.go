@@ -25,7 +25,11 @@ type csvFile struct {
 
 	// Each of these warnings is printed once.
 	warnedOfTotal, warnedOfApostrophe bool
+	merges                            int // the number of rows that looked like several
 }
+
+// mergeWarningsMax limits the warnings about rows that look like several.
+const mergeWarningsMax = 10
 
 func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	l, err := findLayout(sample, o)
@@ -88,8 +92,38 @@ func (f *csvFile) next() (Row, error) {
 			f.warnedOfTotal = true
 			f.options.notef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
+		f.warnIfMerged(cells)
 		return Row{f.line, args}, nil
 	}
+}
+
+// warnIfMerged warns about a row that spans several lines, each of which has enough delimiters
+// to be a row. Two stray quotes in one column, such as inch marks, are valid CSV for a single
+// cell that holds all the rows between them.
+func (f *csvFile) warnIfMerged(cells []string) {
+	if f.merges > mergeWarningsMax || !slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\n") }) {
+		return
+	}
+	delimiter, needed := string(f.delimiter), f.columns[len(f.columns)-1].index
+	lines, rows := strings.Split(strings.Join(cells, delimiter), "\n"), 0
+	for _, line := range lines {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		if strings.Count(line, delimiter) < needed {
+			return
+		}
+		rows++
+	}
+	if rows < 2 {
+		return
+	}
+	if f.merges++; f.merges > mergeWarningsMax {
+		f.options.notef("line %d and possibly later lines also start rows that look like several", f.line)
+		return
+	}
+	f.options.notef(`lines %d to %d look like %d rows, but quotes join them, so they are imported as one; if a " is part of the text, quote its cell and double it`,
+		f.line, f.line+len(lines)-1, rows)
 }
 
 // handleApostrophes removes the apostrophes that an export adds, or warns that they are
