@@ -263,6 +263,7 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	m, err := s.findMethod(object, name)
 	s.must(l, err)
 	if m.Kind == command.Local {
+		s.checkSurplus(l, object, m, args)
 		return s.invokeLocal(l, object, name, args)
 	}
 	for i, a := range args {
@@ -274,6 +275,7 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	s.must(l, err)
 	out, err := values(s.request(l, op, mode, payload))
 	s.must(l, err)
+	s.checkSurplus(l, object, m, args) // only now, because a strict object rejects the call instead
 	return Return(l, out...)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -39,6 +40,21 @@ func (s *Session) Checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
 			s.checkOptions(l, u)
 		}
 		return f(l)
+	}
+}
+
+// checkSurplus warns if the running call of an object's method passes a value for which the
+// method has no parameter. args excludes the object.
+func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, args []lua.LValue) {
+	if len(args) <= len(m.Params) || slices.Contains(m.Params, "...") {
+		return
+	}
+	for i := len(m.Params); i < min(len(args), written(l)-1); i++ {
+		if args[i] != lua.LNil {
+			name := object + ":" + m.Name
+			s.Warn(l, fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", ")))
+			return
+		}
 	}
 }
 
