@@ -34,7 +34,9 @@ results than it declares with ---@return.
 If a script uses objects from other scripts, list those scripts too. Given a
 directory (default: the current one), checks the scripts in it that define objects,
 and their modules. Of its other Lua files, except specs, it checks only the syntax,
-and names them. It does not search subdirectories.`,
+and names them. It does not check subdirectories, except for required modules, and
+names those that have other Lua files. These notes go to standard error, even
+with --json. In the JSON, a warning has "warning": true.`,
 		Example: `  syncsh check
   syncsh check counter.lua
   syncsh check orders.lua kv.lua
@@ -77,7 +79,7 @@ and names them. It does not search subdirectories.`,
 }
 
 // checkOthers returns the syntax errors in the Lua files that a check of directories leaves
-// out, and names the files that have none.
+// out, and names the files that have none and what it did not look at.
 func checkOthers(paths []string, checked []command.Script) (findings []luafsm.Finding, err error) {
 	others, err := deploy.Others(paths, checked)
 	var parsed []string
@@ -90,6 +92,9 @@ func checkOthers(paths []string, checked []command.Script) (findings []luafsm.Fi
 	}
 	if len(parsed) > 0 {
 		fmt.Fprintln(tty.Stderr, "checked only the syntax of files that define no object: "+strings.Join(parsed, ", "))
+	}
+	if skipped := deploy.Skipped(paths, checked); len(skipped) > 0 {
+		fmt.Fprintln(tty.Stderr, "not checked: "+strings.Join(skipped, ", ")+"; to check them, pass them as arguments")
 	}
 	return findings, err
 }

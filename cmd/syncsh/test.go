@@ -38,7 +38,8 @@ seed always gives the same run.
 A file is a spec if its name ends in _spec.lua or _test.lua, or if it calls test.
 Any other file is a script to deploy. Given a directory (default: the current
 one), runs all specs in it and anywhere in its spec/ subdirectory, and names those
-in other subdirectories.
+in other subdirectories. It also names the Lua files in spec/ that are neither
+specs, scripts nor modules.
 
 Each spec runs with the given scripts, the script it is named after (lock.lua for
 lock_spec.lua), and the scripts that define the other objects it needs. These come
@@ -103,7 +104,7 @@ func runTests(ctx context.Context, conf *spec.Config, paths []string, json bool)
 	if err != nil {
 		return err
 	}
-	report.NotRun = spec.NotRun(paths, files)
+	report.NotRun, report.Unrecognized = spec.LeftOut(paths, files)
 	if json {
 		return failUnless(report.Passed, printJSON(report))
 	}

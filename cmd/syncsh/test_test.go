@@ -50,6 +50,12 @@ var plantedSpecFaults = []struct {
 	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": oneTest(`t:fail()`)}, want: "tests/b_spec.lua was not run", json: `"not_run":["tests/b_spec.lua"]`},
 	{name: "files that only look like specs", want: "1 test passed", json: `"counts":{"passed":1,"failed":0,"skipped":0}}`,
 		files: sources{"tool.lua": "function test() error('ran') end\ntest()", "spec/shared.lua": `return function(name) test(name, print) end`}},
+	{name: "a spec for another test framework", files: sources{"spec/busted.lua": `describe("a", function() end)`},
+		want: "spec/busted.lua was not run", json: `"unrecognized":["spec/busted.lua"]`},
+	{name: "specs with a wrong ending", files: sources{"spec/b_spec": oneTest(""), "spec/deep/c_spec.lua.txt": oneTest(""), "spec/d.LUA": oneTest("")},
+		want: "spec/b_spec was not run", json: `"unrecognized":["spec/b_spec","spec/d.LUA","spec/deep/c_spec.lua.txt"]`},
+	{name: "files that support the specs", body: `if false then require("spec.setup") end`, want: "1 test passed", json: `"skipped":0}}`,
+		files: sources{"spec/setup.lua": `limit = 1`, "spec/fake.lua": `object "fake"`, "spec/rows_test.csv": "id"}},
 	{name: "a nested test", body: `test("b", function(t) t:fail() end)`, code: 1, want: "defined inside another test"},
 
 	{name: "an assertion in a task that is not awaited", body: `t:client():start(function() t:equal(counter:inc(), 9) end)`, code: 1, want: "got 1, want 9"},

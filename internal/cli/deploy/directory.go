@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -51,6 +52,71 @@ func Others(paths []string, read []command.Script) (others []command.Script, err
 		}
 	}
 	return others, nil
+}
+
+// Skipped returns what a check of the directories among paths does not look at: the
+// subdirectories with Lua files other than specs, type definitions and the scripts that were
+// read, and the files that end in .LUA or the like. If a directory is too large to search, it
+// is listed as DIR/...
+func Skipped(paths []string, read []command.Script) (skipped []string) {
+	given := func(path string) bool {
+		return slices.ContainsFunc(paths, func(p string) bool { return filepath.Clean(p) == path })
+	}
+	for _, dir := range paths {
+		files, complete := FilesBelow(dir)
+		for _, file := range files {
+			name := filepath.Dir(file) + string(filepath.Separator)
+			switch ext := filepath.Ext(file); {
+			case !strings.EqualFold(ext, ".lua") || isSpec(file) || given(file):
+				continue
+			case ext != ".lua":
+				name = file
+			case given(filepath.Dir(file)):
+				continue
+			}
+			if !slices.Contains(skipped, name) && needsCheck(file, read) {
+				skipped = append(skipped, name)
+			}
+		}
+		if !complete {
+			skipped = append(skipped, filepath.Join(dir, "..."))
+		}
+	}
+	return skipped
+}
+
+// needsCheck reports whether a Lua file holds code that is not among the scripts that were read.
+func needsCheck(file string, read []command.Script) bool {
+	source, err := os.ReadFile(file)
+	return err != nil || !definitionsOnly.Match(source) && !slices.ContainsFunc(read, func(s command.Script) bool { return s.Source == string(source) })
+}
+
+// definitionsOnly matches a file of type definitions for an editor.
+var definitionsOnly = regexp.MustCompile(`(?m)^---\s*@meta\b`)
+
+// searchedMax bounds the entries that FilesBelow visits, since the directory may be someone's home.
+const searchedMax = 20_000
+
+// FilesBelow returns the paths of the regular files below dir, except for hidden ones and those
+// in node_modules. It returns none if dir is not a directory. complete is false if there were
+// too many to list.
+func FilesBelow(dir string) (files []string, complete bool) {
+	searched := 0
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error { // the function returns no errors
+		switch searched++; {
+		case searched > searchedMax:
+			return fs.SkipAll
+		case err != nil || name == ".":
+		case strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules":
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+		case e.Type().IsRegular():
+			files = append(files, filepath.Join(dir, name))
+		}
+		return nil
+	})
+	return files, searched <= searchedMax
 }
 
 // luaFiles returns the paths of the Lua files in a directory, except hidden ones.

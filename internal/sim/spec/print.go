@@ -90,10 +90,17 @@ func (c *Config) printed(t Result) {
 func (c *Config) Summary(r *Report) {
 	for i, path := range r.NotRun {
 		if i == notRunShown {
-			fmt.Fprintf(c.Out, "warn  %d more specs were not run\n", len(r.NotRun)-i)
+			fmt.Fprintf(c.Out, "warn  %s not run\n", tty.Count(len(r.NotRun)-i, "more spec"))
 			break
 		}
 		fmt.Fprintf(c.Out, "warn  %s was not run; name it or its directory\n", path)
+	}
+	for i, path := range r.Unrecognized {
+		if i == notRunShown {
+			fmt.Fprintf(c.Out, "warn  %s not recognized\n", tty.Count(len(r.Unrecognized)-i, "more file"))
+			break
+		}
+		fmt.Fprintf(c.Out, "warn  %s was not run: a spec's name ends in .lua, and it calls test\n", path)
 	}
 	with := fmt.Sprintf("seeds 0 to %d", c.Seeds)
 	if c.One {

@@ -110,8 +110,11 @@ type Report struct {
 	Worlds int       `json:"worlds"`
 	Faults lab.Stats `json:"faults"`
 	Counts Counts    `json:"counts"`
-	// NotRun lists the specs that the directories left out. The caller sets it; see NotRun.
+	// NotRun lists the specs that the directories left out. The caller sets it; see LeftOut.
 	NotRun []string `json:"not_run,omitempty"`
+	// Unrecognized lists the files in spec directories that were not run because they don't
+	// look like specs. The caller sets it too.
+	Unrecognized []string `json:"unrecognized,omitempty"`
 	// Problem describes a failure that is not specific to one test.
 	Problem string `json:"problem,omitempty"`
 

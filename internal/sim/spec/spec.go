@@ -14,14 +14,14 @@
 //
 // # Where to start reading
 //
-// spec.go finds specs and scripts.go their scripts. run.go runs one test on one cluster, and
-// ending.go deals with what it leaves running. lua.go defines the Lua test API, except for
-// the assertions in assert.go. report.go runs all tests, and print.go prints the results.
+// spec.go finds specs, scripts.go their scripts, and leftout.go the files that were passed
+// over. run.go runs one test on one cluster, and ending.go deals with what it leaves running.
+// lua.go defines the Lua test API, except for the assertions in assert.go. report.go runs all
+// tests, and print.go prints the results.
 package spec
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,10 +40,6 @@ var endings = []string{"_spec.lua", "_test.lua"}
 
 // specDir is the subdirectory that belongs to a directory of specs, at any depth.
 const specDir = "spec"
-
-// searchedMax bounds the search for specs that a directory leaves out, since the directory
-// may be someone's home.
-const searchedMax = 20_000
 
 type File struct {
 	Path    string
@@ -109,7 +105,7 @@ func expand(paths []string) (out []string, err error) {
 		}
 		if len(found) == 0 {
 			text := fmt.Sprintf("%s: no specs in this directory; spec file names end in %s", path, strings.Join(endings, " or "))
-			if others := NotRun([]string{path}, nil); len(others) > 0 {
+			if others, _ := LeftOut([]string{path}, nil); len(others) > 0 {
 				text += fmt.Sprintf("; did you mean '%s'?", filepath.Dir(others[0]))
 			}
 			return nil, &shell.UsageError{Text: text}
@@ -158,42 +154,6 @@ func specsIn(dir string, deep bool, seen map[string]bool) (found []string, err e
 		}
 	}
 	return found, nil
-}
-
-// NotRun returns the specs below the directories in paths that are not among files.
-func NotRun(paths []string, files []*File) (left []string) {
-	known := map[string]bool{}
-	isNew := func(path string) bool {
-		abs, _ := filepath.Abs(path) // Load has used the same directory
-		was := known[abs]
-		known[abs] = true
-		return !was
-	}
-	for _, f := range files {
-		isNew(f.Path)
-	}
-	searched := 0
-	for _, dir := range paths {
-		if !isDir(dir) {
-			continue
-		}
-		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error { // the function returns no errors
-			searched++
-			switch path := filepath.Join(dir, name); {
-			case searched > searchedMax:
-				return fs.SkipAll
-			case err != nil || name == ".":
-			case strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules":
-				if e.IsDir() {
-					return fs.SkipDir
-				}
-			case e.Type().IsRegular() && holdsTests(path) && isNew(path):
-				left = append(left, path)
-			}
-			return nil
-		})
-	}
-	return left
 }
 
 func namedAsSpec(path string) bool {

@@ -1,0 +1,69 @@
+package spec
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+)
+
+// LeftOut returns the files below the directories in paths that may hold tests, but are not
+// among files. Those in notRun are specs. Those in unrecognized are in a spec directory, where
+// they have no other apparent purpose.
+func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
+	known := map[string]bool{}
+	isNew := func(path string) bool {
+		abs, _ := filepath.Abs(path) // Load has used the same directory
+		was := known[abs]
+		known[abs] = true
+		return !was
+	}
+	for _, f := range files {
+		isNew(f.Path)
+	}
+	for _, dir := range paths {
+		below, _ := deploy.FilesBelow(dir)
+		for _, path := range below {
+			switch {
+			case !isNew(path):
+			case holdsTests(path):
+				notRun = append(notRun, path)
+			case inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) && !supports(path, files):
+				unrecognized = append(unrecognized, path)
+			}
+		}
+	}
+	return notRun, unrecognized
+}
+
+// specLike matches the names of Lua files, and of specs whose ending is missing or mistyped.
+// It does not match test data, such as orders.csv.
+var specLike = regexp.MustCompile(`(?i)\.lua\b|_(spec|test)(\.lu\w*|\.txt)?$`)
+
+// inSpecDir reports whether dir, or a directory between it and path, is a spec directory.
+func inSpecDir(dir, path string) bool {
+	abs, _ := filepath.Abs(dir)
+	rel, _ := filepath.Rel(dir, filepath.Dir(path)) // path was found in dir
+	return filepath.Base(abs) == specDir || slices.Contains(strings.Split(rel, string(filepath.Separator)), specDir)
+}
+
+// supports reports whether a file is there for the specs to use: it is a script or a module, or
+// a spec names it, as in require("spec.setup").
+func supports(path string, specs []*File) bool {
+	stem, isLua := strings.CutSuffix(filepath.Base(path), ".lua")
+	if !isLua {
+		return false
+	}
+	source, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	named := regexp.MustCompile(`\b(require|dofile|loadfile)\b.*["'./]` + regexp.QuoteMeta(strings.ToValidUTF8(stem, "?")) + `(\.lua)?["']`)
+	return deploy.DefinesObjects(string(source)) || lint.IsModule(command.Script{Name: "spec.lua", Source: string(source)}) ||
+		slices.ContainsFunc(specs, func(f *File) bool { return named.MatchString(f.Source) })
+}
