@@ -314,6 +314,29 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	}
 }
 
+// status warns about a setup that is healthy, but not what its operator thinks it is.
+func TestPlantedFaultsStatusWarnings(t *testing.T) {
+	t.Parallel()
+	c, other := newPlantedCluster(t, 2, node.Config{}), newPlantedCluster(t, 1, node.Config{})
+	warns := func(pattern string, addrs ...string) {
+		t.Helper()
+		c.eventually(func() error {
+			return reports(0, `(warning: |"warnings":\[")`+pattern, "status", "-c", strings.Join(addrs, ","))
+		})
+	}
+	c.eventually(func() error { return reports(0, "", "status", "-c", c.addrs[0]) })
+	if out, _ := exec.Command("syncsh", "status", "-c", strings.Join(c.addrs, ",")).Output(); bytes.Contains(out, []byte("warning")) {
+		t.Errorf("a sound setup has warnings:\n%s", out)
+	}
+	warns(`address \S+: node n1 belongs to another cluster`, c.addrs[0], other.addrs[0])
+	other.nodes[0].Kill()
+	warns(`address \S+: .*can't fail over`, c.addrs[0], other.addrs[0])
+	c.nodes[1].Kill()
+	c.confs[1].Durability = "async"
+	c.restart(1)
+	warns(`durability: async on n2, fsync on n1`, c.addrs[0])
+}
+
 // A node without a data directory is a new cluster after a restart. That is no matter of
 // permissions.
 func TestWatchOfReplacedCluster(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
@@ -25,6 +26,10 @@ const waitPause = 100 * time.Millisecond
 // joinSeconds is how long --wait waits for a node with startup files to find the leader.
 // After that the node is ignored, so that a partitioned node can't block the wait.
 const joinSeconds = 10
+
+// probeTimeout bounds the wait for the other addresses in --connect, so that a dead one delays
+// the status only a little.
+const probeTimeout = 2 * time.Second
 
 func newStatus() *cobra.Command {
 	var watch, ready bool
@@ -45,6 +50,10 @@ members, and explains any problems:
 Exits with 3 if no node responds. An ALARM needs an operator's attention: a full
 disk, a diverged state, or a member that contradicts the others. It is shown while
 the condition lasts, or for an hour after it last occurred.
+
+A warning follows if an address in --connect does not respond or belongs to another
+cluster, or if the members differ in --durability or --lease-reads. Warnings don't
+change the health or the exit code. 'syncsh doctor' checks more.
 
 --wait waits until the cluster is no longer unhealthy, its nodes have deployed
 their startup files and, with --tolerates N, it could survive the failure of N
@@ -69,13 +78,6 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 	fs.DurationVar(&wait, "wait", 0, "wait up to this long for the cluster to accept calls")
 	fs.IntVar(&tolerates, "tolerates", 0, "with --wait, also wait until the cluster tolerates this many voter failures")
 	fs.BoolVar(&ready, "ready", false, "check only whether the connected node is ready for clients")
-	show := func(w io.Writer, s *client.Status) error {
-		if f.json {
-			return api.WriteJSON(w, s)
-		}
-		render.WriteStatus(w, s)
-		return nil
-	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch waits := fs.Changed("wait"); {
 		case waits && wait <= 0:
@@ -96,7 +98,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 				if err != nil {
 					return err
 				}
-				return show(tty.Stdout, s)
+				return f.showStatus(ctx, tty.Stdout, s)
 			})
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
@@ -105,7 +107,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 				if err != nil {
 					return err
 				}
-				if err = show(w, s); err == nil && !f.json {
+				if err = f.showStatus(ctx, w, s); err == nil && !f.json {
 					writeMigrations(ctx, w, c, s)
 				}
 				return failUnless(watch || s.Healthy, err)
@@ -113,6 +115,27 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 		})
 	}
 	return cmd
+}
+
+// showStatus writes a status, followed by warnings about the setup.
+func (f *clientFlags) showStatus(ctx context.Context, w io.Writer, s *client.Status) error {
+	conf := f.conf
+	conf.Timeout = min(f.timeout, probeTimeout)
+	var warnings []string
+	for _, c := range doctor.Mismatches(ctx, conf, s) {
+		warnings = append(warnings, c.Text())
+	}
+	if f.json {
+		return api.WriteJSON(w, struct {
+			*client.Status
+			Warnings []string `json:"warnings,omitempty"`
+		}{s, warnings})
+	}
+	render.WriteStatus(w, s)
+	for _, text := range warnings {
+		fmt.Fprintln(w, command.Warning+text)
+	}
+	return nil
 }
 
 // beforeUpgrade reports whether the connected node is known to be at machine version 1.

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -81,6 +82,22 @@ func cluster(ctx context.Context, o Options) []Check {
 	return checks
 }
 
+// Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
+// not reflect: addresses in conf that don't lead to the cluster s, and members whose settings
+// should agree but differ. conf.Timeout must be set.
+func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
+	if s.Cluster == "" {
+		return nil
+	}
+	if len(conf.Addrs) > 1 { // a single address is the one that s came from
+		checks = slices.DeleteFunc(addresses(ctx, conf, s), func(c Check) bool { return c.Status == OK })
+	}
+	if len(durabilityModes(s.Nodes)) > 1 {
+		checks = append(checks, durability(s.Nodes))
+	}
+	return append(checks, leaseReads(s.Nodes)...)
+}
+
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
 // round trip, which is the more accurate one.
 func nearest(old, next *client.Status) *client.Status {
@@ -124,29 +141,37 @@ const otherAdvice = "a member is faulty, outdated or an impostor: compare versio
 
 // addresses checks that every address in conf leads to the cluster s. A client may use any of
 // them, but notices a wrong one only when the others fail.
-func addresses(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
-	for _, addr := range conf.Addrs {
-		member := slices.IndexFunc(s.Nodes, func(n client.StatusNode) bool { return n.Addr == addr })
-		if member >= 0 && s.Nodes[member].Alive && s.Nodes[member].Via == "" {
-			continue // it has just responded there
-		}
-		c := Check{Name: "address", Of: addr, Status: Warn}
-		switch n, err := statusAt(ctx, addr, conf); {
-		case err != nil && member >= 0:
-			continue // reach reports it
-		case err != nil:
-			c.Seen, c.Advice = err.Error(), "clients can't fail over to this address: correct it in --connect, or remove it"
-		case n.Cluster == "":
-			c.Seen, c.Advice = "node "+n.Name+" has not joined a cluster", "start it with --join pointing to a member, or remove it from --connect"
-		case n.Cluster != s.Cluster:
-			c.Status, c.Seen = Fail, "node "+n.Name+" belongs to another cluster, "+n.Cluster
-			c.Advice = "a new client may write to either cluster: list the nodes of only one in --connect"
-		default:
-			c.Status, c.Seen = OK, "node "+n.Name
-		}
-		checks = append(checks, c)
+func addresses(ctx context.Context, conf client.Config, s *client.Status) []Check {
+	checks := make([]Check, len(conf.Addrs))
+	var probes sync.WaitGroup
+	for i, addr := range conf.Addrs {
+		probes.Go(func() { checks[i] = address(ctx, addr, conf, s) })
 	}
-	return checks
+	probes.Wait()
+	return slices.DeleteFunc(checks, func(c Check) bool { return c == Check{} })
+}
+
+// address checks one address. It returns the zero Check if the status s already covers it.
+func address(ctx context.Context, addr string, conf client.Config, s *client.Status) Check {
+	member := slices.IndexFunc(s.Nodes, func(n client.StatusNode) bool { return n.Addr == addr })
+	if member >= 0 && s.Nodes[member].Alive && s.Nodes[member].Via == "" {
+		return Check{} // it has just responded there
+	}
+	c := Check{Name: "address", Of: addr, Status: Warn}
+	switch n, err := statusAt(ctx, addr, conf); {
+	case err != nil && member >= 0:
+		return Check{} // reach reports it
+	case err != nil:
+		c.Seen, c.Advice = err.Error(), "clients can't fail over to this address: correct it in --connect, or remove it"
+	case n.Cluster == "":
+		c.Seen, c.Advice = "node "+n.Name+" has not joined a cluster", "start it with --join pointing to a member, or remove it from --connect"
+	case n.Cluster != s.Cluster:
+		c.Status, c.Seen = Fail, "node "+n.Name+" belongs to another cluster, "+n.Cluster
+		c.Advice = "a new client may write to either cluster: list the nodes of only one in --connect"
+	default:
+		c.Status, c.Seen = OK, "node "+n.Name
+	}
+	return c
 }
 
 // statusAt returns the status of the node at addr.
@@ -284,12 +309,7 @@ func architectures(nodes []client.StatusNode) Check {
 // durability warns if the members that can be part of a quorum differ in --durability, or
 // keep nothing on disk.
 func durability(nodes []client.StatusNode) Check {
-	modes := groups(nodes, func(n client.StatusNode) string {
-		if n.Role == "observer" {
-			return ""
-		}
-		return n.Durability
-	})
+	modes := durabilityModes(nodes)
 	c := Check{Name: "durability", Status: OK, Seen: strings.Join(modes, ", ")}
 	switch {
 	case len(modes) == 0:
@@ -300,6 +320,15 @@ func durability(nodes []client.StatusNode) Check {
 		c.Status, c.Advice = Warn, "the state is lost if a majority of the voters stop: to keep it, run them with --data and --durability fsync"
 	}
 	return c
+}
+
+func durabilityModes(nodes []client.StatusNode) []string {
+	return groups(nodes, func(n client.StatusNode) string {
+		if n.Role == "observer" {
+			return ""
+		}
+		return n.Durability
+	})
 }
 
 // leaseReads warns if only some nodes run with --lease-reads. It waits for the end of an

@@ -33,6 +33,15 @@ type Check struct {
 	Advice string `json:"advice,omitempty"` // the remedy; empty if Status is OK
 }
 
+// Text returns what was checked, the finding and the remedy on one line.
+func (c Check) Text() string {
+	text := strings.TrimSpace(c.Name+" "+c.Of) + ": " + c.Seen
+	if c.Advice != "" {
+		text += "; " + c.Advice
+	}
+	return text
+}
+
 // Report holds the results of all checks.
 type Report struct {
 	OK     bool    `json:"ok"` // nothing failed
@@ -71,11 +80,7 @@ func (r *Report) add(checks ...Check) {
 // Write prints one line for each check.
 func (r *Report) Write(w io.Writer) error {
 	for _, c := range r.Checks {
-		line := fmt.Sprintf("%-4s  %s: %s", c.Status, strings.TrimSpace(c.Name+" "+c.Of), c.Seen)
-		if c.Advice != "" {
-			line += "; " + c.Advice
-		}
-		if _, err := fmt.Fprintln(w, line); err != nil {
+		if _, err := fmt.Fprintf(w, "%-4s  %s\n", c.Status, c.Text()); err != nil {
 			return err
 		}
 	}
