@@ -32,6 +32,7 @@ takes strict from an object, or raises a version without a migrate function.
 --dry-run exits with 1 on such a warning, and also shows what init and migrate
 would change in the state, and their timers and events. Warnings that start with
 a position in a file are those of 'syncsh check', and don't affect the exit code.
+The last line of a dry run counts both kinds, and --json lists them as "warnings".
 
 A name such as queue refers to queue.lua in the built-in library, unless a file
 of that name exists. 'syncsh scripts --library' lists the library.
@@ -120,6 +121,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	}
 	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(report, notes)
+	listWarnings(out, warnings, report)
 	for _, line := range report {
 		if deploy.IsWarning(line) {
 			fmt.Fprintln(tty.Stderr, line)
@@ -135,6 +137,37 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	}
 	fmt.Fprintln(tty.Stdout, "deployed "+strings.Join(deploy.ScriptNames(given), ", "))
 	return nil
+}
+
+// listWarnings adds the warnings of the linter and of a report to the JSON output, and returns
+// their number.
+func listWarnings(out map[string]any, linted []luafsm.Finding, report []string) int {
+	var texts []string
+	for _, f := range linted {
+		texts = append(texts, findingText(f))
+	}
+	if texts = append(texts, warningsIn(report)...); len(texts) > 0 {
+		out["warnings"] = texts
+	}
+	return len(texts)
+}
+
+// warningsIn returns the texts of a deploy report's warnings.
+func warningsIn(report []string) (texts []string) {
+	for _, line := range report {
+		if text, ok := strings.CutPrefix(line, command.Warning); ok {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
+// warningCount returns the end of a summary line that follows n warnings.
+func warningCount(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return "; " + tty.Count(n, "warning")
 }
 
 // withNotes adds a rollback's notes to a report. They replace the report's own lines about
@@ -168,11 +201,12 @@ func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given [
 	}
 	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(report, notes)
+	warned := listWarnings(out, warnings, report)
 	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
 	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {
 		return failUnless(safe, printJSON(out))
 	}
-	report = append(report, "would deploy "+strings.Join(names, ", "), "dry run: nothing was deployed")
+	report = append(report, "would deploy "+strings.Join(names, ", "), "dry run: nothing was deployed"+warningCount(warned))
 	_, err = fmt.Fprintln(tty.Stdout, strings.Join(report, "\n"))
 	return failUnless(safe, err)
 }

@@ -2,12 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 func newDrop() *cobra.Command {
@@ -15,25 +16,42 @@ func newDrop() *cobra.Command {
 		Use:   "drop NAME",
 		Short: "Delete an object and its state",
 		Long: `Deletes an object with its state and timers, and the script that defines it.
-This can't be undone. Prints a warning for each remaining script that uses the
-object, since that code fails until the object exists again.`,
-		Example: "  syncsh drop hits",
-		Args:    cobra.ExactArgs(1),
+This can't be undone.
+
+First prints a warning for each other script that uses the object, since that code
+fails until the object exists again. A warning does not stop the drop. To see the
+warnings in time, use --dry-run, which drops nothing and exits with 1 if there are
+any.`,
+		Example: `  syncsh drop hits
+  syncsh drop --dry-run hits && syncsh drop hits`,
+		Args: cobra.ExactArgs(1),
 	}
+	var dryRun bool
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
-		if err := c.Drop(ctx, args[0]); err != nil {
+		name := args[0]
+		warnings, err := deploy.DropWarnings(ctx, c, name)
+		if err != nil {
 			return err
 		}
-		// The object is gone, so a failure to find its users must not fail the command.
-		d, err := c.Describe(ctx)
-		if err != nil {
-			warn(cmd, fmt.Sprintf("could not check whether other scripts use %s: %v", args[0], err))
+		out := map[string]any{}
+		for _, text := range warnings {
+			warn(cmd, text)
+			out["warnings"] = warnings
 		}
-		for _, use := range lint.Users(d.Scripts, args[0]) {
-			warn(cmd, "this drop leaves a broken call: "+findingText(use))
+		if dryRun {
+			if _, err := c.Exec(ctx, wire.OpCheck, f.mode(), command.AppendDrop(nil, 0, 0, name)); err != nil {
+				return err
+			}
+			out["would_drop"] = name
+			return failUnless(len(warnings) == 0, f.print(out, "would drop %s\ndry run: nothing was dropped%s", name, warningCount(len(warnings))))
 		}
-		return f.print(map[string]string{"dropped": args[0]}, "dropped %s", args[0])
+		if err := c.Drop(ctx, name); err != nil {
+			return err
+		}
+		out["dropped"] = name
+		return f.print(out, "dropped %s", name)
 	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "report what the drop would break; exit with 1 if it has warnings")
 	cmd.ValidArgsFunction = f.completeCall(false)
 	return cmd
 }

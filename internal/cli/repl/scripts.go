@@ -250,6 +250,13 @@ func dotDrop(ctx context.Context, c *Console, name string) error {
 	if name == "" {
 		return &shell.UsageError{Text: ".drop requires the name of an object"}
 	}
+	warnings, err := deploy.DropWarnings(ctx, c.node, name)
+	if err != nil {
+		return err
+	}
+	for _, text := range warnings {
+		fmt.Fprintln(c.err, command.Warning+text)
+	}
 	if c.confirm != nil {
 		if err := c.Session.Refresh(ctx, name); err != nil {
 			return err
