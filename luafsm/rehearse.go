@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -109,6 +110,43 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 		return err == nil
 	})
 	return err
+}
+
+// FireTimers fires the timers that are pending now, for a rehearsal, bypassing the log. They
+// fire in order, each at its due time, unless an earlier one cancels them. Timers that they set
+// don't fire. Afterwards the machine no longer matches any log.
+//
+// each receives a timer and its encoded error, which is nil if it succeeded. An error from each
+// stops the run. blocked counts the timers that could not run because a migration has halted.
+func (m *Machine) FireTimers(each func(t command.TimerSet, failure []byte) error) (blocked int, err error) {
+	var pending []int64
+	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, _ *state.Table) bool {
+		pending = append(pending, id)
+		return true
+	})
+	m.rehearsal, m.current.index = &rehearsal{}, uint64(m.index)
+	defer func() { m.rehearsal = nil }()
+	for _, id := range pending {
+		set, ok := m.timer(id)
+		if !ok {
+			continue
+		}
+		key := timeKey(set.Due, id)
+		t, _ := state.TableOf(m.store.Section(sectionTimers).GetString(nil, key))
+		m.clock, m.current.seed = max(m.clock, set.Due), set.ID // the same random numbers with any scripts
+		m.current.index, m.current.caller, m.current.user, m.current.login = m.current.index+1, 0, "", nil
+		m.current.in.t, m.current.call, m.rehearsal.timerError = nil, nil, nil
+		m.prog.x.fold()
+		m.fire(key, set.Due, id, t)
+		m.repair()
+		failure := m.rehearsal.timerError
+		if failure == nil && m.store.Section(sectionParked).Get(nil, lua.LNumber(id)) != lua.LNil {
+			blocked++
+		} else if err := each(set, failure); err != nil {
+			return blocked, err
+		}
+	}
+	return blocked, nil
 }
 
 // load builds a program from the deployed and rehearsed scripts, if they fit the state.

@@ -21,12 +21,14 @@ import (
 
 // These constants limit the text report; JSON has more.
 const (
-	pathsShown  = 5  // for one difference
-	lossesShown = 10 // objects
+	pathsShown     = 5  // for one difference
+	lossesShown    = 10 // objects
+	forgottenShown = 10 // fields
 )
 
 func newRehearse() *cobra.Command {
 	var last, from, to string
+	var strict bool
 	cmd := &cobra.Command{
 		Use:   "rehearse FILE...",
 		Short: "Test new scripts by replaying past calls",
@@ -43,11 +45,18 @@ run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results and errors are compared call by call. In addition,
 migrate runs on the final state. The report shows what it changes, and how the
 result differs from that copy. The latest calls of each method also run directly
-after a deploy on their original state, to find code that fails on old data.
+after a deploy on their original state, to find code that fails on old data; the
+report says how many calls did not.
 
-Exits with 1 if a call or timer that originally succeeded now fails, if migrate
-loses data, or if no call could be compared. Chunks of 'syncsh exec' never run
-again, so they are listed apart and may fail.
+Finally, the timers that are pending at the end fire with the new scripts. Queries
+are not in the log, so they are never rehearsed.
+
+Exits with 1 if a call or timer fails only with the new scripts, if migrate loses
+data, or if no call could be compared. Chunks of 'syncsh exec' never run again, so
+they are listed apart and may fail.
+
+A warning, such as for a script that no call went to or a field that init sets but
+migrate does not, changes the exit code only with --strict.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -59,6 +68,7 @@ again, so they are listed apart and may fail.
 	cmd.Flags().StringVar(&last, "last", "", "replay this much recent history, such as 1h (default: all since the last gap)")
 	cmd.Flags().StringVar(&from, "from", "", "replay calls after this point: a log index, a time, or an age such as 10m")
 	cmd.Flags().StringVar(&to, "to", "now", "replay calls up to this point")
+	cmd.Flags().BoolVar(&strict, "strict", false, "also exit with 1 if the report has warnings")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if last != "" && from != "" {
 			return usage("--last and --from are mutually exclusive")
@@ -103,7 +113,8 @@ again, so they are listed apart and may fail.
 			if err == nil && r.Calls() == failedChunks(r) {
 				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
-			return failUnless(!failsNow(r) && (r.Migration == nil || len(r.Migration.Losses) == 0), err)
+			loses := r.Migration != nil && len(r.Migration.Losses) > 0
+			return failUnless(!failsNow(r) && !loses && !(strict && len(allWarnings(r)) > 0), err)
 		})
 	}
 	return cmd
@@ -149,7 +160,34 @@ func (c pastCluster) Describe(ctx context.Context) (command.Description, error) 
 }
 
 func failsNow(r *past.Rehearsal) bool {
-	return slices.ContainsFunc(r.Methods, func(m *past.Method) bool { return !m.OneOff() && m.Failures() > 0 })
+	return len(r.Pending.Failures) > 0 || slices.ContainsFunc(r.Methods, func(m *past.Method) bool { return !m.OneOff() && m.Failures() > 0 })
+}
+
+// rehearsalWarnings returns what may be wrong with the scripts, although nothing failed.
+func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
+	if g := r.Migration; g != nil {
+		for _, path := range g.Forgotten[:min(len(g.Forgotten), forgottenShown)] {
+			warnings = append(warnings, "init sets "+path+", but it is nil after the migration; set it in migrate")
+		}
+		if more := len(g.Forgotten) - forgottenShown; more > 0 {
+			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))
+		}
+		for _, object := range g.InitFails {
+			warnings = append(warnings, "could not check that migrate sets the fields that init sets: a new instance of "+object+" can't be created")
+		}
+	}
+	if r.Pending.Blocked > 0 {
+		warnings = append(warnings, "a halted migration kept "+tty.Count(r.Pending.Blocked, "pending timer")+" from being tried")
+	}
+	if len(r.Unreached) > 0 && r.Calls() > 0 {
+		warnings = append(warnings, "possibly untested: "+strings.Join(r.Unreached, ", ")+"; no call went to an object defined there, or in a script that requires it")
+	}
+	return warnings
+}
+
+// allWarnings returns the warnings of the deploy and those of the rehearsal.
+func allWarnings(r *past.Rehearsal) []string {
+	return append(warningsIn(r.Report), rehearsalWarnings(r)...)
 }
 
 // failedChunks returns the number of exec chunks that fail with the new scripts.
@@ -180,6 +218,8 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 			}
 		}
 	}
+	writePending(w, r.Pending)
+	differ = differ || len(r.Pending.Failures) > 0
 	if r.Migrates && failedChunks(r) > 0 {
 		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
 	}
@@ -189,9 +229,14 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
-	if len(r.Unreached) > 0 && r.Calls() > 0 {
-		fmt.Fprintf(w, "warning: possibly untested: %s; no call went to an object defined there, or in a script that requires it\n", strings.Join(r.Unreached, ", "))
+	for _, text := range rehearsalWarnings(r) {
+		fmt.Fprintln(w, command.Warning+text)
 	}
+	return writeRehearsalSummary(w, r, differ)
+}
+
+// writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
+func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
@@ -206,8 +251,25 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	if r.Migrates {
 		fmt.Fprint(w, "; the state after each call is not compared, because the scripts create or migrate an object")
 	}
-	_, err := fmt.Fprintln(w)
+	if r.Unsampled > 0 {
+		fmt.Fprintf(w, "; %s did not run on the state that the old scripts wrote", tty.Count(int(r.Unsampled), "call"))
+	}
+	_, err := fmt.Fprintln(w, warningCount(len(allWarnings(r))))
 	return err
+}
+
+func writePending(w io.Writer, p past.PendingTimers) {
+	if p.Fired == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s fired with the new scripts", tty.Count(p.Fired, "pending timer"))
+	if p.Failing > 0 {
+		fmt.Fprintf(w, "; %d failed, but would with the deployed scripts too", p.Failing)
+	}
+	fmt.Fprintln(w)
+	for _, f := range p.Failures {
+		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, past.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
+	}
 }
 
 func writeMethod(w io.Writer, m *past.Method) error {
@@ -277,82 +339,4 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 		fmt.Fprintf(w, "%sand %d more\n", indent, more)
 	}
 	return err
-}
-
-// These types are the output of `syncsh rehearse --json`.
-type (
-	rehearsedJSON struct {
-		From      uint64         `json:"from"`
-		To        uint64         `json:"to"`
-		Migrates  bool           `json:"migrates"`
-		Untried   uint64         `json:"calls_untried"`
-		Sampled   uint64         `json:"calls_sampled"`
-		Report    []string       `json:"report"`
-		Methods   []methodJSON   `json:"methods"`
-		Uncalled  []string       `json:"methods_uncalled"`
-		Unreached []string       `json:"scripts_uncalled"`
-		Migration *migrationJSON `json:"migration,omitempty"`
-	}
-	migrationJSON struct {
-		Changes     []string   `json:"changes"`
-		Compared    bool       `json:"compared"`
-		Differences []string   `json:"differences"` // from the replayed to the migrated state
-		Losses      []lossJSON `json:"losses"`
-	}
-	lossJSON struct {
-		Object   string `json:"object"`
-		Before   int    `json:"values_before"`
-		After    int    `json:"values_after"`
-		Replayed int    `json:"values_replayed"`
-	}
-	methodJSON struct {
-		Method      string           `json:"method"`
-		Calls       uint64           `json:"calls"`
-		StepsWas    uint64           `json:"steps_was"` // total over all calls
-		StepsIs     uint64           `json:"steps_is"`
-		StepsMost   uint64           `json:"steps_most"` // maximum per call with the new scripts
-		Differences []differenceJSON `json:"differences"`
-	}
-	differenceJSON struct {
-		Kind  string `json:"kind"`
-		Error string `json:"error,omitempty"`
-		Calls uint64 `json:"calls"`
-		First struct {
-			Index uint64 `json:"index"`
-			Clock int64  `json:"clock_ms"`
-			shell.LogCommand
-			Was string `json:"was"`
-			Is  string `json:"is"`
-
-			Paths        []shell.ChangedPlace `json:"paths,omitempty"`
-			PathsLeftOut uint64               `json:"paths_left_out,omitempty"`
-			PathsError   string               `json:"paths_error,omitempty"`
-		} `json:"first"`
-	}
-)
-
-func rehearsedOf(r *past.Rehearsal) any {
-	out := rehearsedJSON{r.From, r.To, r.Migrates, r.Untried, r.Sampled, append([]string{}, r.Report...), []methodJSON{}, append([]string{}, r.Uncalled...), append([]string{}, r.Unreached...), nil}
-	if g := r.Migration; g != nil {
-		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}}
-		for _, l := range g.Losses {
-			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
-		}
-	}
-	for _, m := range r.Methods {
-		j := methodJSON{m.Name, m.Calls, m.Was, m.Now, m.Most, []differenceJSON{}}
-		for _, d := range m.Differences {
-			dj := differenceJSON{Kind: string(d.Kind), Error: d.Error, Calls: d.Calls}
-			dj.First.Index, dj.First.Clock = d.Index, d.Clock
-			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
-			dj.First.Was, dj.First.Is = shell.ResultText(d.Was), shell.ResultText(d.Is)
-			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
-			if dj.First.PathsLeftOut = d.PathsLeftOut; d.PathsErr != nil {
-				dj.First.PathsError = d.PathsErr.Error()
-			}
-			j.Differences = append(j.Differences, dj)
-		}
-		out.Methods = append(out.Methods, j)
-	}
-	return out
 }

@@ -20,6 +20,9 @@ type Migration struct {
 	Compared    bool
 	Differences []string
 	Losses      []Loss
+	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
+	// InitFails lists the objects for which this is unknown, because init fails on an instance.
+	Forgotten, InitFails []string
 }
 
 // A Loss describes an object whose migration appears to lose data. It has fewer values
@@ -32,19 +35,20 @@ type Loss struct {
 
 // A migrated holds the final state of a rehearsal before and after its migration.
 type migrated struct {
-	before, after *luafsm.Version
-	objects       []string // those whose version rose
+	before, after    *luafsm.Version
+	objects          []string // those whose version rose
+	oldInit, newInit luafsm.InitFields
 }
 
 // migrate deploys the scripts on m. It returns nil if that migrates no object.
 func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
-	before := m.Publish()
+	before, oldInit := m.Publish(), m.InitFields()
 	if err := deployWhole(ctx, m, scripts); err != nil {
 		return nil, err
 	}
 	after := m.Publish()
 	if objects := luafsm.Migrated(before, after); len(objects) > 0 {
-		return &migrated{before, after, objects}, nil
+		return &migrated{before, after, objects, oldInit, m.InitFields()}, nil
 	}
 	return nil, nil
 }
@@ -54,6 +58,7 @@ func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (
 func (s *migrated) compare(replayed *luafsm.Machine) *Migration {
 	before, after, objects := s.before, s.after, s.objects
 	g := &Migration{Changes: luafsm.Summarize(before, after, objects), Compared: replayed != nil}
+	g.Forgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, objects)
 	reference := after
 	if g.Compared {
 		reference = replayed.Publish()

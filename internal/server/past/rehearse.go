@@ -24,6 +24,9 @@ type Rehearsal struct {
 	// Sampled is the number of calls that, if Migrates is set, also ran as the first call after
 	// a deploy on their original state.
 	Sampled uint64
+	// Unsampled is the number of calls that succeeded in both runs, but were not among those.
+	Unsampled uint64
+	Pending   PendingTimers
 	// Migration is set if the scripts raise the version of an existing object.
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
@@ -127,6 +130,9 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	}
 	given := scripts
 	scripts = slices.Concat(scripts, end.Modules(scripts))
+	if r.Pending, err = p.firePending(ctx, end, &r.Deployed, to); err != nil {
+		return nil, err
+	}
 	m, err := p.At(ctx, r.From)
 	if err != nil {
 		return nil, err
@@ -142,8 +148,8 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		default:
 			method := methodOf(methods, c)
 			method.add(index, m.Clock(), cmd, *now, was, !r.Migrates)
-			if r.Migrates {
-				latest.add(&r.Deployed, method, c, index, *now, was)
+			if r.Migrates && latest.add(&r.Deployed, method, c, index, *now, was) {
+				r.Unsampled++
 			}
 		}
 	}
@@ -159,6 +165,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if r.Sampled, err = p.runSample(ctx, scripts, latest.choose(m.Size())); err != nil {
 		return nil, err
 	}
+	r.Unsampled -= r.Sampled
 	if final != nil {
 		r.Migration = final.compare(replayed)
 	}

@@ -32,15 +32,17 @@ type sampled struct {
 	was    []byte // the original result
 }
 
-// add samples a call of method m, whose object is described in d.
-func (s sample) add(d *command.Description, m *Method, c command.Command, index uint64, now, was luafsm.Outcome) {
+// add samples a call of method m, whose object is described in d. It reports whether the
+// call qualifies.
+func (s sample) add(d *command.Description, m *Method, c command.Command, index uint64, now, was luafsm.Outcome) bool {
 	if m.OneOff() || decode(was.Result).Code != command.CodeOK || decode(now.Result).Code != command.CodeOK {
-		return
+		return false
 	}
 	o, _ := d.Object(c.Object)
 	name := cmp.Or(o.Prototype, o.Name) + ":" + c.Method
 	calls := append(s[name], sampled{m, raft.Index(index), bytes.Clone(was.Result)})
 	s[name] = calls[max(len(calls)-sampledCallsMax, 0):]
+	return true
 }
 
 // choose returns the calls to run on a state of the given size, in log order.

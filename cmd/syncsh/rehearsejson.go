@@ -1,0 +1,111 @@
+package main
+
+import (
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/server/past"
+)
+
+// These types are the output of `syncsh rehearse --json`.
+type (
+	rehearsedJSON struct {
+		From      uint64         `json:"from"`
+		To        uint64         `json:"to"`
+		Migrates  bool           `json:"migrates"`
+		Untried   uint64         `json:"calls_untried"`
+		Sampled   uint64         `json:"calls_sampled"`
+		Unsampled uint64         `json:"calls_unsampled"`
+		Pending   pendingJSON    `json:"pending_timers"`
+		Warnings  []string       `json:"warnings"`
+		Report    []string       `json:"report"`
+		Methods   []methodJSON   `json:"methods"`
+		Uncalled  []string       `json:"methods_uncalled"`
+		Unreached []string       `json:"scripts_uncalled"`
+		Migration *migrationJSON `json:"migration,omitempty"`
+	}
+	migrationJSON struct {
+		Changes     []string   `json:"changes"`
+		Compared    bool       `json:"compared"`
+		Differences []string   `json:"differences"` // from the replayed to the migrated state
+		Losses      []lossJSON `json:"losses"`
+		Forgotten   []string   `json:"fields_missing"` // set by init, but nil after the migration
+	}
+	pendingJSON struct {
+		Fired    int                `json:"fired"`
+		Blocked  int                `json:"blocked"`
+		Failing  int                `json:"failing_already"`
+		Failures []timerFailureJSON `json:"failures"`
+	}
+	timerFailureJSON struct {
+		Method string `json:"method"`
+		Error  string `json:"error"`
+		Timers int    `json:"timers"`
+		Is     string `json:"is"`
+	}
+	lossJSON struct {
+		Object   string `json:"object"`
+		Before   int    `json:"values_before"`
+		After    int    `json:"values_after"`
+		Replayed int    `json:"values_replayed"`
+	}
+	methodJSON struct {
+		Method      string           `json:"method"`
+		Calls       uint64           `json:"calls"`
+		StepsWas    uint64           `json:"steps_was"` // total over all calls
+		StepsIs     uint64           `json:"steps_is"`
+		StepsMost   uint64           `json:"steps_most"` // maximum per call with the new scripts
+		Differences []differenceJSON `json:"differences"`
+	}
+	differenceJSON struct {
+		Kind  string `json:"kind"`
+		Error string `json:"error,omitempty"`
+		Calls uint64 `json:"calls"`
+		First struct {
+			Index uint64 `json:"index"`
+			Clock int64  `json:"clock_ms"`
+			shell.LogCommand
+			Was string `json:"was"`
+			Is  string `json:"is"`
+
+			Paths        []shell.ChangedPlace `json:"paths,omitempty"`
+			PathsLeftOut uint64               `json:"paths_left_out,omitempty"`
+			PathsError   string               `json:"paths_error,omitempty"`
+		} `json:"first"`
+	}
+)
+
+func rehearsedOf(r *past.Rehearsal) any {
+	out := rehearsedJSON{
+		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
+		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}},
+		Warnings:  append([]string{}, allWarnings(r)...),
+		Report:    append([]string{}, r.Report...),
+		Methods:   []methodJSON{},
+		Uncalled:  append([]string{}, r.Uncalled...),
+		Unreached: append([]string{}, r.Unreached...),
+	}
+	for _, f := range r.Pending.Failures {
+		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
+	}
+	if g := r.Migration; g != nil {
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...)}
+		for _, l := range g.Losses {
+			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
+		}
+	}
+	for _, m := range r.Methods {
+		j := methodJSON{m.Name, m.Calls, m.Was, m.Now, m.Most, []differenceJSON{}}
+		for _, d := range m.Differences {
+			dj := differenceJSON{Kind: string(d.Kind), Error: d.Error, Calls: d.Calls}
+			dj.First.Index, dj.First.Clock = d.Index, d.Clock
+			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
+			dj.First.Was, dj.First.Is = shell.ResultText(d.Was), shell.ResultText(d.Is)
+			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
+			if dj.First.PathsLeftOut = d.PathsLeftOut; d.PathsErr != nil {
+				dj.First.PathsError = d.PathsErr.Error()
+			}
+			j.Differences = append(j.Differences, dj)
+		}
+		out.Methods = append(out.Methods, j)
+	}
+	return out
+}

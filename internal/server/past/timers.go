@@ -1,0 +1,71 @@
+package past
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// PendingTimers reports how the timers that are pending at the end of a rehearsal would fare,
+// if the scripts were deployed then and no more calls arrived.
+type PendingTimers struct {
+	Fired   int
+	Blocked int // not fired, because a migration has halted
+	// Failing counts the timers that fail with the deployed scripts too. Failures has the others.
+	Failing  int
+	Failures []*TimerFailure
+}
+
+// A TimerFailure groups the timers of one method that fail with the same error.
+type TimerFailure struct {
+	Method string // object:method, of the first such timer
+	Error  string // with numbers masked
+	Timers int
+	Result []byte // the encoded error of the first timer that failed in this way
+}
+
+// firePending fires the pending timers of m, which is the state at index with the scripts
+// deployed, as d describes it. This leaves m unusable.
+func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64) (r PendingTimers, err error) {
+	type kind struct{ prototype, method, text string }
+	groups, failed := map[kind]*TimerFailure{}, map[uint64]*TimerFailure{}
+	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
+		if r.Fired++; failure != nil {
+			o, _ := d.Object(t.Object)
+			k := kind{cmp.Or(o.Prototype, t.Object), t.Method, common(decode(failure))}
+			if groups[k] == nil {
+				groups[k] = &TimerFailure{Method: t.Object + ":" + t.Method, Error: k.text, Result: bytes.Clone(failure)}
+			}
+			failed[t.ID] = groups[k]
+			groups[k].Timers++
+		}
+		return ctx.Err()
+	})
+	if err != nil || len(failed) == 0 {
+		return r, err
+	}
+	old, err := p.At(ctx, index)
+	if err == nil {
+		err = old.FinishMigrations(nil, ctx.Err)
+	}
+	if err != nil {
+		return r, err
+	}
+	_, err = old.FireTimers(func(t command.TimerSet, failure []byte) error {
+		if group := failed[t.ID]; group != nil && failure != nil {
+			group.Timers--
+			r.Failing++
+		}
+		return ctx.Err()
+	})
+	r.Failures = slices.DeleteFunc(slices.Collect(maps.Values(groups)), func(f *TimerFailure) bool { return f.Timers == 0 })
+	slices.SortFunc(r.Failures, func(a, b *TimerFailure) int {
+		return cmp.Or(cmp.Compare(a.Method, b.Method), cmp.Compare(a.Error, b.Error))
+	})
+	return r, err
+}
