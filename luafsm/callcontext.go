@@ -20,12 +20,14 @@ func (x *exec) inMethod(name string) {
 func ownNow(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("now")
+	x.view.Depend(factSecond)
 	return luastd.Push(L, lua.LNumber(float64(x.clock)/1000))
 }
 
 func ownIndex(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("index")
+	x.view.Depend(factIndex)
 	return luastd.Push(L, lua.LNumber(x.index))
 }
 
@@ -34,6 +36,7 @@ func ownIndex(L *lua.LState) int {
 func ownCaller(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("caller")
+	x.askedCaller = true
 	session, user := lua.LValue(lua.LNil), lua.LValue(lua.LNil)
 	if x.caller != 0 {
 		session = lua.LString(fmt.Sprintf("%016x", x.caller))
@@ -48,6 +51,7 @@ func ownCaller(L *lua.LState) int {
 func (x *exec) generator(name string) *lualib.Rand {
 	x.inMethod(name)
 	if !x.seeded {
+		x.view.Depend(factIndex)
 		x.rand, x.seeded = lualib.NewRand(x.seed, x.index), true
 	}
 	return &x.rand

@@ -53,6 +53,8 @@
 //     and explain.go implement some of the queries. watch.go and events.go feed
 //     subscribers. quick.go and brief.go let a host serve readers without holding a version
 //     during writes, and prefetch.go loads keys into the CPU cache ahead of their use.
+//   - Live queries: live.go keeps their results up to date, livestep.go feeds it from the
+//     applier, and livequeue.go orders their reruns.
 //   - Offline tools: rehearse.go and compare.go examine history; rebase.go and
 //     resetclock.go prepare a restored state for a new cluster.
 //

@@ -51,7 +51,8 @@ type exec struct {
 	given       struct{ steps, bytes int } // the budget that remained when fold was last called
 	spent       *Charges                   // nil if usage is not recorded
 	fatal       *failure
-	depth       int // number of pcalls in progress
+	askedCaller bool // caller() was called, so a live query's result is personal
+	depth       int  // number of pcalls in progress
 
 	index   uint64
 	clock   int64
@@ -137,6 +138,7 @@ func (x *exec) start(m mode, steps int) {
 	if x.lend != nil && x.bytes > sliceBytes {
 		x.credit, x.bytes, x.given.bytes = x.bytes-sliceBytes, sliceBytes, sliceBytes
 	}
+	x.askedCaller = false
 	x.forgetCalls()
 	x.store.Slots, x.store.Work, x.store.Moves, x.store.Bytes, x.store.Overwritten = 0, 0, 0, 0, 0
 	luacode.Forget(x.L)

@@ -49,6 +49,7 @@ type Machine struct {
 	queryClock int64 // see SetQueryClock
 
 	watches   *watches   // nil until the first watch
+	live      liveRecord // see LiveStep
 	rehearsal *rehearsal // nil unless observing or rehearsing
 
 	charged Charges

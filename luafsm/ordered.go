@@ -25,7 +25,8 @@ func (v viewed) Get(k lua.LValue) lua.LValue           { return v.t.Get(v.view, 
 func (v viewed) Size() int                             { return v.t.Count(v.view) }
 func (v viewed) Each(yield func(k, v lua.LValue) bool) { v.t.Each(v.view, yield) }
 
-func (v viewed) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
+func (v viewed) Walk(from, end lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
 	r := v.t.Range(v.view, from, reverse)
+	r.Until(end)
 	return r.Next
 }

@@ -140,6 +140,7 @@ var globalMeta = func() *lua.LTable {
 		if len(name) > nameBytesMax { // don't look up an overlong name, since hashing it is not charged
 			return luastd.Push(L, lua.LNil)
 		}
+		x.view.Depend(name)
 		if o := x.roots.named(name); o != nil {
 			if o.migrating {
 				x.useMigrating(o)

@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -163,6 +164,7 @@ type Querier struct {
 	prog   *program
 	loaded int // see ScriptBytes
 	limits limits
+	view   *state.Version // if not nil, replaces the version's state, to record reads
 	run    queryRun
 	body   func() // runMethod, bound once to avoid an allocation per query
 }
@@ -277,14 +279,14 @@ func (q *Querier) ready(v *Version) *failure {
 		q.prog, q.code, q.loaded = p, v.code, p.x.given.bytes-p.x.bytes
 	}
 	x := q.prog.x
-	x.view, x.roots, x.print = v.state, v.roots, q.Print
+	x.view, x.roots, x.print = cmp.Or(q.view, v.state), v.roots, q.Print
 	return nil
 }
 
 // leave drops the references that Querier.ready stored. Otherwise a replaced machine would
 // stay in memory until the next query.
 func (q *Querier) leave() {
-	q.run = queryRun{}
+	q.run, q.view = queryRun{}, nil
 	if q.prog != nil {
 		q.prog.x.view, q.prog.x.roots = nil, nil
 		q.prog.x.store.Prefetch(nil, nil)

@@ -141,7 +141,7 @@ func (e *encoder) value(b []byte, v lua.LValue) ([]byte, error) {
 }
 
 func (e *encoder) table(b []byte, t *Table) ([]byte, error) {
-	c := t.at(e.view)
+	c := t.whole(e.view)
 	n, count := c.len(), c.count()
 	if len(e.path) >= e.lim.Depth {
 		return b, e.fail(ErrDepth)
@@ -248,7 +248,7 @@ func (z *sizer) value(v lua.LValue, depth int) bool {
 	}
 	z.take(headMax)
 	if t, ok := TableOf(v); ok && depth < DepthMax && z.left > 0 && z.room > 0 {
-		t.at(z.view).eachValue(func(k key, v lua.LValue) bool {
+		t.whole(z.view).eachValue(func(k key, v lua.LValue) bool {
 			z.take(headMax + len(k.s))
 			return z.value(v, depth+1)
 		})

@@ -26,6 +26,7 @@ func (t *Table) Field(v *Version, f *Field) lua.LValue {
 	if t.is(forked) {
 		return nil
 	}
+	v.read(t, f.key)
 	c := t.at(v)
 	switch {
 	case c.layout == f.layout:
@@ -46,7 +47,7 @@ func (t *Table) Field(v *Version, f *Field) lua.LValue {
 // Item is a fast path for reading an index. A nil result is inconclusive: the caller must
 // then call Get.
 func (t *Table) Item(v *Version, index float64) lua.LValue {
-	if i := floatIndex(index); i > 0 && !t.is(forked) {
+	if i := floatIndex(index); i > 0 && !t.is(forked) && !v.recording() {
 		return t.at(v).index(i)
 	}
 	return nil

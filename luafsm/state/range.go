@@ -11,6 +11,8 @@ type Range struct {
 	view    *Version
 	cursor  cursor
 	started bool // if false, the cursor's own key is returned first, if present
+	end     key  // see Until
+	span    int  // position of the range in Reads.spans, from 1
 }
 
 // Range starts an iteration at the given key or, if it is absent, at the next key in the
@@ -24,18 +26,26 @@ func (t *Table) Range(view *Version, from lua.LValue, reverse bool) Range {
 			at = key{n: keyRefMin}
 		}
 	}
-	return Range{t: t, view: view, cursor: cursor{at: at, reverse: reverse}, started: open}
+	end := lastKey
+	if reverse {
+		end = noKey
+	}
+	return Range{t: t, view: view, cursor: cursor{at: at, reverse: reverse}, started: open, end: end}
 }
 
 // Next returns the next entry; ok is false after the last.
 func (r *Range) Next() (k, v lua.LValue, ok bool) {
 	c := r.t.at(r.view)
 	var found item
-	if at := r.cursor.at; !r.started {
+	at := r.cursor.at
+	if !r.started {
 		found, r.started = item{at, c.get(at, at.index())}, true
 	}
 	if found.val == nil {
 		found = r.cursor.next(c)
+	}
+	if r.view.recording() {
+		r.record(at, found)
 	}
 	if found.key.isRef() {
 		return lua.LNil, lua.LNil, false

@@ -76,6 +76,7 @@ type Store struct {
 	}
 
 	observer Observer // may be nil
+	writes   *Writes  // may be nil
 	fork     *fork    // nil unless the store is a fork
 	changes  changes
 }
@@ -162,6 +163,9 @@ func (s *Store) Commit() error {
 	}
 	if s.observer != nil && len(s.frames) == 1 {
 		s.observe()
+	}
+	if s.writes != nil && len(s.frames) == 1 {
+		s.record()
 	}
 	if len(s.versions) > 0 && len(s.frames) == 1 {
 		s.retainOverwritten()

@@ -26,7 +26,7 @@ var (
 )
 
 // A Table is a Lua table as scripts see it. Readers that hold a version access only the
-// fields ud, cur, traits and extra.refs; all other fields belong to the writer.
+// fields ud, store, cur, traits and extra.refs; all other fields belong to the writer.
 //
 // Every record needs a Table, and a Table exactly fills the 128-byte size class. Fields
 // that most tables do not need therefore belong in the extra or touched struct.
@@ -161,7 +161,7 @@ func (t *Table) luaKey(k key) lua.LValue {
 
 // Get returns the value at k, LNil if there is none.
 func (t *Table) Get(v *Version, k lua.LValue) lua.LValue {
-	if !t.is(forked) { // fast path for most reads
+	if !t.is(forked) && !v.recording() { // fast path for most reads
 		switch k := k.(type) {
 		case lua.LString:
 			return orNil(t.at(v).get(stringKey(string(k)), 0))
@@ -175,18 +175,21 @@ func (t *Table) Get(v *Version, k lua.LValue) lua.LValue {
 	if err != nil {
 		return lua.LNil
 	}
+	v.read(t, kk)
 	return t.out(kk, orNil(t.at(v).get(kk, i)))
 }
 
 // GetIndex is like Get, for an integer key.
 func (t *Table) GetIndex(v *Version, i int) lua.LValue {
 	k := numberKey(float64(i))
+	v.read(t, k)
 	return t.out(k, orNil(t.at(v).get(k, floatIndex(float64(i)))))
 }
 
 // GetString is like Get, for a string key.
 func (t *Table) GetString(v *Version, s string) lua.LValue {
 	k := stringKey(s)
+	v.read(t, k)
 	return t.out(k, orNil(t.at(v).get(k, 0)))
 }
 
@@ -400,7 +403,7 @@ func (t *Table) Rehash(pos int) (n uint64) {
 const rehashBytes = 64
 
 // Len returns the length of the sequence: the largest n such that 1..n are all present.
-func (t *Table) Len(v *Version) int { return t.at(v).len() }
+func (t *Table) Len(v *Version) int { return t.whole(v).len() }
 
 // Count returns the number of entries.
-func (t *Table) Count(v *Version) int { return t.at(v).count() }
+func (t *Table) Count(v *Version) int { return t.whole(v).count() }

@@ -9,7 +9,8 @@ type Version struct {
 	epoch    uint64
 	digest   Digest
 	sections []root
-	fork     *fork // nil unless this is a fork's view
+	fork     *fork  // nil unless this is a fork's view
+	reads    *Reads // nil unless this view records reads
 	refs     atomic.Int64
 	shares   []share // see retained.go; used only by the writer
 }

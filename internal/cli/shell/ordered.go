@@ -58,7 +58,7 @@ func (s sorted) Each(yield func(k, v lua.LValue) bool) {
 	}
 }
 
-func (s sorted) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
+func (s sorted) Walk(from, _ lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
 	inclusive := true
 	return func() (k, v lua.LValue, ok bool) {
 		if k = from; !inclusive || s.t.RawGet(k) == lua.LNil {

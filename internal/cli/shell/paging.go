@@ -185,7 +185,7 @@ type remoteTable struct {
 	cursor  *scan.Cursor // the cursor returned by firstPage
 }
 
-func (t *remoteTable) Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
+func (t *remoteTable) Walk(from, _ lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool) {
 	q := command.PageQuery{Order: command.Ascending, Key: encodeKey(from), Entries: command.AllEntries, Bytes: rangeBytes}
 	if reverse {
 		q.Order = command.Descending

@@ -18,8 +18,9 @@ type Table interface {
 	// Walk returns an iterator over the entries in CompareKeys order. It starts at the
 	// given key or, if that key is absent, at the next key in the direction of iteration.
 	// If the given key is LNil, it covers the whole table. It skips keys for which Ordered
-	// is false. The table may change between calls to the iterator.
-	Walk(from lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool)
+	// is false. The table may change between calls to the iterator. The caller ignores
+	// the keys beyond end, unless that is LNil; the iterator need not stop there.
+	Walk(from, end lua.LValue, reverse bool) func() (k, v lua.LValue, ok bool)
 }
 
 // A TableOf function returns v as a Table, or false if v is not a table.
@@ -133,9 +134,10 @@ func successor(prefix lua.LString) lua.LValue {
 	return lua.LNil
 }
 
-func (b *bounds) start() lua.LValue {
+// edge returns the upper or the lower bound.
+func (b *bounds) edge(upper bool) lua.LValue {
 	switch {
-	case !b.reverse:
+	case !upper:
 		return b.from
 	case b.to == lua.LNil || b.above != lua.LNil && CompareKeys(b.above, b.to) < 0:
 		return b.above
@@ -152,7 +154,7 @@ func (b *bounds) contains(k lua.LValue) bool {
 func (of TableOf) tableRange(h Host, l *lua.LState) int {
 	t, b := of.argument(h, l, 1), of.bounds(h, l, 2)
 	h.Must(cmp.Or(h.Memory(rangeBytes), h.Steps(rangeSteps)))
-	next, ended := t.Walk(b.start(), b.reverse), false
+	next, ended := t.Walk(b.edge(b.reverse), b.edge(!b.reverse), b.reverse), false
 	return Push(l, h.Iterator(func(h Host, l *lua.LState) int {
 		if ended {
 			return Push(l, lua.LNil)

@@ -88,6 +88,11 @@ func (a *Applier) PublishPartial() *luafsm.Version {
 	return a.machine.PublishPartial()
 }
 
+// HasLiveStep, LiveStep and StopLiveSteps delegate to the state machine.
+func (a *Applier) HasLiveStep() bool                         { return a.machine.HasLiveStep() }
+func (a *Applier) LiveStep(withVersion bool) luafsm.LiveStep { return a.machine.LiveStep(withVersion) }
+func (a *Applier) StopLiveSteps()                            { a.machine.StopLiveSteps() }
+
 // Largest returns the largest objects in descending order of size, up to the given number.
 func (a *Applier) Largest(most int) []luafsm.ObjectSize { return a.machine.Largest(most) }
 

@@ -7,6 +7,7 @@
 //     guarantee, and causes no starvation.
 //   - stepwise: a stepwise migration produces the same state as an ordinary one.
 //   - watch: replaying the changes that a watch reports rebuilds the state.
+//   - live: a live query has the result that running it again would give.
 //   - history: "at" shows the past state, "blame" explains it, and "rehearse" finds no
 //     difference if the code is unchanged.
 //

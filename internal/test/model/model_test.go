@@ -27,6 +27,7 @@ var oracles = []oracle{
 	{"batching", checkBatching},
 	{"stepwise", checkStepwise},
 	{"watch", checkWatch},
+	{"live", checkLive},
 	{"history", checkHistory},
 }
 

@@ -88,3 +88,11 @@ function T.replicated:shrink() self.trail = "" end
 
 ---@private
 function T.replicated:tidy() self:shrink() end
+
+function T.query:look(...)
+  local value = self
+  for _, k in ipairs {...} do value = value[k] end
+  return value
+end
+
+function T.query:peek(...) return accounts and accounts:look(...) end

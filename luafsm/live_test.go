@@ -1,0 +1,201 @@
+package luafsm
+
+import (
+	"fmt"
+	"go/ast"
+	"go/types"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const liveBox = `local Box = object "box"
+function Box:init() self.rows, self.total = {}, 0 end
+function Box.replicated:add(user, n) self.rows[user .. "/" .. n] = n end
+function Box.replicated:sell() self.total = self.total + 1 end
+function Box.query:mine()
+  local rows = {}
+  for _, n in table.range(self.rows, {prefix = select(2, caller()) .. "/", reverse = true}) do rows[#rows + 1] = n end
+  return rows
+end
+function Box.query:sold() return self.total end
+function Box.query:slow(id) for i = 1, 30000 do end return self.total end
+function Box.query:padded() return ("x"):rep(1000 * self.total) end`
+
+func newLiveBox(t *testing.T) (*rig, *Live) {
+	r := newRig(t)
+	r.mustDeploy("box.lua", liveBox)
+	return r, NewLive(NewQuerier())
+}
+
+// catchUp runs all waiting queries on the current state, and returns how many ran.
+func (r *rig) catchUp(l *Live) int {
+	before := l.Runs
+	l.Advance(r.m.LiveStep(true))
+	for l.Run() {
+	}
+	l.Release()
+	return l.Runs - before
+}
+
+func TestOnlyAffectedLiveQueriesRunAgain(t *testing.T) {
+	r, l := newLiveBox(t)
+	anna, cleo := subscribe(l, "anna", "box", "mine", args()), subscribe(l, "cleo", "box", "mine", args())
+	var totals []*liveClient
+	for i := range 100 {
+		totals = append(totals, subscribe(l, fmt.Sprint("user", i), "box", "sold", args()))
+	}
+	if runs := r.catchUp(l); runs != 3 {
+		t.Errorf("%d first runs, want one for each caller of mine and one for sold", runs)
+	}
+	for _, c := range []struct {
+		method string
+		args   []any
+		runs   int
+	}{
+		{"add", []any{"ben", 1}, 0}, // between the two prefixes, which are both empty
+		{"add", []any{"anna", 7}, 1},
+		{"add", []any{"ben", 2}, 0},
+		{"sell", nil, 1},
+	} {
+		r.call("box", c.method, c.args...)
+		if runs := r.catchUp(l); runs != c.runs {
+			t.Errorf("%s%v: %d runs, want %d", c.method, c.args, runs, c.runs)
+		}
+	}
+	if got := []int{len(anna.results), len(cleo.results), len(totals[99].results)}; !slices.Equal(got, []int{2, 1, 2}) {
+		t.Errorf("anna, cleo and a subscriber of sold got %v results", got)
+	}
+}
+
+func TestExpensiveLiveQueriesDoNotDelayCheapOnes(t *testing.T) {
+	r, l := newLiveBox(t)
+	for i := range 50 {
+		subscribe(l, "", "box", "slow", args(i))
+	}
+	anna := subscribe(l, "anna", "box", "mine", args())
+	r.catchUp(l)
+	r.call("box", "sell")
+	l.Advance(r.m.LiveStep(false))
+	r.call("box", "add", "anna", 1)
+	l.Advance(r.m.LiveStep(true))
+	defer l.Release()
+	newcomer, before := subscribe(l, "", "box", "sold", args()), l.Runs
+	for (len(anna.results) < 2 || len(newcomer.results) < 1) && l.Run() {
+	}
+	if runs := l.Runs - before; runs > 3 {
+		t.Errorf("the cheap query and the new one needed %d runs", runs)
+	}
+}
+
+func TestLiveQueryThatOutgrowsTheLimitIsEvicted(t *testing.T) {
+	r, l := newLiveBox(t)
+	growing, small := subscribe(l, "", "box", "padded", args()), subscribe(l, "", "box", "sold", args())
+	r.catchUp(l)
+	l.BytesMax = l.Bytes() + 2500
+	for sales := 1; sales <= 4; sales++ {
+		r.call("box", "sell")
+		r.catchUp(l)
+		if growing.evicted != (sales > 2) || small.evicted || l.Bytes() > l.BytesMax {
+			t.Fatalf("after %d sales: evicted %v and %v, with %d bytes", sales, growing.evicted, small.evicted, l.Bytes())
+		}
+	}
+}
+
+// A live query that misses a read keeps a wrong result without any error. So every function
+// that reads a table through a version is listed here, with the way it records the read. A
+// new one must record too, and get a query of its own in liveWorld.
+func TestEveryReadIsRecorded(t *testing.T) {
+	checkUses(t, "state", func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			method, ok := n.Fun.(*ast.SelectorExpr)
+			return ok && method.Sel.Name == "at" && len(n.Args) == 1 && types.ExprString(n.Args[0]) != "nil"
+		case *ast.SelectorExpr:
+			return n.Sel.Name == "cur"
+		}
+		return false
+	}, map[string]string{
+		"*Table.Get":       "read",
+		"*Table.GetIndex":  "read",
+		"*Table.GetString": "read",
+		"*Table.Field":     "read",
+		"*Table.whole":     "read",
+		"*Table.Item":      "recording", // leaves the read to Get
+		"*Range.Next":      "record",
+		// Table.Iter has recorded the whole table.
+		"*Iter.Next": "",
+		// These don't affect what a query sees. encoder has an unrelated method "at".
+		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
+		// A live query doesn't write, dump or fork the state.
+		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",
+		"*dumper.table": "", "*restorer.table": "", "*Store.reach": "", "*Store.Growth": "",
+	})
+}
+
+// The same holds for what a query can see besides tables.
+func TestEveryFactIsRecorded(t *testing.T) {
+	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
+	checkUses(t, ".", func(n ast.Node) bool {
+		field, ok := n.(*ast.SelectorExpr)
+		return ok && slices.ContainsFunc(facts, func(fact string) bool {
+			return strings.HasSuffix("."+types.ExprString(field), ".x."+fact) || types.ExprString(field) == "execOf(L)."+fact
+		})
+	}, map[string]string{
+		"ownNow":          "Depend",
+		"ownIndex":        "Depend",
+		"*exec.generator": "Depend",
+		"globalMeta":      "Depend",
+		"ownCaller":       "askedCaller",
+		// Live.execute records the object of the query.
+		"*program.target": "", "*exec.owner": "", "*exec.innermostMethod": "",
+		// These set the facts, or don't run in a query method.
+		"*Querier.begin": "", "*Machine.begins": "", "*Machine.migrateStep": "", "*exec.checkGlobals": "", "emit": "", "after": "",
+	})
+}
+
+// checkUses finds the declarations in dir that contain a use. They must be exactly the keys
+// of listed, and each must mention the field or method that is its value, if that is not empty.
+func checkUses(t *testing.T, dir string, isUse func(ast.Node) bool, listed map[string]string) {
+	t.Helper()
+	unseen := maps.Clone(listed)
+	for _, file := range parseSources(t, dir) {
+		for _, decl := range file.Decls {
+			name, uses, mentions := declarationName(decl), false, map[string]bool{"": true}
+			ast.Inspect(decl, func(n ast.Node) bool {
+				if selector, ok := n.(*ast.SelectorExpr); ok {
+					mentions[selector.Sel.Name] = true
+				}
+				uses = uses || isUse(n)
+				return true
+			})
+			if !uses {
+				continue
+			}
+			delete(unseen, name)
+			if recorder, ok := listed[name]; !ok {
+				t.Errorf("%s reads what a live query may depend on; record that read, and list it here", name)
+			} else if !mentions[recorder] {
+				t.Errorf("%s no longer uses %s", name, recorder)
+			}
+		}
+	}
+	for name := range unseen {
+		t.Errorf("%s is listed, but reads nothing", name)
+	}
+}
+
+func declarationName(decl ast.Decl) string {
+	switch d := decl.(type) {
+	case *ast.FuncDecl:
+		return strings.Join(append(parameterTypes(d.Recv), d.Name.Name), ".")
+	case *ast.GenDecl:
+		for _, spec := range d.Specs {
+			if value, ok := spec.(*ast.ValueSpec); ok {
+				return value.Names[0].Name
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,190 @@
+package state
+
+import "strings"
+
+// Dependents finds the queries, of type Q, that have read what a commit has written. It is
+// not safe for concurrent use, and never looks inside a table. The zero value is empty.
+//
+// Each table has an interval tree of spans: a treap that is ordered by span.lo, in which
+// every node knows the greatest span.hi below it.
+type Dependents[Q any] struct {
+	trees   map[*Table]*Dependency[Q]
+	added   uint64
+	bytes   int
+	matched map[slot]bool // scratch space for Match
+}
+
+// A Dependency is one span that a query has read.
+type Dependency[Q any] struct {
+	span
+	query       *Q
+	serial      uint64 // unique; orders the spans that start at the same key
+	left, right *Dependency[Q]
+	reach       *key // the greatest hi in this subtree
+}
+
+// These are the memory overheads of a Dependency with its pointer in the query's list, and
+// of an entry in Dependents.trees.
+const dependencyBytes, treeBytes = 104, 40
+
+// Bytes returns the memory that the dependencies use.
+func (d *Dependents[Q]) Bytes() int { return d.bytes + treeBytes*len(d.trees) }
+
+// Replace makes a query depend on the reads in r instead of old, and returns the new list.
+// It keeps the dependencies that are in both, since a query mostly reads the same again.
+func (d *Dependents[Q]) Replace(old []*Dependency[Q], query *Q, r *Reads) []*Dependency[Q] {
+	list := make([]*Dependency[Q], len(r.spans))
+	for _, n := range old {
+		if i, ok := r.seen[slot{n.t, n.lo}]; ok && list[i] == nil && r.spans[i] == n.span {
+			list[i] = n
+		} else {
+			d.remove(n)
+		}
+	}
+	for i, s := range r.spans {
+		if list[i] == nil {
+			list[i] = d.insert(s, query)
+		}
+	}
+	return list
+}
+
+func (d *Dependents[Q]) insert(s span, query *Q) *Dependency[Q] {
+	// A key may be a substring, which would keep a much longer string alive.
+	point := s.lo == s.hi
+	s.lo.s = strings.Clone(s.lo.s)
+	if point {
+		s.hi = s.lo
+	} else {
+		s.hi.s = strings.Clone(s.hi.s)
+	}
+	if d.trees == nil {
+		d.trees = map[*Table]*Dependency[Q]{}
+	}
+	d.added++
+	n := &Dependency[Q]{span: s, query: query, serial: d.added}
+	d.trees[s.t] = d.trees[s.t].insert(n)
+	d.bytes += n.size()
+	return n
+}
+
+func (d *Dependents[Q]) remove(n *Dependency[Q]) {
+	d.bytes -= n.size()
+	if rest := d.trees[n.t].remove(n); rest != nil {
+		d.trees[n.t] = rest
+		return
+	}
+	delete(d.trees, n.t)
+	if len(d.trees) == 0 {
+		d.trees = nil // a map never shrinks
+	}
+}
+
+// Match calls hit, possibly more than once, for each query that has read one of the writes.
+// The caller must handle Writes.All.
+func (d *Dependents[Q]) Match(w *Writes, hit func(*Q)) {
+	for _, at := range w.slots {
+		tree := d.trees[at.t]
+		if tree == nil || d.matched[at] { // a counter may be written many times, and have many readers
+			continue
+		}
+		if s := spanOf(at); tree.overlaps(&s, hit) {
+			if d.matched == nil {
+				d.matched = map[slot]bool{}
+			}
+			d.matched[at] = true
+		}
+	}
+	d.matched = nil
+}
+
+func (n *Dependency[Q]) size() int { return dependencyBytes + len(n.lo.s) + len(n.hi.s) }
+
+// priority is a hash of the serial number. It keeps the treap balanced, whatever the keys.
+func (n *Dependency[Q]) priority() uint64 {
+	h := n.serial * 0x9e3779b97f4a7c15
+	return (h ^ h>>32) * 0xd6e8feb86659fd93
+}
+
+// overlaps calls hit for each span in n's subtree that overlaps s, and reports whether there
+// was one.
+func (n *Dependency[Q]) overlaps(s *span, hit func(*Q)) (found bool) {
+	for ; n != nil && !n.reach.less(s.lo); n = n.right {
+		if n.left.overlaps(s, hit) {
+			found = true
+		}
+		if s.hi.less(n.lo) {
+			break
+		}
+		if !n.hi.less(s.lo) {
+			hit(n.query)
+			found = true
+		}
+	}
+	return found
+}
+
+func (n *Dependency[Q]) before(m *Dependency[Q]) bool {
+	if n.lo == m.lo {
+		return n.serial < m.serial
+	}
+	return n.lo.less(m.lo)
+}
+
+// with sets n's children and returns n.
+func (n *Dependency[Q]) with(left, right *Dependency[Q]) *Dependency[Q] {
+	n.left, n.right, n.reach = left, right, &n.hi
+	if left != nil && n.reach.less(*left.reach) {
+		n.reach = left.reach
+	}
+	if right != nil && n.reach.less(*right.reach) {
+		n.reach = right.reach
+	}
+	return n
+}
+
+// insert adds m to n's subtree, and returns the subtree's new root.
+func (n *Dependency[Q]) insert(m *Dependency[Q]) *Dependency[Q] {
+	switch {
+	case n == nil || m.priority() > n.priority():
+		return m.with(n.split(m))
+	case m.before(n):
+		return n.with(n.left.insert(m), n.right)
+	}
+	return n.with(n.left, n.right.insert(m))
+}
+
+func (n *Dependency[Q]) split(at *Dependency[Q]) (before, after *Dependency[Q]) {
+	switch {
+	case n == nil:
+		return nil, nil
+	case n.before(at):
+		before, after = n.right.split(at)
+		return n.with(n.left, before), after
+	}
+	before, after = n.left.split(at)
+	return before, n.with(after, n.right)
+}
+
+// remove takes m out of n's subtree, and returns the subtree's new root.
+func (n *Dependency[Q]) remove(m *Dependency[Q]) *Dependency[Q] {
+	switch {
+	case n == m:
+		return n.left.join(n.right)
+	case m.before(n):
+		return n.with(n.left.remove(m), n.right)
+	}
+	return n.with(n.left, n.right.remove(m))
+}
+
+func (n *Dependency[Q]) join(after *Dependency[Q]) *Dependency[Q] {
+	switch {
+	case n == nil:
+		return after
+	case after == nil:
+		return n
+	case n.priority() > after.priority():
+		return n.with(n.left, n.right.join(after))
+	}
+	return after.with(n.join(after.left), after.right)
+}

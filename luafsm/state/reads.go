@@ -1,0 +1,156 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// A live query records what it reads, and runs again when a commit writes any of it. Reads
+// (this file), Writes and Dependents all name a table by its address, which is the same in
+// every version. Paths are not needed: a query can reach a table only by reading the entry
+// that holds it, so moving, replacing or removing a table writes an entry that the query has
+// read.
+//
+// Every method that reads a table through a Version must record that read;
+// TestEveryReadIsRecorded lists them.
+
+const (
+	// readsMax limits the number of spans that one query records.
+	readsMax = 4096
+	// recordedKeyBytesMax is the length to which string keys are cut, in reads and writes
+	// alike. Cutting preserves the order of keys, so it can only cause needless reruns.
+	recordedKeyBytesMax = 256
+)
+
+// A span is the keys of a table from lo to hi inclusive, whether present or not. If the
+// table is nil, the keys name facts; see Version.Depend.
+type span struct {
+	t      *Table
+	lo, hi key
+}
+
+// lastKey sorts after every key that a table in the state can have.
+var lastKey = key{n: keyRefMin}
+
+// spanOf returns the span of one key or, for noKey, of the whole table.
+func spanOf(at slot) span {
+	if at.k == noKey {
+		return span{at.t, noKey, lastKey}
+	}
+	return span{at.t, at.k, at.k}
+}
+
+// recorded returns k as reads and writes record it.
+func (k key) recorded() key {
+	k.s = k.s[:min(len(k.s), recordedKeyBytesMax)]
+	return k
+}
+
+// Reads records the reads of one query at a time. The zero value is empty.
+type Reads struct {
+	// Overflow reports that some reads were not recorded, because there were too many.
+	Overflow bool
+
+	view  Version
+	spans []span
+	seen  map[slot]int // position in spans; a slot with noKey stands for the whole table
+}
+
+// Start forgets all reads, and returns a view of v that records the reads made through it.
+// The view is valid while v is held, and until the next Start or Reset.
+func (r *Reads) Start(v *Version) *Version {
+	r.Reset()
+	if r.seen == nil {
+		r.seen = map[slot]int{}
+	}
+	r.view.store, r.view.epoch, r.view.reads = v.store, v.epoch, r
+	return &r.view
+}
+
+// Reset forgets all reads, so that r keeps no table alive.
+func (r *Reads) Reset() {
+	if len(r.seen) > readsMax/16 { // clearing a map takes as long as its largest size did
+		r.seen = nil
+	}
+	clear(r.seen)
+	clear(r.spans)
+	r.spans, r.Overflow, r.view.store = r.spans[:0], false, nil
+}
+
+// recording reports whether v was returned by Reads.Start.
+func (v *Version) recording() bool { return v != nil && v.reads != nil }
+
+// Depend records that the query depends on a fact outside the tables, such as the time or
+// the existence of an object. It does nothing unless v was returned by Reads.Start.
+func (v *Version) Depend(fact string) {
+	if v.recording() {
+		v.reads.addKey(nil, stringKey(fact))
+	}
+}
+
+// read records a read of one key of t or, for noKey, of all its keys.
+func (v *Version) read(t *Table, k key) {
+	if v.recording() {
+		v.reads.addKey(t, k)
+	}
+}
+
+// whole returns the content that v sees, for a caller that may read any part of it.
+func (t *Table) whole(v *Version) *content {
+	v.read(t, noKey)
+	return t.at(v)
+}
+
+func (r *Reads) addKey(t *Table, k key) {
+	if t != nil && t.store != r.view.store { // a table of the query or of the script
+		return
+	}
+	at := slot{t, k.recorded()}
+	if _, seen := r.seen[at]; !seen && r.add(spanOf(at)) {
+		r.seen[at] = len(r.spans) - 1
+	}
+}
+
+// add records a span, and reports whether there was room for it.
+func (r *Reads) add(s span) bool {
+	if len(r.spans) == readsMax {
+		r.Overflow = true
+		return false
+	}
+	r.spans = append(r.spans, s)
+	return true
+}
+
+// Until tells a new Range that the caller will ignore all keys beyond end, unless end is
+// nil. The Range still returns those keys, but does not record them as read. Otherwise a
+// query for a prefix would depend on the whole gap up to the next key.
+func (r *Range) Until(end lua.LValue) {
+	if !r.view.recording() {
+		return
+	}
+	if k, _, err := r.t.keyOf(end); err == nil && k != noKey && !k.isRef() {
+		r.end = k
+	}
+}
+
+// record extends the range's span to the entry that it has found, or else to its end. The
+// first call starts the span at from.
+func (r *Range) record(from key, found item) {
+	reads, reverse := r.view.reads, r.cursor.reverse
+	if r.t.store != reads.view.store {
+		return
+	}
+	if r.span == 0 {
+		if !reads.add(span{r.t, from.recorded(), from.recorded()}) {
+			return
+		}
+		r.span = len(reads.spans)
+	}
+	to := r.end
+	if found.val != nil && found.key.less(to) != reverse {
+		to = found.key
+	}
+	switch s, to := &reads.spans[r.span-1], to.recorded(); {
+	case reverse && to.less(s.lo):
+		s.lo = to
+	case !reverse && s.hi.less(to):
+		s.hi = to
+	}
+}

@@ -1,0 +1,56 @@
+package state
+
+import "strings"
+
+// writesMax limits the length of a Writes, and so the memory that it keeps alive.
+const writesMax = 1 << 15
+
+// Writes lists the entries that commits have written in the objects section. The zero value
+// is empty.
+type Writes struct {
+	// All reports that anything may have changed.
+	All   bool
+	slots []slot // a slot with noKey stands for the whole table
+}
+
+// Fact adds a change of a fact; see Version.Depend.
+func (w *Writes) Fact(fact string) { w.add(nil, stringKey(fact)) }
+
+func (w *Writes) add(t *Table, k key) {
+	if len(w.slots) == writesMax {
+		*w = Writes{All: true}
+	}
+	if w.All {
+		return
+	}
+	if len(k.s) > recordedKeyBytesMax {
+		k.s = strings.Clone(k.recorded().s) // a substring would keep the whole key alive
+	}
+	w.slots = append(w.slots, slot{t, k})
+}
+
+// Record adds the writes of all later commits to w; nil stops that. Only the writer may
+// use w until the next call to Record.
+func (s *Store) Record(w *Writes) { s.writes = w }
+
+// record adds the outermost transaction's writes. The headers must be up to date. Tables
+// that the call removed are skipped, since the removal is itself a write.
+func (s *Store) record() {
+	w, objects := s.writes, s.Root()
+	for i := range s.log {
+		e := &s.log[i]
+		top := e.t
+		for top.h.parent != nil {
+			top = top.h.parent
+		}
+		switch {
+		case top != objects:
+		case e.t == objects: // queries find objects by name, without reading this table
+			w.Fact(e.key.s)
+		case e.op == opSet:
+			w.add(e.t, e.key)
+		default: // Insert and Remove shift the sequence
+			w.add(e.t, noKey)
+		}
+	}
+}
