@@ -307,6 +307,7 @@ func (l *loop) startReplica() error {
 	l.group.Go(func() { l.apply(applier) })
 	l.readers.start()
 	l.group.Go(l.watches.Run)
+	l.group.Go(l.watches.RunLive)
 	l.inbox.wake.set()
 	return nil
 }

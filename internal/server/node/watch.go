@@ -14,10 +14,11 @@ import (
 // Watch opens an in-process watch for a user; a user without a name has all permissions. If
 // the node runs out of memory for watches, it may call interrupt, which must not block.
 func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, interrupt func()) (*watch.Watch, error) {
-	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec)}
-	if need := watch.Need(spec); user.Name != "" && !user.Rights.Allow(need) {
-		n.log.Warn("refused", "user", user.Name, "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", need.Right)
-		return nil, &command.Error{Code: command.CodeDenied, Message: user.Rights.Denied(user.Name, need)}
+	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec), As: user.Acting}
+	need := watch.Need(spec)
+	if err := user.Authorize(need); err != nil {
+		n.log.Warn("refused", append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", need.Right)...)
+		return nil, err
 	}
 	w, err := n.watches.Open(user, req, interrupt)
 	if err != nil {
@@ -46,7 +47,7 @@ func (l *loop) subscribe(from replica.Replier, req wire.Request) {
 
 func newHub(n *Node) *watch.Hub {
 	return watch.NewHub(watch.Config{
-		Host: watchHost{n}, Memory: &n.watching, Log: n.log, Done: n.ctx.Done(),
+		Host: watchHost{n}, Memory: &n.watching, QueryMemory: &n.querying, Print: n.print, Log: n.log, Done: n.ctx.Done(),
 		ConnectionsMax: n.connectionsMax(), BeforeTasks: n.cfg.onWatchTasks,
 	})
 }
@@ -62,6 +63,7 @@ func (h watchHost) SetWatched(watched bool) {
 	h.n.inbox.do(func(l *loop) { l.replica.SetWatched(watched) })
 }
 
+func (h watchHost) WakeApplier()                    { h.n.works.wake.set() }
 func (h watchHost) Clock() int64                    { return h.n.clock.Load() }
 func (h watchHost) Users() access.Users             { return h.n.users() }
 func (h watchHost) LoggedIn(u access.User) bool     { return h.n.LoggedIn(u) }

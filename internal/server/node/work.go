@@ -87,6 +87,7 @@ func (n *Node) apply(a *replica.Applier) {
 			if works[i].Tickets != nil {
 				n.flushReplies()
 			}
+			n.watches.Step(a)
 			if done.Bytes >= yielded+yieldBytes {
 				yielded = done.Bytes
 				runtime.Gosched()
@@ -105,6 +106,7 @@ func (n *Node) apply(a *replica.Applier) {
 			n.report(a, done)
 		}
 		n.serveStale(a, works)
+		n.watches.Step(a)
 	}
 }
 

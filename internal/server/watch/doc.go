@@ -6,6 +6,9 @@
 // own pace, or leaves that to a [Group]. A consumer that falls too far behind loses its
 // watch, and starts over.
 //
+// Live queries run on a goroutine of their own (live.go), and their results take the same
+// path as other updates.
+//
 // The package has no connections and no encodings for clients: package node serves the
 // native protocol, and package web serves HTTP. It reaches its node only through [Host].
 package watch
@@ -25,6 +28,8 @@ type Host interface {
 	Submit(from replica.Replier, req wire.Request)
 	// SetWatched calls Replica.SetWatched.
 	SetWatched(watched bool)
+	// WakeApplier makes the applier call Hub.Step, even if it has no work.
+	WakeApplier()
 	// Clock returns a value that changes regularly while the node is responsive.
 	Clock() int64
 	// Users returns the cluster's current users.
@@ -45,6 +50,8 @@ type Pin interface {
 // Memory is a share of the node's memory budget, in bytes.
 type Memory interface {
 	Add(n int64) int64
+	// Take adds n bytes if they fit, and reports whether they did.
+	Take(n int64) bool
 	Limit() int64
 	// Shed records that something was refused or evicted because of the limit.
 	Shed()
@@ -52,9 +59,13 @@ type Memory interface {
 
 // Config holds what a Hub needs from its node.
 type Config struct {
-	Host   Host
-	Memory Memory
-	Log    *slog.Logger
+	Host Host
+	// Memory is for updates, initial values and live queries. QueryMemory is for what a live
+	// query allocates while it runs.
+	Memory, QueryMemory Memory
+	// Print receives the output of print in live queries.
+	Print func(object, text string)
+	Log   *slog.Logger
 	// Done is closed when the node stops.
 	Done <-chan struct{}
 	// ConnectionsMax is the node's limit on client connections. A watch of a path or a topic

@@ -31,11 +31,17 @@ type Hub struct {
 	done        <-chan struct{}
 	openMax     int
 	beforeTasks func()
+	queryMemory Memory
+	print       func(object, text string)
 
-	open    atomic.Int64
-	applied atomic.Uint64 // changes up to this index have been passed to the distributor
-	machine atomic.Int64  // see MachineVersion
-	turns   chan struct{} // semaphore for encoding pages
+	live liveQueries
+	runs atomic.Uint64 // see LiveQueries
+
+	open     atomic.Int64 // watches of paths and topics
+	openLive atomic.Int64
+	applied  atomic.Uint64 // changes up to this index have been passed to the distributor
+	machine  atomic.Int64  // see MachineVersion
+	turns    chan struct{} // semaphore for encoding pages
 
 	tasksMu   sync.Mutex
 	tasks     []func() // tasks that the distributor runs in order while holding mu
@@ -57,23 +63,32 @@ type Hub struct {
 	clock                 int64 // the node's clock at aliveAt
 }
 
-// NewHub returns a Hub without watches. The caller must call Run.
+// NewHub returns a Hub without watches. The caller must call Run and RunLive.
 func NewHub(cfg Config) *Hub {
 	return &Hub{
 		host: cfg.Host, memory: cfg.Memory, log: cfg.Log, done: cfg.Done, beforeTasks: cfg.BeforeTasks,
 		openMax: min(watchesMax, cfg.ConnectionsMax), wake: newSignal(), turns: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)),
-		all: map[*Watch]bool{}, by: map[*luafsm.Watch]map[*Watch]bool{}, wanted: map[*Watch]wanted{},
+		queryMemory: cfg.QueryMemory, print: cfg.Print,
+		live: liveQueries{wake: newSignal(), steps: make(chan luafsm.LiveStep, 1), owed: map[*Watch]*Update{}},
+		all:  map[*Watch]bool{}, by: map[*luafsm.Watch]map[*Watch]bool{}, wanted: map[*Watch]wanted{},
 	}
 }
 
-// Len returns the number of open watches.
-func (h *Hub) Len() int { return int(h.open.Load()) }
+// Len returns the number of open watches, including live queries.
+func (h *Hub) Len() int { return int(h.open.Load() + h.openLive.Load()) }
+
+// LiveQueries returns the number of open live queries, and how often their methods have run.
+func (h *Hub) LiveQueries() (open int, runs uint64) { return int(h.openLive.Load()), h.runs.Load() }
 
 // MachineVersion returns the machine version at the latest start or heartbeat of any watch.
 // Every member of the cluster supports it.
 func (h *Hub) MachineVersion() int { return int(h.machine.Load()) }
 
-func (h *Hub) limit() int { return int(h.memory.Limit()) }
+// limit returns the memory that live queries leave for updates and initial values.
+func (h *Hub) limit() int {
+	total := h.memory.Limit()
+	return int(max(total-h.live.bytes.Load(), total/2))
+}
 
 // add schedules a task for the distributor.
 func (h *Hub) add(do func()) {
@@ -194,7 +209,7 @@ func (h *Hub) opened(w *Watch, index uint64) {
 		h.by[handle][w] = true
 	}
 	if w.reported = w.began; w.spec.HeartbeatMs > 0 {
-		h.push(w, h.progress(w.began))
+		h.report(w, h.progress(w.began))
 	}
 	h.checkUser(w)
 }
@@ -337,6 +352,9 @@ func (h *Hub) end(w *Watch, reason uint64, index raft.Index) {
 	}
 	w.handles = nil
 	delete(h.wanted, w)
+	if w.isLive() {
+		h.leave(w)
+	}
 	w.notify()
 }
 

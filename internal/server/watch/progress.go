@@ -17,6 +17,8 @@ const (
 	// for watchedFor, because clients that wait for locks open and close watches
 	// frequently.
 	watchedFor = 10 * time.Second
+	// clockEvery is the longest interval between probes while there are live queries.
+	clockEvery = time.Second / 2
 	// probeTimeout bounds the wait for a quorum to confirm a probe.
 	probeTimeout = 3 * time.Second
 )
@@ -64,7 +66,8 @@ func (h *Hub) tick() {
 		h.watched = watched
 		h.host.SetWatched(watched)
 	}
-	due := len(h.wanted) > 0
+	// A probe also advances now() for live queries on a quiet cluster.
+	due := len(h.wanted) > 0 || h.openLive.Load() > 0 && now.Sub(h.current) >= clockEvery
 	for w := range h.all {
 		if due = due || w.heartbeatDue(now); alive {
 			w.keepAlive(now)
@@ -100,7 +103,7 @@ func (h *Hub) passed(index uint64) {
 	for w, want := range h.wanted {
 		if want.index <= h.index || want.since.Before(h.current) { // an index that a later probe did not reach does not exist in this cluster
 			delete(h.wanted, w)
-			h.push(w, progress)
+			h.report(w, progress)
 		}
 	}
 	if h.makeRoom(); len(h.wanted) > 0 {
@@ -140,7 +143,7 @@ func (p *probe) Watch(m *luafsm.Machine) {
 		for w := range h.all {
 			if w.heartbeatDue(p.sent) {
 				w.reported = p.sent
-				h.push(w, heartbeat)
+				h.report(w, heartbeat)
 			}
 		}
 		h.passed(index)

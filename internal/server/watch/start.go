@@ -36,6 +36,10 @@ func (w *Watch) Watch(m *luafsm.Machine) {
 		return
 	case w.spec.Topic != "":
 		w.handles = append(w.handles, m.WatchTopic(w.spec.Topic))
+	case w.isLive():
+		if w.spec.UntilDropped {
+			w.handles = append(w.handles, m.WatchDrop(w.spec.Object))
+		}
 	case w.spec.UntilDropped:
 		w.handles = append(w.handles, m.WatchDrop(w.spec.Object))
 		fallthrough
@@ -47,7 +51,19 @@ func (w *Watch) Watch(m *luafsm.Machine) {
 }
 
 // Reply implements replica.Replier. It is called only for errors.
-func (w *Watch) Reply(_ uint64, result []byte) { w.started <- slices.Clone(result) }
+func (w *Watch) Reply(_ uint64, result []byte) {
+	w.hub.mu.Lock()
+	defer w.hub.mu.Unlock()
+	w.respond(slices.Clone(result))
+}
+
+// respond gives Start its result, unless it has one. The caller holds hub.mu.
+func (w *Watch) respond(result []byte) {
+	if !w.responded {
+		w.responded = true
+		w.started <- result
+	}
+}
 
 // Gone reports whether the watch has been closed.
 func (w *Watch) Gone() bool {
@@ -69,6 +85,7 @@ func (w *Watch) Answer(querier *luafsm.Querier, v *luafsm.Version) {
 	case w.spec.Seen > 0 && !v.HasSince(w.spec.Object, raft.Index(w.spec.Seen)):
 		text := fmt.Sprintf("the object %q was dropped after index %d, or the cluster was restored", w.spec.Object, w.spec.Seen)
 		result = (&command.Error{Code: command.CodeNotFound, Message: text}).Result()
+	case w.isLive(): // its first run decides
 	case withheld:
 		result = command.AppendOK(nil, uint64(v.Index()), nil)
 	case w.spec.Paged:
@@ -80,12 +97,15 @@ func (w *Watch) Answer(querier *luafsm.Querier, v *luafsm.Version) {
 	defer w.hub.mu.Unlock()
 	switch {
 	case w.closed:
+	case result == nil:
+		w.hub.join(w, v.Index())
+		return
 	case !w.hold(len(result), cap(result), w.hub.limit()/4):
 		result = errLoadsBusy.Result()
 	case w.spec.Paged && command.PageHasMore(result):
 		w.version = w.hub.host.Pin(v)
 	}
-	w.started <- result
+	w.respond(result)
 }
 
 // hold accounts for the next part of the initial value, given that part's encoded size and
@@ -113,7 +133,7 @@ func (w *Watch) unload() {
 
 // Start waits until the watch has a position in the log. For a topic, the result holds a
 // wire.Replay. For a path, it holds the initial value or, with Paged, its first page,
-// unless wire.ValueOmitted.
+// unless wire.ValueOmitted. For a live query, it has no values.
 func (w *Watch) Start(ctx context.Context) (command.Result, error) {
 	return command.ParseResult(w.Response(ctx))
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 )
 
 const (
-	// watchesMax bounds a node's open watches, native and HTTP together.
+	// watchesMax bounds a node's watches of paths and topics, native and HTTP together.
 	watchesMax = 10_000
 	// PayloadBytesMax bounds the payload of an OpWatch. The node retains the payload and
 	// its decoded keys while the watch is open.
@@ -32,8 +33,8 @@ const (
 	BatchBytes = 64 << 10
 )
 
-// A Watch is a subscription to a path or a topic. A single goroutine consumes it by calling
-// Start, then Load (for a path), then Next until it fails, and finally Close.
+// A Watch is a subscription to a path, a topic or a query. A single goroutine consumes it by
+// calling Start, then Load (for a path), then Next until it fails, and finally Close.
 //
 // To the replica, a Watch is the sender of a query. That query fixes the watch's position
 // in the log: earlier changes are in the initial value, and later ones arrive as updates.
@@ -61,9 +62,13 @@ type Watch struct {
 	idle         bool      // Next should return even without an update
 	end          wire.WatchEnd
 	closed       bool
-	group        *Group // the consumer, if it is a Group
+	responded    bool       // a result was sent to started
+	startsAt     raft.Index // for a live query, the index that its first result must have reached
+	resultAt     uint64     // for a live query, the index of its last result
+	group        *Group     // the consumer, if it is a Group
 
 	deliver func([]*Update, error) bool // see Group.Add
+	ranOnce bool                        // the live query has had an outcome; owned by the runner
 }
 
 // Open validates an OpWatch and creates its watch, within the limit on open watches. A user
@@ -76,7 +81,7 @@ func (h *Hub) Open(user access.User, req wire.Request, interrupt func()) (w *Wat
 		return nil, &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf(format, args...)}
 	}
 	if n := len(req.Payload); n > PayloadBytesMax {
-		return bad("watch path or topic of %d bytes exceeds the limit of %d", n, PayloadBytesMax)
+		return bad("watch path, topic or query of %d bytes exceeds the limit of %d", n, PayloadBytesMax)
 	}
 	spec, malformed := wire.DecodeWatch(bytes.Clone(req.Payload)) // clone, to avoid retaining the read buffer
 	if malformed != nil {
@@ -86,11 +91,7 @@ func (h *Hub) Open(user access.User, req wire.Request, interrupt func()) (w *Wat
 	if malformed != nil {
 		return bad("invalid watch path: %v", malformed)
 	}
-	if limit := h.openMax; h.open.Add(1) > int64(limit) { // one connection can carry many watches
-		h.open.Add(-1)
-		h.log.Warn("watch refused: too many open watches", "limit", limit)
-		return nil, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("this node has reached its limit of %d open watches", limit)}
-	}
+	user.Acting = req.As
 	w = &Watch{
 		hub: h, user: user, spec: spec, keys: keys, mode: req.Mode, began: time.Now(), interrupt: interrupt,
 		started: make(chan []byte, 1), wake: newSignal(), allowance: math.MaxInt,
@@ -98,7 +99,26 @@ func (h *Hub) Open(user access.User, req wire.Request, interrupt func()) (w *Wat
 	if user.Name != "" {
 		w.login = user.Login()
 	}
+	if err := h.admit(w); err != nil {
+		return nil, err
+	}
 	return w, nil
+}
+
+// admit counts a new watch against its limit.
+func (h *Hub) admit(w *Watch) *command.Error {
+	switch {
+	case w.isLive() && h.admitLive(w):
+		h.openLive.Add(1)
+	case w.isLive():
+		h.log.Warn("live query refused: the memory for live queries is full", "limit", h.memory.Limit()/2)
+		return errLiveMemory
+	case h.open.Add(1) > int64(h.openMax): // one connection can carry many watches
+		h.open.Add(-1)
+		h.log.Warn("watch refused: too many open watches", "limit", h.openMax)
+		return &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("this node has reached its limit of %d open watches", h.openMax)}
+	}
+	return nil
 }
 
 // Spec returns what w watches.
@@ -200,7 +220,12 @@ func (w *Watch) Close() {
 	h.release(&w.taken)
 	w.unload()
 	delete(h.all, w)
-	h.open.Add(-1)
+	if w.isLive() {
+		h.chargeLive(-w.liveSize())
+		h.openLive.Add(-1)
+	} else {
+		h.open.Add(-1)
+	}
 }
 
 // An eventView says how much of an object's events a watch receives.
