@@ -27,8 +27,9 @@ type tag struct {
 }
 
 type path struct {
-	Get  *operation `json:"get,omitempty"`
-	Post *operation `json:"post,omitempty"`
+	Get    *operation `json:"get,omitempty"`
+	Post   *operation `json:"post,omitempty"`
+	Delete *operation `json:"delete,omitempty"`
 }
 
 type operation struct {
@@ -56,8 +57,9 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 		Servers:  []map[string]string{{"url": server}},
 		Security: []map[string][]any{{"login": {}}, {}},
 		Tags:     []tag{},
-		Paths:    map[string]path{"/v1/session": {Post: &session}, "/v1/mirror/{object}": {Get: &mirror}, "/v1/sync/{stream}": {Post: &mirrorSync}},
+		Paths:    map[string]path{"/v1/session": {Post: &session}},
 	}
+	maps.Copy(doc.Paths, streamPaths)
 	schemas, fixed := maps.Clone(components), len(doc.Paths)
 	for _, o := range objects {
 		doc.Tags = append(doc.Tags, tag{o.Name, signature.Text(o.Doc)})
@@ -175,40 +177,6 @@ var session = operation{
 		"201": {"description": "The session.", "content": Schema{"application/json": Schema{"schema": Schema{
 			"type": "object", "required": []string{"session"}, "properties": Schema{"session": Schema{"type": "integer"}},
 		}}}},
-		"default": {"$ref": "#/components/responses/problem"},
-	},
-}
-
-// mirror is the operation that streams a whole object. The routes that stream part of an
-// object are omitted, because an OpenAPI path can't have a variable number of segments.
-var mirror = operation{
-	ID:          "mirror",
-	Summary:     "Load an object's state and follow its changes",
-	Description: "Append /FIELD/KEY... to the path to mirror a part of the state.",
-	Parameters: []Schema{
-		required("object", "path", "the object's name", Schema{"type": "string"}),
-		query("heartbeat", "interval between progress records, from 100ms to 15s (default 1s)", Schema{"type": "string"}),
-		{"name": "Last-Event-ID", "in": "header", "description": "id of the last event received; send it when reconnecting", "schema": Schema{"type": "string"}},
-		{"$ref": "#/components/parameters/timeout"},
-	},
-	Responses: map[string]Schema{
-		"200": {
-			"description": "Server-sent events. Each event is a JSON array of 'load', 'page', 'change', 'removed', 'progress' or 'error' records.",
-			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
-		},
-		"default": {"$ref": "#/components/responses/problem"},
-	},
-}
-
-var mirrorSync = operation{
-	ID:      "sync",
-	Summary: "Ask the node that serves a mirror to report when it reaches a log index",
-	Parameters: []Schema{
-		required("stream", "path", "stream id from the most recent 'load' record", Schema{"type": "string"}),
-		required("index", "query", "log index to wait for, as returned by a call", Schema{"type": "integer", "minimum": 0}),
-	},
-	Responses: map[string]Schema{
-		"204":     {"description": "A progress record is sent on the stream once the node has applied the log up to the index."},
 		"default": {"$ref": "#/components/responses/problem"},
 	},
 }

@@ -121,6 +121,10 @@ func (n *Node) Hosts() []string { return []string{hostOf(n.cfg.Addr), hostOf(n.a
 // seconds. In that state it ends its watches.
 func (n *Node) Lags() bool { return n.lags.Load() }
 
+// Clock returns a value that advances as long as the node is working. It stands still while
+// the node is blocked, for example on its disk.
+func (n *Node) Clock() int64 { return n.clock.Load() }
+
 // DialAs returns a dialer that connects in-process as u. It ignores the address.
 func (n *Node) DialAs(u access.User) func(context.Context, string) (net.Conn, error) {
 	return func(context.Context, string) (net.Conn, error) {

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -29,7 +28,7 @@ type syncer struct {
 }
 
 func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	st := newStream(w, r, a, o)
+	st := newStream(a, o)
 	heartbeat := progressEvery
 	var err error
 	if text := r.URL.Query().Get("heartbeat"); text != "" {
@@ -48,7 +47,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o
 	if err := st.setPath(r); err != nil {
 		return err
 	}
-	return st.serve(r.Context())
+	return s.serveStream(w, r, st)
 }
 
 // postSync handles POST /v1/sync/STREAM?index=N.
@@ -73,7 +72,7 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	if st.mirror == nil {
 		return func() {}
 	}
-	name, streams := rand.Text(), &st.a.server.streams
+	name, streams := st.a.server.newStreamID(), &st.a.server.streams
 	st.mirror.stream = name
 	streams.Store(name, syncer{st.a.user.Name, sync})
 	return func() { streams.Delete(name) }
@@ -82,14 +81,12 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 // loadMirror sends a mirror's initial value. It fails if that value is older than the
 // client's copy. The read is linearizable, so an older value means that the cluster was
 // restored or replaced.
-func (st *stream) loadMirror(index uint64, pages func(encode func(watch.Page) ([]byte, error)) error) error {
+func (st *stream) loadMirror(index uint64, pages pageSource) error {
 	if index < st.spec.Seen {
 		return errReplaced(fmt.Sprintf("the mirror's index %d belongs to a different history", st.spec.Seen))
 	}
 	st.mirror.announced = st.mirror.stream
-	err := pages(st.pages(index, st.mirror.stream))
-	st.open = false // pages are complete messages; if a write failed, no later one can succeed
-	return err
+	return pages(st.pages(index, st.mirror.stream), st.emit)
 }
 
 // progress returns the record for an update that carries neither changes nor an event.

@@ -119,6 +119,13 @@ var requests = []struct{ route, path, body, allowed, blind string }{
 	{"GET /v1/watch/{object}/{path...}", "/v1/watch/board/mine", "", boardReaders, ""},
 	{"GET /v1/mirror/{object}", "/v1/mirror/board", "", boardReaders, ""},
 	{"GET /v1/mirror/{object}/{path...}", "/v1/mirror/board/mine", "", boardReaders, ""},
+	{"GET /v1/stream", "/v1/stream", "", anyone, ""},
+	{"POST /v1/watch", "/v1/watch?topic=*&stream=STREAM&item=1", "", "x" + boardReaders, ""},
+	{"POST /v1/watch/{object}", "/v1/watch/board?stream=STREAM&item=2", "", boardReaders, ""},
+	{"POST /v1/watch/{object}/{path...}", "/v1/watch/board/mine?stream=STREAM&item=3", "", boardReaders, ""},
+	{"POST /v1/mirror/{object}", "/v1/mirror/board?stream=STREAM&item=4", "", boardReaders, ""},
+	{"POST /v1/mirror/{object}/{path...}", "/v1/mirror/board/mine?stream=STREAM&item=5", "", boardReaders, ""},
+	{"DELETE /v1/stream/{stream}/{item}", "/v1/stream/STREAM/1", "", anyone, ""},
 	{"POST /v1/sync/{stream}", "/v1/sync/none?index=1", "", "", anyone},
 	{"POST /v1/exec", "/v1/exec", `{"source":"return board"}`, "DA", ""},
 	{"POST /v1/exec", "/v1/exec", `{"source":"return board","read_only":true}`, "DA", ""},
@@ -214,9 +221,10 @@ func TestPermissions(t *testing.T) {
 			res, err := s.send(o.op, o.payload)
 			check(fmt.Sprintf("%v %q", o.op, o.payload), fmt.Sprint(string(res.Values), err), client.CodeOf(err) == client.CodeDenied, o.allowed)
 		}
+		shared := s.share(t.Context())
 		for _, r := range requests {
 			method, _, _ := strings.Cut(r.route, " ")
-			response := s.head(method+" "+r.path, r.body)
+			response := s.head(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body)
 			blind := strings.ContainsRune(r.blind, h.letter) && strings.Contains(response, `"code":"not_found"`)
 			check(method+" "+r.path, response, blind || strings.Contains(response, `"code":"denied"`), r.allowed)
 		}

@@ -90,7 +90,7 @@ func (st *stream) text(u *watch.Update) ([]byte, error) {
 }
 
 // picture returns an encoder that turns the pages of an initial value into one message.
-func (st *stream) picture(index uint64) func(watch.Page) ([]byte, error) {
+func (st *stream) picture(index uint64) pageEncoder {
 	var tables []*jsonvalue.Table // stack of open tables, outermost first
 	r := &record{exact: st.o.exact}
 	return func(p watch.Page) ([]byte, error) {
@@ -140,7 +140,7 @@ func whole(p watch.Page) []byte {
 }
 
 // pages returns an encoder that turns each page of a mirror's initial value into a message.
-func (st *stream) pages(index uint64, stream string) func(watch.Page) ([]byte, error) {
+func (st *stream) pages(index uint64, stream string) pageEncoder {
 	r, inList := &record{exact: st.o.exact}, false // inList is set if the previous page belonged to an array
 	return func(p watch.Page) ([]byte, error) {
 		r.b = append(r.b[:0], "data: ["...)

@@ -81,7 +81,7 @@ func (st *stream) relay(ctx context.Context) error {
 }
 
 func (st *stream) relayValue(e client.WatchEvent) error {
-	return st.load(e.Index, func(encode func(watch.Page) ([]byte, error)) error {
+	return st.load(e.Index, func(encode pageEncoder, write func([]byte) error) error {
 		text, err := encode(watch.Page{TablePage: command.TablePage{Scalar: encoded(e.Value)[1:]}, First: true})
 		answers := &st.a.server.answers
 		if err != nil {
@@ -91,7 +91,7 @@ func (st *stream) relayValue(e client.WatchEvent) error {
 		}
 		answers.held.Add(int64(len(text)))
 		defer answers.held.Add(-int64(len(text)))
-		return st.write(text)
+		return write(text)
 	})
 }
 

@@ -64,6 +64,9 @@ type Server struct {
 	calls   atomic.Int64 // calls in flight
 	pacer   pacer
 	streams sync.Map // syncer of each mirror, by stream name
+
+	shared      sync.Map // each *sharedStream, by id
+	sharedCount atomic.Int64
 }
 
 // OfNode returns a Server for the HTTP connections on a node's port.
@@ -146,6 +149,13 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("GET /v1/watch/{object}/{path...}", s.asUser(s.getWatch, "topic", "from"))
 	mux.Handle("GET /v1/mirror/{object}", s.asUser(s.getMirror, "heartbeat"))
 	mux.Handle("GET /v1/mirror/{object}/{path...}", s.asUser(s.getMirror, "heartbeat"))
+	mux.Handle("GET /v1/stream", s.asUser(s.getStream))
+	mux.Handle("POST /v1/watch", s.asUser(s.getWatch, "topic", "from", "stream", "item"))
+	mux.Handle("POST /v1/watch/{object}", s.asUser(s.getWatch, "topic", "from", "stream", "item"))
+	mux.Handle("POST /v1/watch/{object}/{path...}", s.asUser(s.getWatch, "topic", "from", "stream", "item"))
+	mux.Handle("POST /v1/mirror/{object}", s.asUser(s.getMirror, "heartbeat", "stream", "item"))
+	mux.Handle("POST /v1/mirror/{object}/{path...}", s.asUser(s.getMirror, "heartbeat", "stream", "item"))
+	mux.Handle("DELETE /v1/stream/{stream}/{item}", s.asUser(s.deleteItem))
 	mux.Handle("POST /v1/sync/{stream}", s.asUser(s.postSync, "index"))
 	mux.Handle("POST /v1/calls", s.asUser(s.postCalls))
 	mux.Handle("POST /v1/exec", s.asUser(s.postExec))

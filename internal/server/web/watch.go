@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -37,7 +38,7 @@ const (
 // getWatch handles GET /v1/watch/OBJECT/FIELD/KEY... and GET /v1/watch?topic=TOPIC. The
 // response is a stream of server-sent events.
 func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	st := newStream(w, r, a, o)
+	st := newStream(a, o)
 	q := r.URL.Query()
 	var err error
 	switch topic, object := q.Get("topic"), r.PathValue("object"); {
@@ -55,7 +56,7 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o 
 	if err != nil {
 		return err
 	}
-	return st.serve(r.Context())
+	return s.serveStream(w, r, st)
 }
 
 // comeBack sends an empty stream instead of a 503 to a browser's EventSource, which
@@ -64,7 +65,7 @@ func (s *Server) getWatch(w http.ResponseWriter, r *http.Request, a *account, o 
 // The stream must not end with a blank line, or the browser would forget its last event id.
 func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 	later := problemOf(err).Status == http.StatusServiceUnavailable
-	if !later || r.Header.Get("Accept") != "text/event-stream" || !isStream(r) {
+	if !later || r.Header.Get("Accept") != "text/event-stream" || !isStream(r) || r.Method == http.MethodPost {
 		return false
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -73,16 +74,14 @@ func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 }
 
 func isStream(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/")
+	return strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/") || r.URL.Path == "/v1/stream"
 }
 
-// stream is the response to a watch or a mirror.
+// A stream turns a watch or a mirror into messages.
 type stream struct {
-	w       http.ResponseWriter
-	control *http.ResponseController
+	out     outlet
 	a       *account
 	o       *options
-	head    bool // HEAD request
 	arrived time.Time
 
 	// cluster is the cluster that the client's cursor or copy came from. It is empty if the
@@ -94,15 +93,12 @@ type stream struct {
 	path   command.Path
 	mirror *mirror // nil for a plain watch
 
-	begun       bool
-	open        bool // a message is partially written
-	room        int  // bytes that may still be written under the current deadline
-	flushed     time.Time
-	interrupted atomic.Bool
+	begun bool
+	open  bool // a message is partially written
 }
 
-func newStream(w http.ResponseWriter, r *http.Request, a *account, o *options) *stream {
-	return &stream{w: w, control: http.NewResponseController(w), a: a, o: o, head: r.Method == http.MethodHead, arrived: time.Now()}
+func newStream(a *account, o *options) *stream {
+	return &stream{a: a, o: o, arrived: time.Now()}
 }
 
 func (st *stream) setPath(r *http.Request) error {
@@ -135,13 +131,25 @@ func (st *stream) setTopic(topic, from, last string) (err error) {
 	return nil
 }
 
+// serveStream sends st in the response to r or, if r names one, on a shared stream.
+func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, st *stream) error {
+	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
+		return badArgument("object or topic name exceeds the limit of %d bytes", wire.NameBytesMax)
+	}
+	if q := r.URL.Query(); q.Has("stream") || q.Has("item") {
+		return s.serveItem(w, r, st)
+	}
+	if r.Method == http.MethodPost {
+		return notAllowed(w, "GET", "method not allowed: %s accepts GET, or POST with stream=ID&item=N", r.URL.Path)
+	}
+	st.out = newEventWriter(w, r, st.o)
+	return st.serve(r.Context())
+}
+
 // serve streams updates until the client disconnects or this node can't continue. It
 // returns an error only if nothing was sent. Otherwise it ends the stream, and the client
 // reconnects.
 func (st *stream) serve(ctx context.Context) (err error) {
-	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
-		return badArgument("object or topic name exceeds the limit of %d bytes", wire.NameBytesMax)
-	}
 	if st.a.server.node == nil {
 		err = st.relay(ctx)
 	} else {
@@ -150,7 +158,7 @@ func (st *stream) serve(ctx context.Context) (err error) {
 	if !st.begun {
 		return err
 	}
-	if st.mirror != nil && client.CodeOf(err) == client.CodeNotFound && !st.open {
+	if st.mirror != nil && client.CodeOf(err) == client.CodeNotFound {
 		_ = st.message("", []byte(`{"kind":"error","problem":`), problemOf(err).json(), []byte("}")) // the client may be gone
 	}
 	return nil
@@ -182,7 +190,7 @@ func (st *stream) start(ctx context.Context) (*watch.Watch, client.Result, error
 	defer cancel()
 	by, _ := ctx.Deadline()
 	for backoff := (client.Backoff{}); ; {
-		w, err := st.a.server.node.Watch(st.a.user, st.spec, time.Until(by), st.interrupt)
+		w, err := st.a.server.node.Watch(st.a.user, st.spec, time.Until(by), st.out.interrupt)
 		if err != nil {
 			return nil, client.Result{}, err
 		}
@@ -218,7 +226,9 @@ func (st *stream) watch(ctx context.Context) error {
 	case st.spec.Topic != "":
 		err = st.replay(res)
 	case !wire.ValueOmitted(res.Values):
-		err = st.load(res.Index, func(encode func(watch.Page) ([]byte, error)) error { return w.Load(ctx, res.Values, encode, st.write) })
+		err = st.load(res.Index, func(encode pageEncoder, write func([]byte) error) error {
+			return w.Load(ctx, res.Values, encode, write)
+		})
 	}
 	for err == nil {
 		var updates []*watch.Update
@@ -256,19 +266,40 @@ func (st *stream) replay(res client.Result) error {
 func (st *stream) advance(seq uint64) error {
 	st.spec.Start, st.spec.After = wire.WatchAfterNumber, seq
 	st.lastID = st.id(seq)
-	return st.flush(fmt.Appendf(nil, "id: %s\n\n", st.lastID))
+	return st.emit(fmt.Appendf(nil, "id: %s\n\n", st.lastID))
 }
 
-// load sends an initial value. The pages function must encode and write each page.
-func (st *stream) load(index uint64, pages func(encode func(watch.Page) ([]byte, error)) error) error {
+// A pageEncoder returns the text for a page of an initial value.
+type pageEncoder = func(watch.Page) ([]byte, error)
+
+// A pageSource encodes and writes each page of an initial value.
+type pageSource func(encode pageEncoder, write func([]byte) error) error
+
+// load sends an initial value.
+func (st *stream) load(index uint64, pages pageSource) error {
 	if st.mirror != nil {
 		return st.loadMirror(index, pages)
 	}
 	st.spec.MustExist = false
-	if err := pages(st.picture(index)); err != nil {
+	encode := st.picture(index)
+	own, ok := st.out.(*eventWriter)
+	if !ok {
+		return pages(func(p watch.Page) ([]byte, error) {
+			if whole(p) == nil {
+				return nil, errOwnConnection
+			}
+			return encode(p)
+		}, st.emit)
+	}
+	err := pages(encode, func(text []byte) error {
+		st.begun, st.open = true, true
+		return own.write(text)
+	})
+	if err != nil {
 		return err
 	}
-	return st.flush(nil)
+	st.open = false
+	return own.flush()
 }
 
 // send sends updates as one message and returns its size. With no updates, it sends a
@@ -305,8 +336,8 @@ func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
 	case err != nil:
 	case st.spec.Topic != "" && st.begun && st.id(max(seq, st.spec.After)) != st.lastID:
 		err = st.advance(max(seq, st.spec.After))
-	case st.begun && time.Since(st.flushed) > st.o.heartbeat-time.Second/2: // add slack, because send is called only once a second
-		err = st.flush([]byte(":\n\n"))
+	default:
+		err = st.out.keepalive()
 	}
 	return bytes, err
 }
@@ -319,64 +350,14 @@ func (st *stream) message(id string, pieces ...[]byte) error {
 	if id != "" {
 		head = "id: " + id + "\n" + head
 	}
-	err := st.write([]byte(head))
-	for i := 0; err == nil && i < len(pieces); i++ {
-		err = st.write(pieces[i])
-	}
-	if err != nil {
-		return err
-	}
-	return st.flush([]byte("]\n\n"))
+	st.begun = true
+	return st.out.send(slices.Concat([][]byte{[]byte(head)}, pieces, [][]byte{[]byte("]\n\n")})...)
 }
 
-var errStreamOver = errors.New("stream closed")
-
-// write writes part of a message. The client must read at least sendBytes per writeTimeout.
-func (st *stream) write(text []byte) error {
-	if !st.begun {
-		h := st.w.Header()
-		h.Set("Content-Type", "text/event-stream")
-		h.Set("X-Accel-Buffering", "no") // stop nginx from buffering the response
-		h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", st.o.heartbeat.Seconds()))
-		_ = st.control.SetReadDeadline(time.Time{}) // clear the deadline for the unused request body
-		if st.begun = true; st.head {
-			return errStreamOver
-		}
-		if err := st.write([]byte(reconnectAfter)); err != nil {
-			return err
-		}
-	}
-	for st.open = true; len(text) > 0; {
-		if st.room == 0 {
-			st.room = sendBytes
-			_ = st.control.SetWriteDeadline(time.Now().Add(writeTimeout))
-		}
-		if st.interrupted.Load() {
-			return errStreamOver
-		}
-		n, err := st.w.Write(text[:min(len(text), st.room)])
-		if text, st.room = text[n:], st.room-n; err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// flush writes the end of a message, and sends what is buffered.
-func (st *stream) flush(text []byte) error {
-	err := st.write(text)
-	if err == nil {
-		err = st.control.Flush()
-	}
-	_ = st.control.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 resets the idle stream at the deadline
-	st.open, st.room, st.flushed = err != nil, 0, time.Now()
-	return err
-}
-
-// interrupt fails the write in progress, and all later ones.
-func (st *stream) interrupt() {
-	st.interrupted.Store(true)
-	_ = st.control.SetWriteDeadline(time.Unix(1, 0)) // a deadline in the past aborts a blocked write
+// emit sends a message that is already complete.
+func (st *stream) emit(message []byte) error {
+	st.begun = true
+	return st.out.send(message)
 }
 
 // A pacer is the virtual clock shared by all streams; see messageCost.

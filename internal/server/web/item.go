@@ -1,0 +1,133 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+// An item is the outlet of a stream that travels on a shared stream.
+type item struct {
+	shared *sharedStream
+	number uint64
+	ctx    context.Context
+	cancel context.CancelFunc
+	// outcome receives nil before the first message, or the error that prevented it. Only
+	// the item's goroutine uses the field, which is nil from then on.
+	outcome chan<- error
+
+	mu      sync.Mutex
+	writing bool // the item has the shared stream's turn
+}
+
+// errOwnConnection rejects an item whose initial value is one long message, which would
+// delay all other items. Clients react as if the shared stream were on another node.
+var errOwnConnection = refuse(http.StatusMisdirectedRequest, client.CodeClosed.String(), "this value is too large to watch on a shared stream: use a mirror, or a connection of its own")
+
+// serveItem starts st on the shared stream that r names. It responds once st has started,
+// and st then outlives the request.
+func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) error {
+	q := r.URL.Query()
+	if !q.Has("stream") || !q.Has("item") {
+		return badArgument("stream=ID and item=N must be given together")
+	}
+	sh, n, err := s.findItem(st.a, q.Get("stream"), q.Get("item"))
+	if err != nil {
+		return err
+	}
+	outcome := make(chan error, 1)
+	it, err := sh.add(n, outcome)
+	if err != nil {
+		return err
+	}
+	st.out = it
+	go func() { it.end(st.serve(it.ctx)) }()
+	select {
+	case err = <-outcome:
+	case <-r.Context().Done():
+		it.cancel()
+		err = errNoStream
+	}
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+// add registers item n.
+func (sh *sharedStream) add(n uint64, outcome chan<- error) (*item, error) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	switch {
+	case sh.items[n] != nil || sh.withdrawn[n]:
+		return nil, badArgument("item %d has already been used on this stream", n)
+	case len(sh.items)+len(sh.ended) >= itemsMax:
+		return nil, &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("this stream has reached its limit of %d items", itemsMax)}
+	}
+	it := &item{shared: sh, number: n, outcome: outcome}
+	it.ctx, it.cancel = context.WithCancel(sh.ctx)
+	sh.items[n] = it
+	return it, nil
+}
+
+// end removes the item once its stream has ended. If the item has not started, err is the
+// response to its request.
+func (it *item) end(err error) {
+	sh := it.shared
+	if err == nil || it.ctx.Err() != nil {
+		err = errNoStream
+	}
+	it.cancel()
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	delete(sh.items, it.number)
+	if it.outcome != nil {
+		it.outcome <- err
+		return
+	}
+	sh.ended = append(sh.ended, it.number)
+	sh.flushSoon()
+}
+
+func (it *item) send(pieces ...[]byte) error {
+	sh := it.shared
+	return sh.inTurn(it.ctx, func() error {
+		it.setWriting(true)
+		defer it.setWriting(false)
+		if it.ctx.Err() != nil { // interrupted before it could see that the item is writing
+			return errStreamOver
+		}
+		if it.outcome != nil {
+			it.outcome <- nil
+			it.outcome = nil
+		}
+		defer sh.flushSoon() // also after a failure, which then ends the shared stream
+		if err := sh.out.write(fmt.Appendf(nil, "event: %d\n", it.number)); err != nil {
+			return err
+		}
+		return sh.out.write(pieces...)
+	})
+}
+
+func (it *item) setWriting(writing bool) {
+	it.mu.Lock()
+	defer it.mu.Unlock()
+	it.writing = writing
+}
+
+// keepalive does nothing, because the shared stream has its own.
+func (it *item) keepalive() error { return nil }
+
+// interrupt ends the item. A message can't be abandoned halfway, so if the item is in the
+// middle of one, the shared stream ends too.
+func (it *item) interrupt() {
+	it.cancel()
+	it.mu.Lock()
+	defer it.mu.Unlock()
+	if it.writing {
+		it.shared.out.interrupt()
+	}
+}

@@ -1,0 +1,177 @@
+package web
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+const (
+	// sharedMax limits a server's shared streams. One HTTP/2 connection can carry many.
+	sharedMax = 10_000
+	// itemsMax limits the items of one shared stream, including those whose end the client
+	// has not yet been sent. The node's limit on watches applies as well.
+	itemsMax = 10_000
+	// withdrawnMax limits how many items a stream remembers as closed before they arrived.
+	withdrawnMax = 256
+)
+
+// A sharedStream is one response that carries the messages of many streams, its items. Each
+// item is started by a request of its own, so opening one never disturbs the others.
+//
+// Items take turns to write one message each, directly from their watches. Nothing is queued
+// here: if the client reads slowly, updates wait in the node, within its memory budget.
+type sharedStream struct {
+	a   *account
+	ctx context.Context // the parent of the items' contexts
+
+	out   *eventWriter
+	turn  chan struct{} // whoever has sent to this channel may use out; waiters are served in order
+	dirty chan struct{} // signals that there is something to flush, or an end to report
+
+	mu        sync.Mutex
+	items     map[uint64]*item
+	ended     []uint64        // items whose end the client has not yet been sent
+	withdrawn map[uint64]bool // items that were closed while unknown; a DELETE can overtake its POST
+}
+
+// getStream handles GET /v1/stream.
+func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	if s.node != nil && s.node.Lags() {
+		return &client.Error{Code: client.CodeNoLeader, Message: "this node has no leader, or is behind it"}
+	}
+	defer s.sharedCount.Add(-1)
+	if s.sharedCount.Add(1) > sharedMax {
+		return &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("this node has reached its limit of %d shared streams", sharedMax)}
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	sh := &sharedStream{
+		a: a, ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
+		items: map[uint64]*item{}, withdrawn: map[uint64]bool{},
+	}
+	id := s.newStreamID()
+	sh.turn <- struct{}{}
+	s.shared.Store(id, sh)
+	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
+	<-sh.turn
+	if err == nil {
+		sh.run()
+	}
+	s.shared.Delete(id)
+	cancel()
+	sh.turn <- struct{}{} // never released: the response must not be used after its handler returns
+	return nil
+}
+
+// newStreamID returns an id that can't be guessed. It starts with the node's name, so that a
+// load balancer can route the requests that contain it.
+func (s *Server) newStreamID() string {
+	if s.node == nil {
+		return rand.Text()
+	}
+	return s.node.Name() + "." + rand.Text()
+}
+
+// run flushes the items' messages and sends keepalives, until the stream has to end. Like a
+// watch, it is silent while the node is stuck, and ends if the node lags or the user has changed.
+func (sh *sharedStream) run() {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	local, clock := sh.a.server.node, int64(-1)
+	for err := error(nil); err == nil; {
+		select {
+		case <-sh.dirty:
+			err = sh.inTurn(sh.ctx, sh.flush)
+		case <-tick.C:
+			if local != nil {
+				if local.Lags() || sh.a.user.Name != "" && !local.LoggedIn(sh.a.user) {
+					return
+				}
+				if local.Clock() == clock {
+					continue
+				}
+				clock = local.Clock()
+			}
+			err = sh.inTurn(sh.ctx, sh.out.keepalive)
+		case <-sh.ctx.Done():
+			return
+		}
+	}
+}
+
+// inTurn calls write once nobody else is writing, unless ctx ends first.
+func (sh *sharedStream) inTurn(ctx context.Context, write func() error) error {
+	select {
+	case sh.turn <- struct{}{}:
+		defer func() { <-sh.turn }()
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		return errStreamOver
+	}
+	return write()
+}
+
+// flush reports the items that have ended, and sends what is buffered.
+func (sh *sharedStream) flush() error {
+	sh.mu.Lock()
+	ended := sh.ended
+	sh.ended = nil
+	sh.mu.Unlock()
+	var text []byte
+	for _, n := range ended {
+		text = fmt.Appendf(text, "event: %d\ndata: [{\"kind\":\"end\"}]\n\n", n)
+	}
+	return sh.out.send(text)
+}
+
+// flushSoon wakes run. Messages that are written meanwhile leave together.
+func (sh *sharedStream) flushSoon() {
+	select {
+	case sh.dirty <- struct{}{}:
+	default:
+	}
+}
+
+// errNoStream is the response to a request for a shared stream that is not here.
+var errNoStream = refuse(http.StatusMisdirectedRequest, client.CodeClosed.String(), "no such stream on this node: it has ended, or belongs to another node")
+
+// findItem returns the shared stream and the item number that a request names.
+func (s *Server) findItem(a *account, id, number string) (*sharedStream, uint64, error) {
+	n, err := strconv.ParseUint(number, 10, 53)
+	if err != nil || n == 0 {
+		return nil, 0, badArgument("invalid item %q: expected a positive integer", number)
+	}
+	found, _ := s.shared.Load(id)
+	sh, ok := found.(*sharedStream)
+	if !ok || sh.a.user.Name != a.user.Name {
+		return nil, 0, errNoStream
+	}
+	return sh, n, nil
+}
+
+// deleteItem handles DELETE /v1/stream/ID/N.
+func (s *Server) deleteItem(w http.ResponseWriter, r *http.Request, a *account, _ *options) error {
+	sh, n, err := s.findItem(a, r.PathValue("stream"), r.PathValue("item"))
+	if err != nil {
+		return err
+	}
+	sh.mu.Lock()
+	if it := sh.items[n]; it != nil {
+		it.cancel()
+	} else {
+		if len(sh.withdrawn) >= withdrawnMax {
+			clear(sh.withdrawn)
+		}
+		sh.withdrawn[n] = true
+	}
+	sh.mu.Unlock()
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,242 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/server/node"
+)
+
+// sharing is the client's side of a shared stream.
+type sharing struct {
+	*site
+	id    string
+	body  io.Closer
+	lines *bufio.Scanner
+	early map[string][]streamRecord // records that were read while looking for another item's
+	ids   map[string]string         // the id of each item's last message
+}
+
+func (s *site) share(ctx context.Context, heads ...string) *sharing {
+	s.t.Helper()
+	response := s.request(ctx, "GET /v1/stream", "", heads...)
+	sh := &sharing{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), early: map[string][]streamRecord{}, ids: map[string]string{}}
+	sh.lines.Buffer(nil, 64<<20)
+	var first struct{ Stream string }
+	if event, data := sh.message(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
+		s.t.Fatalf("a shared stream starts with %q %q", event, data)
+	}
+	sh.id = first.Stream
+	return sh
+}
+
+// message returns the next message that has data.
+func (sh *sharing) message() (event, data string) {
+	sh.t.Helper()
+	for sh.lines.Scan() {
+		switch name, value, _ := strings.Cut(sh.lines.Text(), ": "); name {
+		case "event":
+			event = value
+		case "id":
+			sh.ids[event] = value
+		case "data":
+			return event, value
+		case "":
+			event = ""
+		}
+	}
+	sh.t.Fatalf("the shared stream has ended: %v", sh.lines.Err())
+	return "", ""
+}
+
+// item returns the request that adds an item.
+func (sh *sharing) item(n int, path string) string {
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	return fmt.Sprintf("POST %s%sstream=%s&item=%d", path, separator, sh.id, n)
+}
+
+// next returns item n's next record.
+func (sh *sharing) next(n int) streamRecord {
+	sh.t.Helper()
+	item := fmt.Sprint(n)
+	for len(sh.early[item]) == 0 {
+		var records []streamRecord
+		event, data := sh.message()
+		if err := json.Unmarshal([]byte(data), &records); err != nil {
+			sh.t.Fatalf("item %q: malformed message %.300q", event, data)
+		}
+		sh.early[event] = append(sh.early[event], records...)
+	}
+	r := sh.early[item][0]
+	sh.early[item] = sh.early[item][1:]
+	return r
+}
+
+// expectNext returns item n's next record other than progress, which must be of the given kind.
+func (sh *sharing) expectNext(n int, kind string) streamRecord {
+	sh.t.Helper()
+	r := sh.next(n)
+	for r.Kind == "progress" && kind != "progress" {
+		r = sh.next(n)
+	}
+	if r.Kind != kind {
+		sh.t.Fatalf("item %d: got %+v, want %s", n, r, kind)
+	}
+	return r
+}
+
+// A mirror, a path watch and a topic watch share a stream, and each ends without disturbing the others.
+func TestSharedStream(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		sh := s.share(ctx)
+		s.expect(204, ``, sh.item(1, "/v1/mirror/shapes/small?heartbeat=15s"), "")
+		load := sh.expectNext(1, "load")
+		sh.expectNext(1, "progress")
+		s.expect(204, ``, sh.item(2, "/v1/watch/counter/value"), "")
+		s.expect(204, ``, sh.item(3, "/v1/watch?topic=news"), "")
+		sh.expectNext(2, "picture")
+
+		s.expect(200, `/values`, "POST /v1/calls", `["shapes","move"]`+"\n"+`["shapes","say","news",1]`+"\n"+`["counter","inc"]`)
+		sh.expectNext(1, "change")
+		sh.expectNext(1, "change")
+		sh.expectNext(3, "event")
+		index := sh.expectNext(2, "change").Index
+		s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", load.Stream, index), "")
+		if r := sh.expectNext(1, "progress"); r.Index < index {
+			t.Errorf("after a sync to %d: %+v", index, r)
+		}
+
+		// A closed item resumes from its last id.
+		for range 2 {
+			s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/3", "")
+		}
+		sh.expectNext(3, "end")
+		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",1]`)
+		s.expect(204, ``, sh.item(4, "/v1/watch?topic=news"), "", "Last-Event-ID: "+sh.ids["3"])
+		sh.expectNext(4, "event")
+
+		s.expect(204, ``, "DELETE /v1/objects/shapes", "")
+		sh.expectNext(1, "error")
+		sh.expectNext(1, "end")
+		s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
+		sh.expectNext(2, "change")
+
+		// Closing the stream closes its items.
+		s.expect(204, ``, sh.item(5, "/v1/mirror/counter"), "")
+		token := sh.expectNext(5, "load").Stream
+		sh.body.Close()
+		for status := 0; status != http.StatusNotFound && ctx.Err() == nil; {
+			status, _ = s.ask("POST /v1/sync/"+token+"?index=1", "")
+		}
+		s.expect(421, `/"code":"closed"`, sh.item(6, "/v1/mirror/counter"), "")
+	})
+}
+
+func TestItemErrors(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		sh := s.share(ctx)
+		s.expect(404, `/no object`, sh.item(1, "/v1/mirror/nope"), "")
+		s.expect(404, `/restored`, sh.item(2, "/v1/mirror/kv"), "", "Last-Event-ID: 00ff.1")
+		s.expect(204, ``, sh.item(3, "/v1/mirror/kv"), "")
+		s.expect(400, `/already been used`, sh.item(3, "/v1/mirror/kv"), "")
+		s.expect(400, `/positive integer`, sh.item(0, "/v1/mirror/kv"), "")
+		s.expect(400, `/together`, "POST /v1/mirror/kv?item=4", "")
+		s.expect(405, `/accepts GET`, "POST /v1/mirror/kv", "")
+		s.expect(400, `/unknown option`, "GET /v1/mirror/kv?item=4&stream="+sh.id, "")
+		s.expect(421, `/"code":"closed"`, "POST /v1/mirror/kv?stream=other&item=4", "", "Accept: text/event-stream")
+		s.expect(421, `/"code":"closed"`, "DELETE /v1/stream/other/3", "")
+
+		// A DELETE that overtakes its POST must not leave an item that nobody reads.
+		s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/5", "")
+		s.expect(400, `/already been used`, sh.item(5, "/v1/mirror/kv"), "")
+	})
+}
+
+// A stream is invisible to other logins, and ends when its user is removed.
+func TestSharedStreamBelongsToLogin(t *testing.T) {
+	admin := boardSite(t)
+	root, anna := admin.user("root", "admin"), admin.user("anna", "read")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	sh := anna.share(ctx, "Prefer: heartbeat=1")
+	root.expect(421, `/closed`, sh.item(1, "/v1/mirror/board"), "")
+	root.expect(421, `/closed`, "DELETE /v1/stream/"+sh.id+"/1", "")
+	for sh.lines.Text() != ":" {
+		if !sh.lines.Scan() {
+			t.Fatal("no keepalive")
+		}
+	}
+	root.expect(204, "", "DELETE /v1/users/anna", "")
+	for sh.lines.Scan() {
+	}
+	if ctx.Err() != nil {
+		t.Error("the stream outlived its user")
+	}
+}
+
+// While a large mirror loads, another item's changes get through. A large picture, which is a
+// single message, is sent to a connection of its own.
+func TestLargeItem(t *testing.T) {
+	s := newSite(t, node.Config{})
+	s.fill(1000, 20_000) // more than the sockets buffer
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	sh := s.share(ctx)
+	s.expect(421, `/connection of its own`, sh.item(1, "/v1/watch/kv/data"), "")
+	s.expect(204, ``, sh.item(2, "/v1/watch/counter/value"), "")
+	s.expect(204, ``, sh.item(3, "/v1/mirror/kv/data"), "")
+	s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
+	sh.expectNext(2, "picture")
+	sh.expectNext(2, "change")
+	before := len(sh.early["3"])
+	sh.expectNext(3, "load")
+	keys, pages := 0, 0
+	for r := sh.next(3); r.Kind == "page"; r = sh.next(3) {
+		keys, pages = keys+len(r.Keys), pages+1
+	}
+	if keys != 1000 || before >= pages {
+		t.Errorf("%d keys in %d pages; the change came after %d", keys, pages, before)
+	}
+}
+
+// fill sets n keys of kv to strings of the given size.
+func (s *site) fill(n, size int) {
+	s.t.Helper()
+	for i := range n {
+		if _, err := s.member.Call(s.t.Context(), "kv", "set", fmt.Sprint(i), strings.Repeat("x", size)); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// The items of a client that has stopped reading stay within the node's budget.
+func TestStalledSharedStream(t *testing.T) {
+	s := newSite(t, node.Config{Memory: 64 << 20})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	sh := s.share(ctx)
+	for n := 1; n <= 10; n++ {
+		s.expect(204, ``, sh.item(n, "/v1/mirror/kv/data"), "")
+	}
+	held := s.node.WatchBuffers()
+	for written := int64(0); written < 4*held.Limit(); written += 100_000 {
+		if _, err := s.member.Call(ctx, "kv", "set", "k", fmt.Sprint(written, strings.Repeat("x", 100_000))); err != nil {
+			t.Fatal(err)
+		}
+		if held.Load() > held.Limit() {
+			t.Fatalf("the items hold %d bytes of %d", held.Load(), held.Limit())
+		}
+	}
+	if r, _ := s.records(ctx, "/v1/watch/kv/count")(); string(r.Value) != "1" {
+		t.Errorf("another client: %+v", r)
+	}
+}
