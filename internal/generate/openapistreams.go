@@ -35,7 +35,7 @@ var mirrorSync = operation{
 	ID:      "sync",
 	Summary: "Ask the node that serves a mirror to report when it reaches a log index",
 	Parameters: []Schema{
-		required("stream", "path", "stream id from the most recent 'load' record", Schema{"type": "string"}),
+		required("stream", "path", "stream id from the most recent 'load' record, or the id of a shared stream", Schema{"type": "string"}),
 		required("index", "query", "log index to wait for, as returned by a call", Schema{"type": "integer", "minimum": 0}),
 	},
 	Responses: map[string]Schema{

@@ -19,6 +19,10 @@ type item struct {
 	// the item's goroutine uses the field, which is nil from then on.
 	outcome chan<- error
 
+	// Guarded by shared.mu.
+	sync   func(index uint64) // handles sync requests; nil unless a mirror's watch is open
+	wanted uint64             // the index of a sync request that arrived while sync was nil
+
 	mu      sync.Mutex
 	writing bool // the item has the shared stream's turn
 }
@@ -90,6 +94,16 @@ func (it *item) end(err error) {
 	}
 	sh.ended = append(sh.ended, it.number)
 	sh.flushSoon()
+}
+
+// syncWith sets the item's handler for the sync requests of the whole stream.
+func (it *item) syncWith(sync func(index uint64)) {
+	it.shared.mu.Lock()
+	defer it.shared.mu.Unlock()
+	if it.sync = sync; sync != nil && it.wanted > 0 {
+		sync(it.wanted)
+		it.wanted = 0
+	}
 }
 
 func (it *item) send(pieces ...[]byte) error {

@@ -75,7 +75,15 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	name, streams := st.a.server.newStreamID(), &st.a.server.streams
 	st.mirror.stream = name
 	streams.Store(name, syncer{st.a.user.Name, sync})
-	return func() { streams.Delete(name) }
+	it, shared := st.out.(*item)
+	if shared {
+		it.syncWith(sync)
+	}
+	return func() {
+		if streams.Delete(name); shared {
+			it.syncWith(nil)
+		}
+	}
 }
 
 // loadMirror sends a mirror's initial value. It fails if that value is older than the

@@ -58,6 +58,8 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	id := s.newStreamID()
 	sh.turn <- struct{}{}
 	s.shared.Store(id, sh)
+	s.streams.Store(id, syncer{a.user.Name, sh.sync})
+	defer s.streams.Delete(id)
 	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
 	<-sh.turn
 	if err == nil {
@@ -136,6 +138,18 @@ func (sh *sharedStream) flushSoon() {
 	select {
 	case sh.dirty <- struct{}{}:
 	default:
+	}
+}
+
+// sync passes a sync request to every mirror on the stream.
+func (sh *sharedStream) sync(index uint64) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for _, it := range sh.items {
+		if it.wanted = max(it.wanted, index); it.sync != nil {
+			it.sync(index)
+			it.wanted = 0
+		}
 	}
 }
 

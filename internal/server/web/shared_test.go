@@ -109,10 +109,14 @@ func TestSharedStream(t *testing.T) {
 		sh.expectNext(1, "change")
 		sh.expectNext(1, "change")
 		sh.expectNext(3, "event")
-		index := sh.expectNext(2, "change").Index
-		s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", load.Stream, index), "")
-		if r := sh.expectNext(1, "progress"); r.Index < index {
-			t.Errorf("after a sync to %d: %+v", index, r)
+		sh.expectNext(2, "change")
+		for _, id := range []string{load.Stream, sh.id} {
+			s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
+			index := sh.expectNext(2, "change").Index
+			s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", id, index), "")
+			if r := sh.expectNext(1, "progress"); r.Index < index || r.Elapsed >= 14_000 {
+				t.Errorf("after a sync of %s to %d: %+v", id, index, r)
+			}
 		}
 
 		// A closed item resumes from its last id.
