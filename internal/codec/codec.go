@@ -204,6 +204,15 @@ func (d *Decoder) Left() int { return len(d.buf) - d.off }
 
 func (d *Decoder) Rest() []byte { return d.buf[d.off:] }
 
+// SkipPrefix skips p if the unread input starts with it, and reports whether it does.
+func (d *Decoder) SkipPrefix(p []byte) bool {
+	if len(p) > d.Left() || string(d.buf[d.off:d.off+len(p)]) != string(p) {
+		return false
+	}
+	d.off += len(p)
+	return true
+}
+
 // End returns ErrTrailing if unread bytes remain.
 func (d *Decoder) End() error {
 	if d.off != len(d.buf) {

@@ -73,9 +73,8 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 	case j < 0:
 		for j = s.width(); j > 0 && k.less(s.keys()[j-1]); j-- {
 		}
-		i := k.index()
-		added, rest, next.sparse = 1, j, s.sparse || i > 0
-		next.private = s.private || len(k.s) > shapeKeyBytes || i > shapeIndexMax
+		added, rest = 1, j
+		next.admit(k)
 	}
 	before, after := s.keys()[:j], s.keys()[rest:]
 	n := j + added + len(after)
@@ -92,7 +91,7 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 		next.misses++
 		next.private = next.misses > shapeMissesMax
 	}
-	if n > smallKeysMax && (next.private || next.sparse) {
+	if !next.fits(n) {
 		return nil, 0
 	}
 	l := newLayout(next, n)
@@ -101,14 +100,55 @@ func (s *shape) toggled(k key, j int) (*layout, int) {
 	if added > 0 {
 		l.keys()[j] = k
 	}
-	if !l.private {
-		ways := &shapes[l.id%uint16(len(shapes))]
-		for w := shapeWays - 1; w > 0; w-- {
-			ways[w].Store(ways[w-1].Load())
-		}
-		ways[0].Store(l)
-	}
+	l.share()
 	return l, j
+}
+
+// layoutOf returns a compact layout with a copy of the given keys, or nil if they are
+// unsuitable for a shape. There are 1 to shapeKeysMax keys, in order.
+func layoutOf(keys []key) *layout {
+	var id uint16
+	for _, k := range keys {
+		id += uint16(k.hash())
+	}
+	for w := range shapeWays {
+		if l := shapes[id%uint16(len(shapes))][w].Load(); l != nil && l.id == id && slices.EqualFunc(l.keys(), keys, key.same) {
+			return l
+		}
+	}
+	s := shape{id: id, misses: uint8(len(keys))}
+	for _, k := range keys {
+		s.admit(k)
+	}
+	if !s.fits(len(keys)) {
+		return nil
+	}
+	l := newLayout(s, len(keys))
+	copy(l.keys(), keys)
+	l.share()
+	return l
+}
+
+// admit updates the shape's flags for a new key.
+func (s *shape) admit(k key) {
+	i := k.index()
+	s.sparse = s.sparse || i > 0
+	s.private = s.private || len(k.s) > shapeKeyBytes || i > shapeIndexMax
+}
+
+// fits reports whether a shape with these flags may have n keys.
+func (s *shape) fits(n int) bool { return n <= smallKeysMax || !s.private && !s.sparse }
+
+// share adds l to the cache of shapes, unless it is private.
+func (l *layout) share() {
+	if l.private {
+		return
+	}
+	ways := &shapes[l.id%uint16(len(shapes))]
+	for w := shapeWays - 1; w > 0; w-- {
+		ways[w].Store(ways[w-1].Load())
+	}
+	ways[0].Store(l)
 }
 
 // newLayout returns a compact layout like s with n keys for the caller to fill in.
