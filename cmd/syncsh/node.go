@@ -190,7 +190,7 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 			return &shell.LuaError{Text: findingText(findings[0])}
 		}
 	}
-	memory.KeepHeapFloor()
+	f.conf.PauseCollector = memory.KeepHeapFloor().Pause
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	f.conf.Scripts, f.conf.Backups = given, f.backups.schedule

@@ -290,6 +290,10 @@ func (l *loop) startReplica() error {
 	}
 	core := replica.RaftConfig(l.cfg.ElectionTimeout.Milliseconds(), l.cfg.LeaseReads && !l.cfg.Single) // a single node needs no lease
 	core.ID, core.Seed = l.id, random64()
+	resume := func() {}
+	if l.cfg.PauseCollector != nil && rec.Snapshot != nil {
+		resume = l.cfg.PauseCollector()
+	}
 	d, applier, err := replica.Start(replica.Config{
 		Self: raft.Member{ID: l.id, Role: role, Name: l.cfg.Name, Addr: l.advertise},
 		Raft: core,
@@ -298,6 +302,7 @@ func (l *loop) startReplica() error {
 		Untrusted: l.distrusted, FlushMs: l.cfg.FlushInterval.Milliseconds(),
 		Priority: l.cfg.Priority, Expect: expect, Stopwatch: l.newStopwatch(),
 	}, l.store, rec, l.send, effects{l.Node})
+	resume()
 	if err != nil {
 		return err
 	}

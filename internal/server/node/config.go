@@ -56,6 +56,9 @@ type Config struct {
 	// Memory is how many bytes the process may use, or 0 for no limit. The leader derives
 	// the state's default quota from it.
 	Memory int64
+	// PauseCollector, if set, pauses garbage collection while the node restores its snapshot
+	// at startup. Only a program that owns the whole process should set it.
+	PauseCollector func() (resume func())
 
 	// History sets how much old log and how many old snapshots the data directory retains
 	// in addition to those that the node needs.
