@@ -11,8 +11,9 @@ const (
 	replayNsMax = 6000 * nsPerMs
 	// workPerDumpMin is the lowest ratio of apply time to snapshot time at which
 	// replayNsMax triggers a snapshot. Below that ratio, a restart would spend more time
-	// loading the snapshot than replaying the log.
-	workPerDumpMin = 4
+	// loading the snapshot than replaying the log. Calls continue while a snapshot is
+	// written, so the worst replay takes workPerDumpMin+1 times as long as a snapshot.
+	workPerDumpMin = 2
 )
 
 // cadence holds the measured costs, in nanoseconds.

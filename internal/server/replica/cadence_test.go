@@ -31,7 +31,7 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 		{"small state", true, ms, ms, 20},
 		{"large state: ten times the dump", true, 50 * ms, 10 * ms, 50},
 		{"larger: the restart is bounded", true, 1000 * ms, 100 * ms, 60},
-		{"huge: four times the dump", true, 10_000 * ms, 500 * ms, 80},
+		{"huge: twice the dump", true, 10_000 * ms, 500 * ms, 40},
 		{"expensive calls", true, ms, 1000 * ms, 6},
 		{"explicit entries, large state", false, 1000 * ms, ms, 20},
 		{"explicit entries, expensive calls", false, ms, 1000 * ms, 20},
@@ -45,6 +45,30 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 			}
 			d.dumped(nil)
 		}
+	}
+}
+
+// A state of 10 million records takes about 15 s to write. Under a load that never pauses,
+// the log to replay is longest just before a snapshot is complete.
+func TestReplayOfAHugeStateIsBounded(t *testing.T) {
+	const dump, call = 15 * time.Second, 500 * time.Millisecond
+	d := newDumper(t, Config{SnapshotEntries: 100_000})
+	d.r.cfg.SnapshotByCost = true
+	var replay time.Duration
+	for round := range 4 { // the first follows a restart, so the cost of a snapshot is unknown
+		replay += time.Duration(d.callsUntilDump(call)) * call
+		meta := d.works[len(d.works)-1].Meta
+		for range dump / call {
+			d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(call)})
+			d.call()
+		}
+		d.wantDumps("while one is being written", 1)
+		if replay += dump; replay > 3*dump {
+			t.Errorf("round %d: %v to replay, more than three times the %v of a snapshot", round, replay, dump)
+		}
+		d.r.DumpTook(int64(dump))
+		d.r.Dumped(meta, nil)
+		d.works, replay = nil, dump
 	}
 }
 
