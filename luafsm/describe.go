@@ -67,7 +67,7 @@ func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 	if f := q.ready(v); f != nil {
 		return dst, f
 	}
-	out, names := command.CatalogResult{Code: codeHash(v.code.scripts)}, ask.Names
+	out, names := command.CatalogResult{Code: codeHash(v.code.scripts, q.User)}, ask.Names
 	if out.Code != ask.Code {
 		out.Scripts, names = v.code.scripts, slices.AppendSeq(names, maps.Keys(q.prog.defs))
 		v.state.Root().Each(v.state, func(k, _ lua.LValue) bool {
@@ -86,9 +86,15 @@ func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 	return command.AppendCatalogResult(command.AppendOKHead(dst, uint64(v.index)), out), nil
 }
 
-// codeHash returns a non-zero hash of a set of scripts, which determine the prototypes.
-func codeHash(scripts []command.Script) uint64 {
+// codeHash returns a non-zero hash of what determines the prototypes that a user sees: the
+// scripts and the user's permissions.
+func codeHash(scripts []command.Script, u access.User) uint64 {
 	hash := uint64(0)
+	if !u.Rights.Reads("") {
+		for _, g := range u.Rights {
+			hash = xxh3.HashStringSeed(g.String(), hash)
+		}
+	}
 	for _, s := range scripts {
 		hash = xxh3.HashStringSeed(s.Source, xxh3.HashStringSeed(s.Name, hash))
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/raft"
@@ -136,7 +137,7 @@ function L.replicated:put(n) return n end`)
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
-	if described := show(r.query(command.AppendCatalogQuery(nil, command.CatalogQuery{Code: codeHash(r.m.code.scripts), Names: []string{"s"}}))); !strings.Contains(described, "pay") || strings.Contains(described, "settle") {
+	if described := show(r.query(command.AppendCatalogQuery(nil, command.CatalogQuery{Code: codeHash(r.m.code.scripts, access.User{}), Names: []string{"s"}}))); !strings.Contains(described, "pay") || strings.Contains(described, "settle") {
 		t.Errorf("described as %s", described)
 	}
 }

@@ -83,7 +83,7 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 	}
 	sure(m.store.Section(sectionUsers).SetString(name, value))
 	m.commit()
-	m.users = &users
+	m.users, m.described = &users, m.current.index // a description depends on the user's permissions
 	return m.appendLines(b, nil)
 }
 

@@ -42,8 +42,13 @@ func parseActing(text string) (Grant, error) {
 
 // ActFor reports whether r allows acting for a name. Administrators may act for anybody.
 func (r Rights) ActFor(name string) bool {
+	return r.Names(name) || r.Allow(Need{Right: Admin})
+}
+
+// Names reports whether one of r's permissions to act for others matches a name.
+func (r Rights) Names(name string) bool {
 	return slices.ContainsFunc(r, func(g Grant) bool {
-		return g.Right == Admin || slices.ContainsFunc(g.Names, func(pattern string) bool { return Matches(pattern, name) })
+		return slices.ContainsFunc(g.Names, func(pattern string) bool { return Matches(pattern, name) })
 	})
 }
 
