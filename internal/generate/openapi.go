@@ -120,9 +120,9 @@ func operationOf(object string, m command.Method, s signature.Signature, types s
 			"default": {"$ref": "#/components/responses/problem"},
 		},
 	}
-	names := []string{"timeout", "read", "max-staleness"}
+	names := []string{"timeout", "read", "max-staleness", "Syncsh-As", "acting"}
 	if m.Kind == command.Replicated {
-		names = []string{"timeout", "Idempotency-Key"}
+		names = []string{"timeout", "Idempotency-Key", "Syncsh-As", "acting"}
 	}
 	for _, name := range names {
 		op.Parameters = append(op.Parameters, Schema{"$ref": "#/components/parameters/" + name})
@@ -202,6 +202,9 @@ var parameters = map[string]Schema{
 	"max-staleness": query("max-staleness", "maximum staleness for read=bounded, such as 1s", Schema{"type": "string"}),
 	"Idempotency-Key": {"name": "Idempotency-Key", "in": "header", "schema": Schema{"type": "string", "pattern": `^[0-9]+\.[0-9]+$`},
 		"description": "session and sequence number, such as 812.1; a call retried with the same key executes at most once"},
+	"Syncsh-As": {"name": "Syncsh-As", "in": "header", "schema": Schema{"type": "string", "minLength": 1},
+		"description": "the application's user to act for, percent-encoded; requires the permission as"},
+	"acting": query("acting", "fail unless the header Syncsh-As is present and the node supports it", Schema{"enum": []string{"true"}}),
 }
 
 func query(name, text string, schema Schema) Schema {

@@ -13,12 +13,22 @@ import (
 type LogCommand struct {
 	Kind    string `json:"kind"`           // call, deploy, create, drop, setting, user, tick, ...
 	User    string `json:"user,omitempty"` // the sender; empty if it was a member or used the cluster key
+	As      string `json:"as,omitempty"`   // the name that the sender acted for
 	Session uint64 `json:"session,omitempty"`
 	Serial  uint64 `json:"serial,omitempty"`
 	Object  string `json:"object,omitempty"`
 	Method  string `json:"method,omitempty"`
 	Args    []any  `json:"args,omitempty"` // values that JSON cannot represent are in Lua notation
 	Text    string `json:"text"`           // in Lua notation
+}
+
+// Sender returns the user and the name that it acted for, as in `shop as "shop:anna"`. Either
+// may be missing.
+func (l LogCommand) Sender() string {
+	if l.As == "" {
+		return l.User
+	}
+	return strings.TrimPrefix(l.User+" as "+Format(lua.LString(l.As)), " ")
 }
 
 // chunkTextMax limits the text of an exec command, which is shown on one line.
@@ -30,7 +40,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 	if err != nil {
 		return LogCommand{}, err
 	}
-	l := LogCommand{Kind: c.Kind.String(), User: command.UserOf(c.Login), Session: c.Session, Serial: c.Serial, Object: c.Object, Method: c.Method}
+	l := LogCommand{Kind: c.Kind.String(), User: command.UserOf(c.Login), As: c.As, Session: c.Session, Serial: c.Serial, Object: c.Object, Method: c.Method}
 	fields := func(values ...lua.LValue) {
 		l.Args, l.Text = plainList(values), l.Kind
 		for _, v := range values {
@@ -71,7 +81,11 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		fields(lua.LNumber(c.Action), lua.LNumber(c.Timer))
 	case command.SetUser: // omit the keys: anyone with the node key can impersonate a node
 		l.Args, l.Text = []any{c.Name, c.Rights}, fmt.Sprintf("user %s: %s", c.Name, strings.Join(c.Rights, " "))
-		if len(c.PublicKey)+len(c.NodeKey) == 0 {
+		switch {
+		case len(c.PublicKey)+len(c.NodeKey) > 0:
+		case len(c.Rights) > 0:
+			l.Text += " (same secret)"
+		default:
 			l.Args, l.Text = []any{c.Name}, fmt.Sprintf("user %s: removed", c.Name)
 		}
 	case command.Upgrade:

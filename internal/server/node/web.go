@@ -125,13 +125,18 @@ func (n *Node) Lags() bool { return n.lags.Load() }
 // the node is blocked, for example on its disk.
 func (n *Node) Clock() int64 { return n.clock.Load() }
 
-// DialAs returns a dialer that connects in-process as u. It ignores the address.
+// DialAs returns a dialer that connects in-process with u's login, and the permissions that
+// it has by then. It ignores the address.
 func (n *Node) DialAs(u access.User) func(context.Context, string) (net.Conn, error) {
 	return func(context.Context, string) (net.Conn, error) {
-		if !n.LoggedIn(u) {
+		if u.Name == "" {
+			return n.pipe(access.User{})
+		}
+		current, known := n.users().Of(u.Login())
+		if !known {
 			return nil, secure.WrongLogin
 		}
-		return n.pipe(u)
+		return n.pipe(current)
 	}
 }
 

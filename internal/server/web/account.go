@@ -14,12 +14,18 @@ import (
 // idleAccount is how long an idle user's client is kept.
 const idleAccount = 10 * time.Minute
 
-// An account holds the per-user state. All of the user's requests share one client, except
-// long batches.
+// An account is the user of a request, and the client that sends it. All of a login's
+// requests share one connection, except long batches.
 type account struct {
-	server *Server
+	*loginState
 	user   access.User
-	client *client.Client
+	client *client.Client // acts for user.Acting
+}
+
+// A loginState is shared by a login's accounts, which differ in the name that they act for,
+// or in their permissions if those have changed.
+type loginState struct {
+	server *Server
 
 	// Guarded by server.mu:
 	open int // requests in flight
@@ -31,7 +37,7 @@ type account struct {
 }
 
 func newAccount(s *Server, c *client.Client) *account {
-	return &account{server: s, client: c}
+	return &account{loginState: &loginState{server: s}, client: c}
 }
 
 // use returns the user's account, creating it if necessary. The caller must call release
@@ -40,9 +46,14 @@ func (s *Server) use(u access.User) (*account, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.users[u.Name]
-	if a != nil && s.node != nil && u.Name != "" && !s.node.LoggedIn(a.user) { // the user was replaced since the account was created
-		s.forget(a)
-		a = nil
+	if a != nil && s.node != nil && u.Name != "" && !s.node.LoggedIn(a.user) { // the user has changed since the account was created
+		if a.user.Login() == u.Login() { // keep the clients, which reconnect and complete their calls
+			a = &account{loginState: a.loginState, user: u, client: a.client}
+			s.users[u.Name] = a
+		} else {
+			s.forget(a)
+			a = nil
+		}
 	}
 	if a == nil {
 		c, err := s.dialAs(u)
@@ -72,10 +83,22 @@ func (a *account) bulkClient() *client.Client {
 	s := a.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.bulk == nil && s.node != nil && s.users[a.user.Name] == a {
+	if a.bulk == nil && s.node != nil && s.current(a) != nil {
 		a.bulk, _ = s.dialAs(a.user) // on failure, fall back to the shared client
 	}
+	if a.bulk != nil && a.user.Acting != "" {
+		return a.bulk.As(a.user.Acting)
+	}
 	return cmp.Or(a.bulk, a.client)
+}
+
+// current returns the stored account of a's login, or nil if the login has been forgotten.
+// The caller must hold s.mu.
+func (s *Server) current(a *account) *account {
+	if stored := s.users[a.user.Name]; stored != nil && stored.loginState == a.loginState {
+		return stored
+	}
+	return nil
 }
 
 // release undoes one call to use. The last release starts the idle timer.
@@ -87,8 +110,8 @@ func (a *account) release() {
 		a.idle = time.AfterFunc(idleAccount, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if a.open == 0 && s.users[a.user.Name] == a {
-				s.forget(a)
+			if stored := s.current(a); a.open == 0 && stored != nil {
+				s.forget(stored)
 			}
 		})
 	}

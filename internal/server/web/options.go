@@ -21,8 +21,9 @@ type options struct {
 	mode    client.Mode // consistency of reads
 	read    string      // raw value of the "read" parameter; valid only for queries
 	timeout time.Duration
-	key     *key // idempotency key, or nil
-	queries bool // only queries are allowed
+	key     *key   // idempotency key, or nil
+	queries bool   // only queries are allowed
+	acting  string // the name to act for, if any
 
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the client's integers are 64-bit floats
@@ -34,7 +35,8 @@ type options struct {
 const timeoutMax = time.Hour
 
 // optionsOf parses a request's query parameters, such as ?read=bounded&timeout=2s, and its
-// Prefer and Idempotency-Key headers. The variadic arguments name extra valid parameters.
+// Prefer, Syncsh-As and Idempotency-Key headers. The variadic arguments name extra valid
+// parameters.
 func optionsOf(r *http.Request, others ...string) (*options, error) {
 	o := &options{timeout: client.DefaultTimeout, heartbeat: pulse}
 	o.prefer(r.Header.Values("Prefer"))
@@ -53,7 +55,7 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 		}
 		var err error
 		switch name {
-		case "read":
+		case "read", "acting":
 		case "values":
 			if o.exact = q.Get(name) == "exact"; !o.exact && q.Get(name) != "plain" {
 				err = badArgument("invalid values=%s: expected plain or exact", q.Get(name))
@@ -83,6 +85,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 		o.mode = client.Bounded(within)
 	default:
 		return nil, badArgument("invalid read=%s: expected linearizable, lease, bounded or stale", read)
+	}
+	if o.acting, err = actingOf(r.Header, q); err != nil {
+		return nil, err
 	}
 	text := r.Header.Get("Idempotency-Key")
 	if text == "" {

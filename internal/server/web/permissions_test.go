@@ -139,6 +139,7 @@ var requests = []struct{ route, path, body, allowed, blind string }{
 	{"GET /v1/openapi.json", "/v1/openapi.json", "", anyone, ""},
 	{"GET /v1/users", "/v1/users", "", "A", ""},
 	{"PUT /v1/users/{name}", "/v1/users/new", `{"rights":["read"]}`, "A", ""},
+	{"PUT /v1/users/{name}/rights", "/v1/users/new/rights", `{"rights":["call"]}`, "A", ""},
 	{"DELETE /v1/users/{name}", "/v1/users/new", "", "A", ""},
 	{"GET /v1/status", "/v1/status", "", anyone, ""},
 	{"GET /v1/members", "/v1/members", "", anyone, ""},
@@ -168,7 +169,7 @@ function B.query:all() return self.note end`},
 
 // send sends one request of the native protocol as the site's user. A client.Client would add
 // a session and retries.
-func (s *site) send(op wire.Op, payload []byte) (command.Result, error) {
+func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, error) {
 	secret, _ := secure.ParseSecret(s.login.Secret)
 	user, err := s.node.Login(s.login.User, secret)
 	if err != nil {
@@ -181,7 +182,7 @@ func (s *site) send(op wire.Op, payload []byte) (command.Result, error) {
 	defer conn.Close()
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	b, mark = wire.BeginFrame(wire.EndFrame(wire.AppendHello(b, "test"), mark))
-	request := wire.Request{ID: 1, Op: op, TimeoutMs: uint32(patience.Milliseconds()), Payload: payload}
+	request := wire.Request{ID: 1, Op: op, TimeoutMs: uint32(patience.Milliseconds()), Payload: payload, As: as}
 	if _, err := conn.Write(wire.EndFrame(wire.AppendRequest(b, request), mark)); err != nil {
 		s.t.Fatal(err)
 	}
@@ -197,7 +198,17 @@ func (s *site) send(op wire.Op, payload []byte) (command.Result, error) {
 }
 
 // TestPermissions sends every operation and route as a user with each kind of permission.
-func TestPermissions(t *testing.T) {
+func TestPermissions(t *testing.T) { checkPermissions(t, "") }
+
+// Acting for a user neither adds nor removes a permission, even if that user is an
+// administrator's login.
+func TestPermissionsWhileActing(t *testing.T) { checkPermissions(t, "A") }
+
+func checkPermissions(t *testing.T, as string) {
+	var also, headers []string
+	if as != "" {
+		also, headers = []string{"as:" + as}, []string{"Syncsh-As: " + as}
+	}
 	admin := boardSite(t)
 	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); { // sizes are listed with a delay
 		var err error
@@ -205,8 +216,9 @@ func TestPermissions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	admin.user("A", "admin")
 	for _, h := range holders {
-		s := admin.user(string(h.letter), h.permission)
+		s := admin.user(string(h.letter), append(also, h.permission)...)
 		check := func(what, response string, denied bool, allowed string) {
 			if want := !strings.ContainsRune(allowed, h.letter); denied != want {
 				t.Errorf("%s with %s: denied is %v, want %v: %.200q", what, h.permission, denied, want, response)
@@ -218,13 +230,13 @@ func TestPermissions(t *testing.T) {
 			}
 		}
 		for _, o := range operations {
-			res, err := s.send(o.op, o.payload)
+			res, err := s.send(o.op, o.payload, as)
 			check(fmt.Sprintf("%v %q", o.op, o.payload), fmt.Sprint(string(res.Values), err), client.CodeOf(err) == client.CodeDenied, o.allowed)
 		}
 		shared := s.share(t.Context())
 		for _, r := range requests {
 			method, _, _ := strings.Cut(r.route, " ")
-			response := s.head(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body)
+			response := s.head(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body, headers...)
 			blind := strings.ContainsRune(r.blind, h.letter) && strings.Contains(response, `"code":"not_found"`)
 			check(method+" "+r.path, response, blind || strings.Contains(response, `"code":"denied"`), r.allowed)
 		}
@@ -232,10 +244,10 @@ func TestPermissions(t *testing.T) {
 }
 
 // head returns the body of a response, or nothing if it is an endless stream.
-func (s *site) head(what, body string) string {
+func (s *site) head(what, body string, headers ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	response := s.request(ctx, what, body)
+	response := s.request(ctx, what, body, headers...)
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusOK && strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
 		return ""

@@ -168,6 +168,7 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("DELETE /v1/objects/{object}", s.asUser(s.deleteObject))
 	mux.Handle("GET /v1/users", s.asUser(s.getUsers))
 	mux.Handle("PUT /v1/users/{name}", s.asUser(s.putUser))
+	mux.Handle("PUT /v1/users/{name}/rights", s.asUser(s.putRights))
 	mux.Handle("DELETE /v1/users/{name}", s.asUser(s.deleteUser))
 	mux.Handle("GET /v1/status", s.asUser(s.getStatus))
 	mux.Handle("GET /v1/members", s.asUser(s.getMembers))
@@ -210,7 +211,7 @@ func (s *Server) asUser(serve handler, others ...string) http.Handler {
 			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
 				var o *options
 				if o, err = optionsOf(r, others...); err == nil {
-					err = serve(w, r, a, o)
+					err = serve(w, r, a.as(o.acting), o)
 				}
 			}
 		}

@@ -24,23 +24,9 @@ func (s *Server) getUsers(w http.ResponseWriter, r *http.Request, a *account, o 
 // request issues a new secret, so it takes no idempotency key: a client that loses the
 // response simply retries.
 func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	body, release, err := s.bodies.read(w, r)
-	defer release()
+	name := r.PathValue("name")
+	rights, err := s.readRights(w, r)
 	if err != nil {
-		return err
-	}
-	v, release, err := s.bodies.parse(body, &options{})
-	defer release()
-	fields, _ := v.(map[string]any)
-	list, _ := fields["rights"].([]any)
-	if err != nil || len(list) == 0 || len(fields) != 1 {
-		return cmp.Or[error](err, badArgument(`expected the user's permissions, such as {"rights":["call:counter"]}`))
-	}
-	name, rights := r.PathValue("name"), make([]string, len(list))
-	for i := range list {
-		rights[i], _ = list[i].(string)
-	}
-	if _, err := access.ParseRights(rights); err != nil {
 		return err
 	}
 	ctx, cancel := o.within(r.Context())
@@ -50,6 +36,38 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 		return err
 	}
 	return s.writeJSON(w, http.StatusOK, map[string]any{"name": name, "rights": rights, "secret": secret})
+}
+
+// putRights handles PUT /v1/users/NAME/rights, with a body as for putUser. It keeps the
+// user's secret.
+func (s *Server) putRights(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	rights, err := s.readRights(w, r)
+	if err != nil {
+		return err
+	}
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, rights))
+}
+
+// readRights returns the permissions in a request's body. There is at least one.
+func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, error) {
+	body, release, err := s.bodies.read(w, r)
+	defer release()
+	if err != nil {
+		return nil, err
+	}
+	v, release, err := s.bodies.parse(body, &options{})
+	defer release()
+	fields, _ := v.(map[string]any)
+	list, _ := fields["rights"].([]any)
+	if err != nil || len(list) == 0 || len(fields) != 1 {
+		return nil, cmp.Or[error](err, badArgument(`expected the user's permissions, such as {"rights":["call:counter"]}`))
+	}
+	rights := make([]string, len(list))
+	for i := range list {
+		rights[i], _ = list[i].(string)
+	}
+	_, err = access.ParseRights(rights)
+	return rights, err
 }
 
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {

@@ -1,0 +1,133 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// Without the permission, every operation that names a user is denied, whatever else the login
+// may do.
+func TestActingRequiresThePermission(t *testing.T) {
+	s := boardSite(t).user("app", "deploy", "as:shop:*")
+	for _, o := range operations {
+		if _, err := s.send(o.op, o.payload, "bank:anna"); client.CodeOf(err) != client.CodeDenied {
+			t.Errorf("%v %q: %v", o.op, o.payload, err)
+		}
+	}
+	for _, what := range []string{"POST /v1/call/board/take", "GET /v1/call/board/mine?read=stale", "GET /v1/state/board", "GET /v1/mirror/board", "GET /v1/watch?topic=t"} {
+		s.expect(403, `/app may not act for 'bank:anna'`, what, "", "Syncsh-As: bank:anna")
+	}
+	if _, err := s.send(wire.OpQuery, command.AppendSettings(nil), "shop:\x1b[2J"); client.CodeOf(err) != client.CodeBadArgument {
+		t.Errorf("a name with a control character: %v", err)
+	}
+}
+
+func TestActingHeader(t *testing.T) {
+	admin := boardSite(t)
+	app, root := admin.user("app", "call:board.take,board.mine", "as:shop:*"), admin.user("root", "admin")
+	const anna = "Syncsh-As: shop:anna"
+	app.expect(200, `/"values":\["shop:anna"\]`, "POST /v1/call/board/take?acting=true", "", anna)
+	app.expect(200, `/"values":\["app"\]`, "POST /v1/call/board/take", "")
+	for _, mode := range []string{"linearizable", "lease", "bounded", "stale"} {
+		app.expect(200, `/"values":\["shop:anna"\]`, "GET /v1/call/board/mine?read="+mode, "", anna)
+		app.expect(200, `/"values":\["app"\]`, "GET /v1/call/board/mine?read="+mode, "")
+	}
+	app.expect(200, `/"values":\["shop:zoë\+100% "\]`, "GET /v1/call/board/mine", "", "Syncsh-As: shop:zo%C3%AB+100%25%20")
+	root.expect(200, `/"values":\["anybody"\]`, "POST /v1/call/board/take", "", "Syncsh-As: anybody")
+	for _, kind := range []string{"", `,"read_only":true`, `,"dry_run":true`} {
+		root.expect(200, `/\["anybody"\]`, "POST /v1/exec", `{"source":"return (select(2, caller()))"`+kind+`}`, "Syncsh-As: anybody")
+	}
+
+	// A long batch has a client of its own.
+	for _, lines := range []int{2, 5000} {
+		_, text := app.ask("POST /v1/calls", strings.Repeat(`["board","take"]`+"\n", lines), anna)
+		if n := strings.Count(text, `["shop:anna"]`); n != lines {
+			t.Errorf("%d of %d lines acted for the user: %.200s", n, lines, text)
+		}
+	}
+
+	// A request that was meant to act for somebody never runs as the login.
+	app.expect(400, `/requires the header Syncsh-As`, "POST /v1/call/board/take?acting=true", "")
+	app.expect(400, `/expected true`, "POST /v1/call/board/take?acting=shop:anna", "")
+	for _, name := range []string{"", "shop:100%", "shop:%0A", "shop:%FF", "shop:" + strings.Repeat("a", 252)} {
+		app.expect(400, `/invalid Syncsh-As`, "POST /v1/call/board/take", "", "Syncsh-As: "+name)
+	}
+	twice := httptest.NewRequest("GET", "/", nil)
+	twice.Header["Syncsh-As"] = []string{"shop:anna", "shop:ben"}
+	if _, err := optionsOf(twice); err == nil {
+		t.Error("two names were accepted")
+	}
+
+	_, text := app.ask("POST /v1/session", "")
+	key := "Idempotency-Key: " + regexp.MustCompile(`\d+`).FindString(text) + ".1"
+	_, first := app.ask("POST /v1/call/board/take", "", key, anna)
+	app.expect(422, `/"code":"mismatch"`, "POST /v1/call/board/take", "", key, "Syncsh-As: shop:ben")
+	app.expect(422, `/"code":"mismatch"`, "POST /v1/call/board/take", "", key)
+	app.expect(200, first, "POST /v1/call/board/take", "", key, anna)
+}
+
+// syncsh web passes the name on to the cluster.
+func TestActingThroughAClient(t *testing.T) {
+	s := boardSite(t)
+	server := OfClient(s.member, nil)
+	server.Secret = "secret"
+	defer server.Close()
+	r := httptest.NewRequest("POST", "http://127.0.0.1/v1/call/board/take?acting=true", nil)
+	r.SetBasicAuth("", server.Secret)
+	r.Header.Set("Syncsh-As", "anna")
+	w := httptest.NewRecorder()
+	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `["anna"]`) {
+		t.Error(w.Body)
+	}
+}
+
+func TestChangedPermissions(t *testing.T) {
+	admin := boardSite(t)
+	root, anna := admin.user("root", "admin"), admin.user("anna", "call:counter", "read:board", "as:a")
+	permit := func(rights string) { root.expect(204, "", "PUT /v1/users/anna/rights", `{"rights":[`+rights+`]}`) }
+	root.expect(404, `/no user`, "PUT /v1/users/ben/rights", `{"rights":["read"]}`)
+	root.expect(400, `/expected the user's permissions`, "PUT /v1/users/anna/rights", `{"rights":[]}`)
+	anna.expect(200, `/"a"`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
+	anna.expect(404, `/no object`, "POST /v1/call/kv/set", `["a",1]`)
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	stream := anna.request(ctx, "GET /v1/watch/board", "").Body
+	defer stream.Close()
+	if _, err := bufio.NewReader(stream).ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	permit(`"call:counter,kv,board.mine"`)
+	if _, err := io.ReadAll(stream); ctx.Err() != nil {
+		t.Errorf("the watch outlived its permission: %v", err)
+	}
+	anna.expect(403, `/may not read the state`, "GET /v1/watch/board", "")
+	anna.expect(403, `/may not act`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
+	anna.expect(200, `/"values"`, "POST /v1/call/kv/set", `["a",1]`)
+
+	// Calls that stay allowed succeed, and run once, while the permissions change.
+	var callers sync.WaitGroup
+	for range 4 {
+		callers.Go(func() {
+			for range 25 {
+				anna.expect(200, `/"values"`, "POST /v1/call/counter/inc", "")
+			}
+		})
+	}
+	for range 3 {
+		permit(`"call:counter"`)
+		permit(`"call"`)
+	}
+	callers.Wait()
+	anna.expect(200, `/"values":\[100\]`, "GET /v1/call/counter/get", "")
+}
