@@ -1,0 +1,251 @@
+//go:build unix
+
+package node
+
+import (
+	"bufio"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/metrics"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+const (
+	boxUsers = 10_000
+	// boxAddrVariable makes the benchmark act as the client of the node at that address.
+	boxAddrVariable = "LIVE_BENCHMARK_NODE"
+)
+
+// BenchmarkLiveQueries measures a durable node with 10,000 subscriptions of five rows each.
+// The client is another process, so this one's CPU time and memory are the node's. Run it with
+// -benchtime 1x.
+func BenchmarkLiveQueries(b *testing.B) {
+	if addr := os.Getenv(boxAddrVariable); addr != "" {
+		serveBoxCommands(b, addr)
+		return
+	}
+	n, err := Start(Config{Name: "box", Addr: "127.0.0.1:0", Expect: 1, Data: b.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer n.Kill()
+	do := startBoxClient(b, n.Addr())
+	runsOf := func(command string) (runs, result float64) {
+		_, before := n.watches.LiveQueries()
+		result = do(command)
+		_, after := n.watches.LiveQueries()
+		return float64(after - before), result
+	}
+	unsubscribe := func() {
+		for do("unsubscribe"); n.watches.Len() > 0; {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	do("load")
+
+	var one, many, memory []float64
+	var unrelatedRuns float64
+	for range 5 {
+		oneWithout, manyWithout := cpuOf(func() { do("unrelated-1") }), cpuOf(func() { do("unrelated-64") })
+		before := liveMemory()
+		do("subscribe")
+		memory = append(memory, (liveMemory()-before)/boxUsers)
+		_, runs := n.watches.LiveQueries()
+		one = append(one, cpuOf(func() { do("unrelated-1") })/oneWithout)
+		many = append(many, cpuOf(func() { do("unrelated-64") })/manyWithout)
+		_, after := n.watches.LiveQueries()
+		unrelatedRuns += float64(after - runs)
+		unsubscribe()
+	}
+	median := func(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
+	b.ReportMetric(unrelatedRuns, "runs/unrelated-writes")
+	b.ReportMetric(median(one), "cpu-ratio/1-in-flight")
+	b.ReportMetric(median(many), "cpu-ratio/64-in-flight")
+	b.ReportMetric(median(memory), "B/subscription")
+
+	do("subscribe")
+	runs, p99 := runsOf("related")
+	b.ReportMetric(runs/relatedWrites, "runs/related-write")
+	b.ReportMetric(p99, "p99-ms")
+	unsubscribe()
+	do("subscribe-top")
+	runs, _ = runsOf("sell")
+	b.ReportMetric(runs, "runs/1000-of-top")
+	b.ReportMetric(0, "ns/op")
+}
+
+// cpuOf returns the CPU time that this process uses while work runs, in seconds.
+func cpuOf(work func()) float64 {
+	cpu := func() time.Duration {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for an invalid argument
+		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	}
+	runtime.GC()
+	before := cpu()
+	work()
+	return (cpu() - before).Seconds()
+}
+
+// liveMemory returns the size of the reachable objects and of all stacks.
+func liveMemory() float64 {
+	runtime.GC()
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	metrics.Read(samples)
+	return float64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+}
+
+// startBoxClient starts the client process. The returned function runs one of its commands.
+func startBoxClient(b *testing.B, addr string) (do func(command string) float64) {
+	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkLiveQueries$", "-test.benchtime=1x")
+	results, resultsOut, err := os.Pipe()
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer resultsOut.Close()
+	cmd.Env, cmd.ExtraFiles, cmd.Stderr = append(os.Environ(), boxAddrVariable+"="+addr), []*os.File{resultsOut}, os.Stderr
+	commands, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have failed already
+		_ = cmd.Wait()
+		results.Close()
+	})
+	return func(command string) (result float64) {
+		fmt.Fprintln(commands, command)
+		if _, err := fmt.Fscanln(results, &result); err != nil {
+			b.Fatalf("%s: %v", command, err)
+		}
+		return result
+	}
+}
+
+// boxClient is the client process of BenchmarkLiveQueries.
+type boxClient struct {
+	b              *testing.B
+	writer, reader *client.Client
+	lives          []*client.Live
+}
+
+func serveBoxCommands(b *testing.B, addr string) {
+	c := &boxClient{b: b}
+	var err error
+	c.writer, err = client.Dial(b.Context(), client.Config{Addrs: []string{addr}, Timeout: patience})
+	c.check(err)
+	c.reader, err = client.Dial(b.Context(), client.Config{Addrs: []string{addr}, Timeout: patience})
+	c.check(err)
+	results := os.NewFile(3, "results")
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		fmt.Fprintln(results, c.do(commands.Text()))
+	}
+}
+
+func (c *boxClient) check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "the benchmark's client:", err)
+		os.Exit(1)
+	}
+}
+
+// boxUser returns a subscriber's name or, with the suffix 1, a name between two subscribers.
+func boxUser(i, suffix int) string { return fmt.Sprintf("user%05d%d", i*7919%boxUsers, suffix) }
+
+func (c *boxClient) call(user, method string, args ...any) {
+	_, err := c.writer.As(user).Call(c.b.Context(), "box", method, args...)
+	c.check(err)
+}
+
+func (c *boxClient) hold(i, suffix int) {
+	c.call(boxUser(i, suffix), "hold", fmt.Sprint("show", i%100), 1+i%4)
+}
+
+func (c *boxClient) subscribe(method string, users int) {
+	c.lives = make([]*client.Live, users)
+	inParallel(users, 64, func(i int) {
+		var err error
+		c.lives[i], err = c.reader.As(boxUser(i, 0)).Live(c.b.Context(), client.LiveOptions{Object: "box", Method: method})
+		c.check(err)
+	})
+}
+
+func (c *boxClient) do(command string) (result float64) {
+	switch command {
+	case "load":
+		source, err := os.ReadFile("testdata/box.lua")
+		c.check(err)
+		_, _, err = c.writer.Deploy(c.b.Context(), []client.Script{{Name: "box.lua", Source: string(source)}})
+		c.check(err)
+		inParallel(100, 64, func(i int) { c.call("admin", "add_show", fmt.Sprint("show", i), 1e9) })
+		inParallel(5*boxUsers, 256, func(i int) { c.hold(i, 0) })
+	case "unrelated-1":
+		inParallel(2000, 1, func(i int) { c.hold(i, 1) })
+	case "unrelated-64":
+		inParallel(20_000, 64, func(i int) { c.hold(i, 1) })
+	case "subscribe":
+		c.subscribe("mine", boxUsers)
+	case "subscribe-top":
+		c.subscribe("top", 1000)
+	case "unsubscribe":
+		inParallel(len(c.lives), 64, func(i int) { c.lives[i].Close() })
+	case "related":
+		return c.relatedLatency()
+	case "sell":
+		changed := c.lives[0].Changed()
+		c.call("admin", "sell", "show50", 1)
+		<-changed
+	}
+	return 0
+}
+
+const relatedWrites = 5000
+
+// relatedLatency makes 500 writes a second, each for another subscriber. It returns the 99th
+// percentile of the time from when a write was due until its subscriber was notified, in
+// milliseconds. That includes the commit.
+func (c *boxClient) relatedLatency() float64 {
+	took := make([]time.Duration, relatedWrites)
+	var group sync.WaitGroup
+	began := time.Now()
+	for i := range took {
+		due := began.Add(time.Duration(i) * time.Second / 500)
+		time.Sleep(time.Until(due))
+		changed := c.lives[i].Changed()
+		group.Go(func() { c.hold(i, 0) })
+		group.Go(func() {
+			<-changed
+			took[i] = time.Since(due)
+		})
+	}
+	group.Wait()
+	slices.Sort(took)
+	return took[len(took)*99/100].Seconds() * 1000
+}
+
+// inParallel calls work for each number below n, on the given number of goroutines.
+func inParallel(n, workers int, work func(i int)) {
+	var next atomic.Int64
+	var group sync.WaitGroup
+	for range workers {
+		group.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				work(i)
+			}
+		})
+	}
+	group.Wait()
+}
