@@ -3,6 +3,7 @@ package luafsm
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -83,7 +84,7 @@ type watches struct {
 type place struct {
 	watch *Watch // nil if only descendants of this path are watched
 	drop  *Watch // watch that fires when the object is dropped, or nil
-	below map[lua.LValue]*place
+	below map[state.Key]*place
 	// longest is at least the length of any key in below. A longer key need not be hashed.
 	longest int
 	order   int        // creation order, from 1
@@ -98,14 +99,14 @@ func (m *Machine) WatchPlace(object string, path []lua.LValue) *Watch {
 	p := w.object(object)
 	value := m.store.Root().GetString(nil, object)
 	for _, k := range path {
-		next := p.below[k]
+		next := p.below[state.KeyOf(k)]
 		if next == nil {
 			if p.below == nil {
-				p.below = map[lua.LValue]*place{}
+				p.below = map[state.Key]*place{}
 			}
 			w.places++
 			next = &place{order: w.places, above: p, key: k}
-			p.below[k], p.longest = next, max(p.longest, keyBytes(k))
+			p.below[state.KeyOf(k)], p.longest = next, max(p.longest, keyBytes(k))
 		}
 		p, value = next, fieldOf(value, k)
 	}
@@ -267,7 +268,7 @@ func (w *watches) remove(r *Watch) {
 		if p.above == nil {
 			delete(w.objects, p.key.String())
 		} else {
-			delete(p.above.below, p.key)
+			delete(p.above.below, state.KeyOf(p.key))
 		}
 	}
 }
@@ -283,8 +284,26 @@ func (w *watches) emitted(e Event) {
 	}
 }
 
-func (w *watches) Wants(object string) bool {
-	return w.objects[object] != nil && !w.m.isMigrating(object)
+// Wants implements state.Observer. A write matters if a watch is on its path, or above or
+// below it.
+func (w *watches) Wants(path []state.Key) bool {
+	object := path[0].Text()
+	p := w.objects[object]
+	for _, k := range path[1:] {
+		if p == nil || p.watch != nil {
+			break
+		}
+		p = p.child(k)
+	}
+	return p != nil && !w.m.isMigrating(object)
+}
+
+// child returns the place below p with the given key, or nil.
+func (p *place) child(k state.Key) *place {
+	if len(k.Text()) > p.longest {
+		return nil
+	}
+	return p.below[k]
 }
 
 // Changed implements state.Observer. It notifies the watches on path and on its prefixes.
@@ -301,10 +320,7 @@ func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 		if i == len(path) {
 			break
 		}
-		if keyBytes(path[i]) > p.longest {
-			return
-		}
-		if p = p.below[path[i]]; p == nil {
+		if p = p.child(state.KeyOf(path[i])); p == nil {
 			return
 		}
 	}
@@ -314,13 +330,8 @@ func (w *watches) Changed(path []lua.LValue, value lua.LValue) {
 // below notifies the watches under p after the value at p was replaced. It skips watches
 // whose scalar value is unchanged; a table is always assumed to have changed.
 func (w *watches) below(p *place, value lua.LValue) {
-	keys := make([]lua.LValue, 0, len(p.below))
-	for k := range p.below {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b lua.LValue) int { return p.below[a].order - p.below[b].order })
-	for _, k := range keys {
-		sub, is := p.below[k], fieldOf(value, k)
+	for _, sub := range slices.SortedFunc(maps.Values(p.below), func(a, b *place) int { return a.order - b.order }) {
+		is := fieldOf(value, sub.key)
 		if sub.watch != nil && sub.watch.last != is {
 			w.report(sub.watch, nil, is)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -207,7 +208,7 @@ func TestWatchRelease(t *testing.T) {
 	r.place("t.data.colour")
 	r.call("t", "put", "colour", "blue")
 	r.expect("released, and taken again", r.told(), "6 t.data.colour[]=blue")
-	if below := r.m.watches.objects["t"].below[lua.LString("data")].below; len(below) != 1 {
+	if below := r.m.watches.objects["t"].below[state.KeyOf(lua.LString("data"))].below; len(below) != 1 {
 		t.Errorf("%d places below data", len(below))
 	}
 }

@@ -9,14 +9,27 @@ import (
 // An Observer receives the changes that commits make to the objects section. It runs on the
 // writer's goroutine and must not write.
 type Observer interface {
-	// Wants reports whether the observer is interested in changes to object.
-	Wants(object string) bool
+	// Wants reports whether the observer is interested in a write at path, which starts with
+	// the object's name. If it is, it must also be interested in all prefixes of that path.
+	Wants(path []Key) bool
 	// Changed reports that the call changed the value at path; value is nil if it was
 	// removed. The path starts with the object's name and is valid until Changed returns.
 	// Changes in a table are reported key by key, but the whole table is reported if Insert
 	// or Remove shifted its values. Paths below a reported path are omitted.
 	Changed(path []lua.LValue, value lua.LValue)
 }
+
+// A Key is a table key. Unlike a Lua value, it needs no allocation. Keys are comparable.
+type Key struct{ k key }
+
+// KeyOf returns the Key of a string, a boolean, or a number other than NaN.
+func KeyOf(v lua.LValue) Key {
+	k, _, _ := new(Table).keyOf(v)
+	return Key{k}
+}
+
+// Text returns the text of a string key, and "" for any other key.
+func (k Key) Text() string { return k.k.s }
 
 // Observe reports all later commits to o; nil stops the reports. Commits nested in an outer
 // transaction (a dry run) are not reported.
@@ -51,6 +64,7 @@ type changes struct {
 	// would hash their keys, which may be long, for every write below them.
 	whole map[*Table]bool
 	path  []lua.LValue
+	keys  []Key
 }
 
 // observe reports the outermost transaction's changes to the observer. The headers must be
@@ -60,11 +74,7 @@ func (s *Store) observe() {
 	objects := s.Root()
 	for i := range s.log {
 		e := &s.log[i]
-		name, ok := objectOf(objects, e.t)
-		if e.t == objects {
-			name, ok = e.key.s, true
-		}
-		if !ok || !s.observer.Wants(name) {
+		if !c.locate(objects, e) || !s.observer.Wants(c.keys) {
 			continue
 		}
 		if e.op == opSet {
@@ -74,6 +84,7 @@ func (s *Store) observe() {
 			c.add(slot{e.t.h.parent, e.t.h.place.key()}, &e.t.ud, true)
 		}
 	}
+	clear(c.keys[:cap(c.keys)])
 	if len(c.list) == 0 {
 		return
 	}
@@ -97,14 +108,19 @@ func (s *Store) observe() {
 	clear(c.whole)
 }
 
-func objectOf(objects, t *Table) (string, bool) {
-	for t.h.parent != nil {
-		if t.h.parent == objects {
-			return t.h.place.key().s, true
-		}
-		t = t.h.parent
+// locate sets c.keys to the path that e wrote to. It returns false if that is in another
+// section, or in a table that the call has removed.
+func (c *changes) locate(objects *Table, e *entry) bool {
+	c.keys = c.keys[:0]
+	if e.op == opSet || e.t == objects {
+		c.keys = append(c.keys, Key{e.key})
 	}
-	return "", false // in another section, or removed by this call
+	t := e.t
+	for ; t.h.parent != nil; t = t.h.parent {
+		c.keys = append(c.keys, Key{t.h.place.key()})
+	}
+	slices.Reverse(c.keys)
+	return t == objects
 }
 
 func (c *changes) add(at slot, old lua.LValue, moved bool) {

@@ -17,7 +17,7 @@ type told struct {
 	copy  *Store
 }
 
-func (o *told) Wants(object string) bool { return o.only == "" || o.only == object }
+func (o *told) Wants(path []Key) bool { return o.only == "" || o.only == path[0].Text() }
 
 func (o *told) Changed(path []lua.LValue, new lua.LValue) {
 	line := ""

@@ -105,7 +105,7 @@ type toldBy struct {
 	lines []string
 }
 
-func (o *toldBy) Wants(string) bool { return true }
+func (o *toldBy) Wants([]Key) bool { return true }
 
 func (o *toldBy) Changed(path []lua.LValue, value lua.LValue) {
 	b, err := AppendValue(nil, o.view, value, Limits{Depth: DepthMax + 1})
