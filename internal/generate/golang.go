@@ -23,11 +23,15 @@ func Go(objects []command.Object, signatures *signature.Signatures, pkg string) 
 	for i, o := range objects {
 		classes[i] = g.class(o.Name)
 	}
+	accessors := make([]string, len(objects))
 	for i, o := range objects {
-		g.object(classes[i], o, signatures)
+		accessors[i] = g.object(classes[i], o, signatures)
 	}
 	for i := 0; i < len(g.order); i++ { // writing a record may append to g.order
 		fmt.Fprintf(g, "\n// %s is the class %s.\ntype %[1]s %[3]s\n", g.records[g.order[i]], g.order[i], g.structOf(g.types[g.order[i]].Fields))
+	}
+	for i, o := range objects { // last, so that these types take no name from the others
+		g.live(classes[i], accessors[i], o, signatures)
 	}
 	source := fmt.Sprintf(goHead, pkg) + g.String()
 	return format.Source([]byte(strings.NewReplacer("\x00", " ", "\ufeff", "").Replace(strings.ToValidUTF8(source, "\uFFFD"))))
@@ -64,6 +68,19 @@ func (o syncshObject) call(ctx context.Context, method string, args []any, resul
 
 func (o syncshObject) query(ctx context.Context, method string, args []any, results ...any) error {
 	values, err := o.client.Query(ctx, o.name, method, args...)
+	if err != nil {
+		return err
+	}
+	return syncshScan(values, results)
+}
+
+func (o syncshObject) live(ctx context.Context, method string, args []any, maxStaleness time.Duration) (*client.Live, error) {
+	return o.client.Live(ctx, client.LiveOptions{Object: o.name, Method: method, Args: args, MaxStaleness: maxStaleness})
+}
+
+// syncshRead reads the result of a live query.
+func syncshRead(ctx context.Context, live *client.Live, results ...any) error {
+	values, err := live.Values(ctx)
 	if err != nil {
 		return err
 	}
@@ -119,10 +136,11 @@ type goFile struct{ client }
 
 // goNames lists the keywords, and the identifiers that generated method bodies use.
 var goNames = &language{keywords: `_ any bool break case chan client const context continue ctx default defer else err error fallthrough float64 for
-	func go goto if import int64 interface map nil o package range return select string struct switch syncshAppend syncshOptional syncshRest
-	syncshSeconds time type var`}
+	func go goto if import int64 interface map nil o package range return select string struct switch syncshAppend syncshLive syncshOptional
+	syncshRead syncshRest syncshSeconds time type var`}
 
-func (g *goFile) object(class string, o command.Object, signatures *signature.Signatures) {
+// object writes an object's type and methods. It returns a free name for the method Live.
+func (g *goFile) object(class string, o command.Object, signatures *signature.Signatures) (accessor string) {
 	constructor := g.class("New " + class)
 	fmt.Fprintf(g, "\n%stype %s struct{ object syncshObject }\n", goDoc(fmt.Sprintf("%s is a client for the object %s, or an instance of it.", class, o.Name), signature.Text(o.Doc)), class)
 	fmt.Fprintf(g, "\n// %s returns a client for the named object: %q, or one of its instances.\n", constructor, o.Name)
@@ -137,6 +155,7 @@ func (g *goFile) object(class string, o command.Object, signatures *signature.Si
 	if isQueue(o) {
 		fmt.Fprintf(g, goConsume, class)
 	}
+	return names.class("live")
 }
 
 const goHold = `
@@ -154,6 +173,68 @@ func (o %s) Consume(ctx context.Context, options client.ConsumeOptions, work fun
 `
 
 func (g *goFile) method(class, name string, m command.Method, s signature.Signature) {
+	via := "call"
+	if m.Kind == command.QueryOnly {
+		via = "query"
+	}
+	sig := g.signatureOf(s)
+	fmt.Fprintf(g, "\n%sfunc (o %s) %s(%s) (%s) {\nerr = o.object.%s(ctx, %q, %s%s)\nreturn %s\n}\n",
+		goDoc(fmt.Sprintf("%s calls the method %q.", name, m.Name), s.Doc), class, name, sig.params, sig.results, via, m.Name, sig.args, sig.targets, sig.values)
+}
+
+// live writes the live queries of an object.
+func (g *goFile) live(class, accessor string, o command.Object, signatures *signature.Signatures) {
+	queries := slices.DeleteFunc(slices.Clone(methods(o)), func(m command.Method) bool { return m.Kind != command.QueryOnly })
+	if len(queries) == 0 {
+		return
+	}
+	starter := g.class(class + " Live")
+	fmt.Fprintf(g, goLive, class, accessor, starter)
+	names := client{taken: map[string]bool{"MaxStaleness": true}}
+	for _, m := range queries {
+		name, sig := names.class(m.Name), g.signatureOf(signatures.Of(o.Name, m))
+		result := g.class(starter + " " + name)
+		fmt.Fprintf(g, goLiveQuery, starter, name, m.Name, result, sig.params, sig.args, sig.results, sig.targets, sig.values)
+	}
+}
+
+const goLive = `
+// %[3]s starts the live queries of %[1]s.
+type %[3]s struct {
+	MaxStaleness time.Duration // see [client.LiveOptions]
+	object syncshObject
+}
+
+// %[2]s returns the object's live queries: see [client.Client.Live].
+func (o %[1]s) %[2]s() %[3]s { return %[3]s{object: o.object} }
+`
+
+const goLiveQuery = `
+// %[2]s starts a live query of the method %[3]q, which the caller must close.
+func (o %[1]s) %[2]s(%[5]s) (_ %[4]s, err error) {
+	syncshLive, err := o.object.live(ctx, %[3]q, %[6]s, o.MaxStaleness)
+	return %[4]s{syncshLive}, err
+}
+
+// %[4]s is a live query of the method %[3]q.
+type %[4]s struct{ *client.Live }
+
+// Value returns the query's current result.
+func (o %[4]s) Value(ctx context.Context) (%[7]s) {
+	err = syncshRead(ctx, o.Live%[8]s)
+	return %[9]s
+}
+`
+
+// A goSignature holds the pieces of Go source that depend on a method's signature.
+type goSignature struct {
+	params, results string // the declarations, including ctx and err
+	args            string // the arguments, as a []any
+	targets         string // where to store each result, each after a comma
+	values          string // the operands of the return statement
+}
+
+func (g *goFile) signatureOf(s signature.Signature) goSignature {
 	returns := s.Returns
 	if rest := slices.Index(fieldNames(returns), "..."); rest >= 0 {
 		returns = returns[:rest+1]
@@ -186,6 +267,7 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 	}
 
 	var results, values []string
+	var targets string
 	for i, f := range returns {
 		result, typ, dst := names[len(s.Params)+i], g.fieldType(f), "&%s"
 		switch {
@@ -195,15 +277,12 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 			typ = typ[1:]
 		}
 		results, values = append(results, result+" "+typ), append(values, result)
-		list += ", " + fmt.Sprintf(dst, result)
+		targets += ", " + fmt.Sprintf(dst, result)
 	}
-	via := "call"
-	if m.Kind == command.QueryOnly {
-		via = "query"
+	return goSignature{
+		params: strings.Join(params, ", "), results: strings.Join(append(results, "err error"), ", "),
+		args: list, targets: targets, values: strings.Join(append(values, "err"), ", "),
 	}
-	fmt.Fprintf(g, "\n%sfunc (o %s) %s(%s) (%s) {\nerr = o.object.%s(ctx, %q, %s)\nreturn %s\n}\n",
-		goDoc(fmt.Sprintf("%s calls the method %q.", name, m.Name), s.Doc), class, name, strings.Join(params, ", "),
-		strings.Join(append(results, "err error"), ", "), via, m.Name, list, strings.Join(append(values, "err"), ", "))
 }
 
 // argument returns the expression that passes a parameter to the cluster.

@@ -27,6 +27,9 @@ local T = object "t"
 ---@return integer ...
 function T.replicated:wait_for(pause, type, Node, ctx, err, o, string) end
 function T.query:waitFor() end
+function T.query:live(syncshLive, ...) end
+function T.query:max_staleness() end
+local L = object "t_live"
 local N = object "new_t"
 `
 
@@ -57,6 +60,10 @@ func TestGoWrappers(t *testing.T) {
 	for _, want := range []string{
 		"TryAcquire(ctx context.Context, name string, owner string, ttl time.Duration) (token *int64, holder *string, err error)",
 		`"try_acquire", []any{name, owner, ttl.Seconds()}, &token, &holder)`,
+		"func (o Lock) Live() LockLive {",
+		"func (o LockLive) IsAcquired(ctx context.Context, name string) (_ LockLiveIsAcquired, err error)",
+		"func (o LockLiveIsAcquired) Value(ctx context.Context) (owner *string, seconds time.Duration, token *int64, err error)",
+		"func (o T) Live(ctx context.Context, ", // a method keeps its name
 		"Reserve(ctx context.Context, seconds *time.Duration) (job *QueueJob, err error)",
 		"pause time.Duration, type_ []string, node Node,",
 		"IdleTimeout *time.Duration `syncsh:\"idle_timeout,seconds\"`",
