@@ -101,6 +101,10 @@ type core struct {
 	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
 	shared  sharing        // the connection of the mirrors and live queries
 
+	// unreadable is the name of the object whose watch a waiter was denied last. Later waiters
+	// then ask for signals at once, instead of filling the node's log with refusals.
+	unreadable atomic.Value
+
 	mu           sync.Mutex
 	addrs        []string // addresses to dial, the configured ones first
 	last         string   // most recently used address

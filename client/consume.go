@@ -61,6 +61,7 @@ func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, w
 	ready := waiter{
 		c: c, interval: idlePoll, watch: WatchOptions{Object: object, Path: []any{"ready_count"}},
 		promising: func(count any) bool { return count != int64(0) },
+		topic:     "ready",
 	}
 	for ctx.Err() == nil {
 		if err := q.next(ctx, &ready); err != nil {
@@ -91,7 +92,8 @@ func (q *consumer) next(ctx context.Context, ready *waiter) error {
 	q.job, q.key = nil, ""
 	err := ready.until(ctx, func() (bool, error) {
 		if idle && q.key == "" && q.job == nil { // check with a query first, so that an idle consumer adds no log entries
-			if empty, err := q.c.Query(ctx, q.object, "empty"); err != nil || len(empty) > 0 && empty[0] == true {
+			empty, err := q.c.Query(ctx, q.object, "empty")
+			if err != nil && CodeOf(err) != CodeDenied || len(empty) > 0 && empty[0] == true {
 				return false, err
 			}
 		}

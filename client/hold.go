@@ -81,6 +81,11 @@ func (c *Client) acquire(ctx context.Context, l *lease, object, name string, o H
 	line := waiter{
 		c: c, interval: patience / 3, watch: WatchOptions{Object: object, Path: []any{"held", name, "owner"}},
 		promising: func(holder any) bool { return holder == nil || holder == o.Owner },
+		topic:     "acquired",
+		check: func(ctx context.Context) bool {
+			holder, err := c.Reading(Linearizable).Query(ctx, object, "is_acquired", name)
+			return err != nil || len(holder) == 0 || holder[0] == nil || holder[0] == o.Owner
+		},
 	}
 	undo := false
 	err = line.until(waiting, func() (bool, error) {

@@ -141,61 +141,6 @@ func (c *Client) outage(err error) bool {
 // mayHaveHappened reports whether a call that returned err may have had an effect.
 func mayHaveHappened(err error) bool { return CodeOf(err).Outcome() != command.Nothing }
 
-// A waiter repeats an operation whenever a watch reports a change that may let it succeed.
-type waiter struct {
-	c         *Client
-	watch     WatchOptions
-	promising func(value any) bool
-	interval  time.Duration // how often to poll while the watch reports nothing
-	connected bool          // a node has responded before, so keep retrying through outages
-}
-
-// until repeats attempt until it succeeds or fails permanently, or until ctx is done.
-func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var wake chan struct{}
-	for {
-		done, err := attempt()
-		if done || err != nil && !(w.c.outage(err) && w.connected) {
-			return err
-		}
-		pause := w.interval
-		if err != nil {
-			pause = jitter(retryMax)
-		}
-		if w.connected = true; wake == nil {
-			wake = make(chan struct{}, 1)
-			go w.follow(ctx, wake)
-		}
-		select {
-		case <-wake:
-		case <-time.After(pause):
-		case <-w.c.ctx.Done():
-		case <-ctx.Done():
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func (w *waiter) follow(ctx context.Context, wake chan<- struct{}) {
-	o := w.watch
-	o.OnOutage = func(error) {}
-	for e := range w.c.Watch(ctx, o) { // if the watch fails, polling continues
-		if len(e.Changes) > 0 {
-			e.Value = e.Changes[len(e.Changes)-1].Value
-		}
-		if w.promising(e.Value) {
-			select {
-			case wake <- struct{}{}:
-			default:
-			}
-		}
-	}
-}
-
 func (c *Client) callInto(ctx context.Context, object, method string, args []any, dst ...any) error {
 	values, err := c.Call(ctx, object, method, args...)
 	if err != nil {

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// workerOf starts a node with a bundled object, and logs in a user with the given permission.
+func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *client.Client) {
+	key := keyFile(t, "", secure.NewKey())
+	n = startNode(t, Config{Name: "solo", Addr: "127.0.0.1:0", Single: true, KeyFile: key})
+	t.Cleanup(n.Kill)
+	await(t, n)
+	login := func(cfg client.Config) *client.Client {
+		cfg.Addrs = []string{n.Addr()}
+		c, err := dialWith(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	admin = login(client.Config{KeyFile: key})
+	script, _ := scripts.Get(object + ".lua")
+	deployNamed(t, admin, script.Name, script.Source)
+	secret, err := admin.AddUser(t.Context(), "worker", permission)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n, admin, login(client.Config{User: "worker", Secret: secret})
+}
+
+// With permissions for methods only, a waiter is notified when it gets the lock. It would not
+// poll for hours.
+func TestHoldWithMethodPermissions(t *testing.T) {
+	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
+		n, admin, worker := workerOf(t, "lock", permission)
+		for range 2 { // the second time, the client knows that it may not watch the state
+			awaitThat(t, "no watches", func() bool { return n.watches.Len() == 0 })
+			mustCall(t, admin, "lock", "try_acquire", "door", "other", 86400)
+			held := make(chan error)
+			go func() {
+				o := client.HoldOptions{TTL: 24 * time.Hour, Wait: patience}
+				held <- worker.Hold(t.Context(), "lock", "door", o, func(context.Context, int64) error { return nil })
+			}()
+			awaitThat(t, "a watch", func() bool { return n.watches.Len() > 0 })
+			mustCall(t, admin, "lock", "release", "door", "other")
+			if err := <-held; err != nil {
+				t.Fatalf("%s: %v", permission, err)
+			}
+		}
+	}
+}
+
+// With permissions for methods only, an idle consumer watches the queue.
+func TestConsumeWithMethodPermissions(t *testing.T) {
+	for _, permission := range []string{"call:queue.*", "call:queue.reserve_once,queue.ack,queue.extend"} {
+		n, admin, worker := workerOf(t, "queue", permission)
+		ctx, stop := context.WithCancelCause(t.Context())
+		done, ended := errors.New("done"), make(chan error)
+		go func() {
+			ended <- worker.Consume(ctx, "queue", client.ConsumeOptions{}, func(context.Context, client.Job) error {
+				stop(done)
+				return nil
+			})
+		}()
+		awaitThat(t, "a watch", func() bool { return n.watches.Len() > 0 })
+		mustCall(t, admin, "queue", "put", "invoice")
+		if err := <-ended; err != done {
+			t.Errorf("%s: %v", permission, err)
+		}
+	}
+}
