@@ -39,7 +39,7 @@ const (
 )
 
 // liveDrivers are the drivers that use live queries and act for users.
-var liveDrivers = []string{}
+var liveDrivers = []string{"go"}
 
 // TestHelpers runs the real clients against three nodes under faults, and checks the history
 // that they record against docs/GUARANTEES.md.
@@ -183,6 +183,7 @@ func (r *helperRun) startDrivers(seed uint64) {
 		r.history.mirrors = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
 	}
 	if _, err := os.Stat(filepath.Join(tree, "internal/server/watch")); err == nil {
+		sources = append(sources, "helpers_live.go")
 		r.history.live = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return !slices.Contains(liveDrivers, name) })
 	}
 	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver")}

@@ -26,6 +26,7 @@ var (
 	running sync.WaitGroup
 
 	startMirrors = func() {}
+	startLive    = func() {}
 
 	ctx, stop = context.WithCancel(context.Background())
 )
@@ -131,6 +132,7 @@ func main() {
 		log.Fatal(err)
 	}
 	startMirrors()
+	startLive()
 	running.Go(events)
 	holder("shared", func(random *rand.Rand, _ time.Duration) time.Duration {
 		return time.Duration(random.IntN(200)) * time.Millisecond
