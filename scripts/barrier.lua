@@ -179,7 +179,8 @@ function Barrier:wait(name, party, parties, timeout)
   if outcome == "open" then
     return true, generation
   end
-  local deadline, news = now() + seconds + 10, watch({object = self, path = {"ended", generation}})
+  local deadline = now() + seconds + 10
+  local news = watch({object = self, path = {"ended", generation}, signals = {"open", "broken"}})
   local well, problem = pcall(function()
     repeat
       news:wait(math.max(0, deadline - now()))

@@ -240,7 +240,7 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
   step()
   after(0, function()
     while not over do
-      local watching, found = pcall(watch, {object = election, path = {"offices", name, "token"}})
+      local watching, found = pcall(watch, {object = election, path = {"offices", name, "token"}, signals = {"vacant"}})
       if watching then                       -- a cluster out of reach can't be watched
         changes = found
         while not over and not found.blind do

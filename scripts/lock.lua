@@ -234,7 +234,7 @@ function Lock:hold(name, owner, ttl, on_lost, wait)
       end
       return self:try_acquire(name, owner, seconds)
     end,
-    watch = function() return watch({object = self, path = {"held", name, "owner"}}) end,
+    watch = function() return watch({object = self, path = {"held", name, "owner"}, signals = {"acquired"}}) end,
     turn = function() return (self:is_acquired(name) or owner) == owner end,
   })
 end

@@ -134,7 +134,7 @@ function RWLock:hold(name, owner, mode, ttl, on_lost, wait)
       end
       return self:try_acquire(name, owner, mode, seconds)
     end,
-    watch = function() return watch({object = self, path = {"rooms", name, "holders", owner}}) end,
+    watch = function() return watch({object = self, path = {"rooms", name, "holders", owner}, signals = {"acquired"}}) end,
     turn = function() return self:is_held(name, owner) end,
   }))
 end

@@ -242,7 +242,7 @@ function Scheduler:run(name, work)
   after(0, function()
     while not stopped do
       local well, problem = pcall(function()
-        news = watch({object = scheduler, path = {"jobs", name, "runs"}})
+        news = watch({object = scheduler, path = {"jobs", name, "runs"}, signals = {"run"}})
         follow()
       end)
       if news then

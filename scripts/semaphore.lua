@@ -151,7 +151,7 @@ function Semaphore:hold(name, owner, ttl, on_lost, wait)
       end
       return self:try_acquire(name, owner, seconds)
     end,
-    watch = function() return watch({object = self, path = {"rooms", name, "holders", owner}}) end,
+    watch = function() return watch({object = self, path = {"rooms", name, "holders", owner}, signals = {"acquired"}}) end,
     turn = function() return self:is_held(name, owner) end,
   }))
 end

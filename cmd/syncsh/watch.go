@@ -18,22 +18,28 @@ func newWatch() *cobra.Command {
 	var topics []string
 	var from uint64
 	cmd := &cobra.Command{
-		Use:   "watch [OBJECT[.PATH]]",
-		Short: "Stream changes and events as they commit",
+		Use:   "watch [OBJECT[.PATH] | OBJECT:QUERY(ARGS)]",
+		Short: "Stream changes, events and query results as they commit",
 		Long: `Prints the changes to an object or a path inside it, or the events of a topic, one
 per line, until Ctrl-C. Paths use Lua syntax. A watch on an object or path starts
 with its current value. A watch on a topic starts with the next event or, with
 --from, after a log index. You can watch an object and topics together.
+
+A watch on a query, such as 'box:mine()', prints its result, then each result that
+differs. It requires only the permission to run the query. Arguments are Lua
+constants. An error that the query raises is printed, and the watch continues.
 
 If the node fails, the watch resumes on another one, with the next event or the
 path's current value. If no node is reachable for --timeout, it reports that and
 keeps waiting. If the nodes come back as another cluster, as after a restore, it
 exits with 1.
 
-Each line is 'INDEX PATH = VALUE' or 'INDEX OBJECT emits TOPIC(VALUES)'. In JSON,
-the 'kind' field is picture (the initial value), change, removed, event or lagged.`,
+Each line is 'INDEX PATH = VALUE', 'INDEX OBJECT emits TOPIC(VALUES)',
+'INDEX QUERY = VALUES' or 'INDEX QUERY fails: ERROR'. In JSON, the 'kind' field is
+picture (the initial value), change, removed, event, lagged, result or failed.`,
 		Example: `  syncsh watch counter
   syncsh watch 'kv.data.colour' --json
+  syncsh watch 'kv:get("colour")'
   syncsh watch --topic tanks --from 0
   syncsh watch --topic '*'`,
 		Args: cobra.MaximumNArgs(1),
@@ -45,7 +51,7 @@ the 'kind' field is picture (the initial value), change, removed, event or lagge
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var all []client.WatchOptions
 		if len(args) > 0 {
-			o, err := shell.WatchPlace(args[0])
+			o, err := shell.WatchTarget(args[0])
 			if err != nil {
 				return err
 			}

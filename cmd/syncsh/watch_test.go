@@ -21,6 +21,7 @@ const tally = `local T = object "tally"
 function T:init() self.value, self.data = 0, {colour = "red"} end
 function T.replicated:inc() self.value = self.value + 1; emit("inc", self.value, {a = 1}) return self.value end
 function T.replicated:put(k, v) self.data[k] = v end
+function T.query:plus(n) assert(self.value < 9, 'too many'); return self.value + n, 'x' end
 `
 
 // A watch outlives an outage, however long: it says that there is none to watch, and goes
@@ -101,6 +102,12 @@ func TestWatch(t *testing.T) {
 			`{"kind":"event","index":\d+,"number":1,"object":"tally","topic":"inc","values":\[1,{"a":1}\]}`,
 			`{.*"number":2,.*}`, `{.*"number":3,.*}`, `{.*"number":4,.*}`, `{.*"number":5,.*"values":\[5,{"a":1}\]}`}},
 		{[]string{"tally.value", "--topic", "none"}, 2, []string{`\d+ tally.value = 5`, `\d+ tally.value = 6`}},
+		{[]string{"tally:plus(10)"}, 1, []string{`\d+ tally:plus\(10\) = 16, "x"`, `\d+ tally:plus\(10\) = 17, "x"`}},
+		{[]string{"tally:plus(-7)", "--json"}, 1, []string{
+			`{"kind":"result","index":\d+,"object":"tally","method":"plus","values":\[0,"x"\]}`, `{.*"values":\[1,"x"\]}`}},
+		{[]string{"tally:plus(0)"}, 1, []string{`\d+ tally:plus\(0\) = 8, "x"`, `\d+ tally:plus\(0\) fails: script: .*too many`}},
+		{[]string{"tally:plus(1)", "--json"}, 1, []string{
+			`{"kind":"failed","index":\d+,"object":"tally","method":"plus","code":"script","message":".*too many"}`}},
 	} {
 		t.Run(strings.Join(k.args, " "), func(t *testing.T) {
 			cmd := exec.Command("syncsh", append([]string{"watch", "-c", addr}, k.args...)...)

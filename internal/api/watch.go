@@ -11,15 +11,20 @@ import (
 
 // A WatchLine is the JSON form of a watch event, or of one of its changes.
 type WatchLine struct {
-	Kind   string            `json:"kind"` // picture, change, removed, event, lagged
+	Kind   string            `json:"kind"` // picture, change, removed, event, lagged, result, failed
 	Index  uint64            `json:"index"`
 	Number uint64            `json:"number,omitzero"` // sequence number of an emitted event
 	Object string            `json:"object,omitzero"`
 	Topic  string            `json:"topic,omitzero"`
+	Method string            `json:"method,omitzero"` // of a live query
 	Path   []json.RawMessage `json:"path,omitzero"`
 	Value  json.RawMessage   `json:"value,omitzero"` // null if the path has no value
 	Values []json.RawMessage `json:"values,omitzero"`
 	More   bool              `json:"more,omitzero"` // more changes from the same call follow
+
+	// For the kind "failed": the error that a live query raised. Value is what it passed to error().
+	Code    string `json:"code,omitzero"`
+	Message string `json:"message,omitzero"`
 }
 
 // WatchLines converts a watch event to its JSON lines.
@@ -31,6 +36,10 @@ func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, 
 	case client.WatchEmitted:
 		line.Number, line.Object, line.Topic = e.Event.Seq, e.Event.Object, e.Event.Topic
 		line.Values, err = jsonList(e.Event.Values)
+		return []WatchLine{line}, err
+	case client.WatchResult:
+		line.Object, line.Method = o.Object, o.Method
+		err = line.setResult(e)
 		return []WatchLine{line}, err
 	}
 	line.Object = o.Object
@@ -50,6 +59,20 @@ func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, 
 		lines = append(lines, l)
 	}
 	return lines, nil
+}
+
+// setResult fills in a live query's values or error.
+func (l *WatchLine) setResult(e client.WatchEvent) (err error) {
+	if e.Err == nil {
+		values, err := jsonList(e.Values)
+		l.Values = append([]json.RawMessage{}, values...) // an empty list, unlike nil, is not omitted
+		return err
+	}
+	l.Kind, l.Code, l.Message = "failed", e.Err.Code.String(), e.Err.Message
+	if e.Err.Value != nil {
+		l.Value, err = jsonvalue.Append(nil, e.Err.Value)
+	}
+	return err
 }
 
 // EventChanges returns the changes in e. An initial value counts as one change at the root.

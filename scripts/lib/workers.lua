@@ -7,7 +7,7 @@ local outages = {timeout = true, no_leader = true, overloaded = true, closed = t
 
 -- Calls f with a watch on the number of ready jobs.
 local function with_changes(queue, watch, f)
-  local changes = watch({object = queue, path = {"ready_count"}})
+  local changes = watch({object = queue, path = {"ready_count"}, signals = {"ready"}})
   local ok, result = pcall(f, changes)
   changes:stop()
   if not ok then

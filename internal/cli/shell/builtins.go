@@ -94,7 +94,7 @@ var builtins = []builtin{
 	{inMethods, "caller()", "Returns the caller's session id and user name. Either is nil if the call has none."},
 	{inMethods, "copy(v)", "Returns a deep copy of v. A table may appear only once in the state."},
 	{inMethods, "emit(topic, ...)", `Sends an event to the topic's watchers once the call is committed: emit("sold_out", item).`},
-	{inClient, "watch(target, f)", `Watches an object, a path such as "kv.data.colour", or a topic. Calls f(value, path, index) on each committed change, or f(...) on each event. Returns a handle; h:stop() ends the watch.`},
+	{inClient, "watch(target, f)", `Watches an object, a path such as "kv.data.colour", a query such as "box:mine()", or a topic. Calls f(value, path, index) on each committed change, or f(...) with each new result or event. Returns a handle; h:stop() ends the watch.`},
 	{inClient, "watch(target)", "Returns a handle for waiting on changes: w:wait(seconds), w.value, w:stop()."},
 	{inClient, "await(call)", "Waits for an asynchronous call, such as counter.async:inc(1), and returns its results or raises its error."},
 	{inMethods, "object(name [, {version = n}])", `Defines an object: local Stock = object "stock"; then function Stock:init(), function Stock.replicated:add(item, n), function Stock.query:left(item). In the REPL, '.edit new' opens an example.`},

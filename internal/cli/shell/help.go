@@ -25,6 +25,7 @@ const helpText = `Enter Lua code. The cluster's objects are global variables:
   ??counter  ??counter.inc              source
   sleep(s)  after(s, f)  every(s, f)    timers; h = every(...), h:stop()
   watch(kv, f)  watch("topic", f)       changes and events, as they commit
+  watch("kv:get('a')", f)               each new result of a query
   json.encode(v)  json.decode(s)  await(call)
 `
 

@@ -355,7 +355,7 @@ func checkHandle(l *lua.LState) *handle {
 
 // handleFields are the fields of all kinds of handles. Code may test for them to tell the
 // kinds apart.
-var handleFields = []string{"stop", "stopped", "blind", "wait", "value", "index", "lagged", "await"}
+var handleFields = []string{"stop", "stopped", "blind", "wait", "value", "index", "lagged", "problem", "await"}
 
 func (s *Session) handleIndex(l *lua.LState) int {
 	h := checkHandle(l)
@@ -374,6 +374,8 @@ func (s *Session) handleIndex(l *lua.LState) int {
 		l.Push(lua.LNumber(h.watch.index))
 	case name == "lagged" && h.watch != nil:
 		l.Push(lua.LNumber(h.watch.lagged))
+	case name == "problem" && h.watch != nil && h.watch.problem != nil:
+		l.Push(s.errorObject(h.watch.problem))
 	case name == "await" && h.timer == nil && h.watch == nil:
 		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "call:await()"}, s.luaAwait)))
 	default:

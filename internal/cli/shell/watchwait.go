@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // After a watch fails, the Lua method w:wait falls back to polling. It returns after a
@@ -19,6 +20,10 @@ const (
 	lookMax = 500 * time.Millisecond
 )
 
+// signalWaitMax limits a wait for signals, because a change such as dropping the object emits
+// no event. A simulation has no such limit, which would keep it from skipping idle time.
+const signalWaitMax = 5 * time.Second
+
 // waitMax is the timeout that represents an unlimited wait, such as w:wait(math.huge).
 const waitMax = 100 * 365 * 24 * time.Hour
 
@@ -26,11 +31,14 @@ const waitMax = 100 * 365 * 24 * time.Hour
 // has changed since the last wait; multiple changes are coalesced.
 type news struct {
 	changed bool
-	value   lua.LValue    // the value at the watched path; nil if absent or unknown
+	value   lua.LValue    // the value at the watched path, or a query's first result; nil if absent or unknown
 	waiting []waiter      // woken in FIFO order
 	blind   bool          // the watch has failed and delivers no more changes
 	over    bool          // client code has stopped the watch
-	pause   time.Duration // the current polling delay, used after the watch has failed
+	pause   time.Duration // the current polling delay, used if blind or polls is set
+
+	signaller string // if set, this object's events stand in for changes that the user may not watch
+	polls     bool   // the user may not watch those events either
 }
 
 type waiter struct {
@@ -38,7 +46,34 @@ type waiter struct {
 	wake func()
 }
 
+// startSignals watches an object's events, for a user who may not watch its state. A node of
+// release 0.3 denies that too, and w:wait then polls.
+func (w *subscription) startSignals(object string, topics []string) error {
+	w.news.signaller = object
+	for _, topic := range topics {
+		err := w.start(client.WatchOptions{Topic: topic, Signals: true})
+		if hasCode(err, command.CodeDenied) {
+			w.news.polls = true
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	w.news.changed = true // like a path's initial value: the state may have changed before the start
+	return nil
+}
+
 func (n *news) tell(e client.WatchEvent) {
+	if n.signaller != "" && e.Event.Object != n.signaller {
+		return
+	}
+	if e.Kind == client.WatchResult {
+		n.value = lua.LNil
+		if len(e.Values) > 0 {
+			n.value, _ = luaValue(e.Values[0])
+		}
+	}
 	for _, c := range api.EventChanges(e) {
 		if len(c.Path) == 0 {
 			n.value, _ = luaValue(c.Value) // nil on error
@@ -67,11 +102,13 @@ func (s *Session) luaWait(l *lua.LState) int {
 	}
 	switch n := &w.news; {
 	case n.changed || n.over:
-	case n.blind:
+	case n.blind || n.polls:
 		n.pause = min(max(2*n.pause, lookMin), lookMax)
 		l.SetTop(0)
 		l.Push(lua.LNumber(min(d, n.pause).Seconds()))
 		s.luaSleep(l)
+	case n.signaller != "" && s.conf.World == nil:
+		s.must(l, n.wait(s, min(d, signalWaitMax)))
 	default:
 		s.must(l, n.wait(s, d))
 	}

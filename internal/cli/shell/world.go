@@ -96,6 +96,10 @@ type Process struct {
 
 	changes  uint64             // number of asynchronous writes started
 	changing map[*handle]uint64 // asynchronous writes in flight, with their sequence numbers
+
+	// unreadable is the object whose watch was denied last. A helper that waits repeatedly
+	// then asks for signals at once, instead of filling the node's log with refusals.
+	unreadable string
 }
 
 // NewProcess returns a process that sends its requests to c.

@@ -81,7 +81,9 @@ var ClientUsages = []Usage{
 	{Call: "every(seconds, f [, options])", OptionsAt: 3, Options: timerOptions},
 	{Call: "sleep(seconds)"},
 	{Call: "watch(target [, f])", OptionsAt: 1, OtherTypes: true,
-		Options: []Option{{"topic", ""}, {"path", ""}, {"object", ""}, {"from", ""}}},
+		Options: []Option{
+			{"topic", ""}, {"path", ""}, {"object", ""}, {"from", ""},
+			{"query", "string"}, {"args", "table"}, {"on_error", "function"}, {"signals", "table"}}},
 	{Call: "await(call)"},
 	{Call: "help([what])"},
 	{Call: "exit([code])"},

@@ -135,8 +135,10 @@ func (m *member) Fails(err error) {
 	m.End()
 }
 
-// Ticked implements virtual.Host. It drops the watches of a node that has no leader.
+// Ticked implements virtual.Host. It reruns live queries, and drops the watches of a node that
+// has no leader.
 func (m *member) Ticked() {
+	m.rerunQueries(rerunEvery)
 	if m.Leader() != 0 {
 		m.ledAt = m.w.clock.Now
 	} else if m.w.clock.Now-m.ledAt > leaderlessMax {

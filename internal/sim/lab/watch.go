@@ -31,17 +31,21 @@ type Update struct {
 	Picture []byte          // path watch: the current value, as a one-element array
 	Changes []luafsm.Change // path watch: the changes made by one call
 	Event   *luafsm.Event   // topic watch: one event
+	Result  *command.Result // live query: a new result, which may be the query's error
 	Err     error           // the watch has ended
 }
 
-// WatchOptions selects what to watch: a path in an object's state, or a topic.
+// WatchOptions selects what to watch: a path in an object's state, a query, or a topic.
 type WatchOptions struct {
-	Object string
-	Keys   []lua.LValue // the path within the object's state
-	Path   []byte       // Keys, encoded as in a query
-	Topic  string
-	Resume bool // start with the events after log index From
-	From   uint64
+	Object  string
+	Keys    []lua.LValue // the path within the object's state
+	Path    []byte       // Keys, encoded as in a query
+	Method  string       // if set, the watch is a live query of Object
+	Query   []byte       // the encoded query
+	Topic   string
+	Signals bool // see wire.WatchOptions
+	Resume  bool // start with the events after log index From
+	From    uint64
 }
 
 // Watch is a client's watch. It moves to another node when its node fails.
@@ -59,6 +63,7 @@ type Watch struct {
 	seen    uint64 // sequence number of the last event
 	stopped bool
 	number  uint64 // incremented whenever the watch leaves a node
+	query   liveQuery
 }
 
 // Watch starts a watch. The callback is called for each update, during a Step. If the
@@ -66,7 +71,8 @@ type Watch struct {
 // and a path watch receives the current value again.
 func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 	w := &Watch{c: c, o: o, tell: tell}
-	if err := c.denied(access.Need{Right: access.Read, Object: o.Object, Any: o.Topic != "", Whole: o.Topic != ""}); err != nil {
+	need := access.Need{Right: access.Read, Object: o.Object, Method: o.Method, Any: o.Topic != "", Whole: o.Topic != "" && !o.Signals}
+	if err := c.denied(need); err != nil {
 		w.arrive(Update{Err: err})
 		w.stopped = true
 	}
@@ -88,6 +94,7 @@ func (w *Watch) leave() {
 		m.watches = slices.DeleteFunc(m.watches, func(x *Watch) bool { return x == w })
 	}
 	w.node, w.live, w.early = nil, false, nil
+	w.query.running, w.query.due = false, false
 	w.number++
 }
 
@@ -107,11 +114,21 @@ func (w *Watch) begin() {
 			w.again()
 		default:
 			m.watches = append(m.watches, w)
-			m.Input(func() {
-				if w.number == number {
-					m.Submit(w, wire.Request{ID: number, Op: wire.OpQuery, TimeoutMs: uint32(tryTimeout.Milliseconds())})
-				}
-			})
+			w.read()
+		}
+	})
+}
+
+// read requests a linearizable read from the watch's node, which then calls Read or Reply.
+func (w *Watch) read() {
+	m, number := w.node, w.number
+	var to replica.Replier = w
+	if w.o.Method != "" {
+		to, w.query.running = queryRun{w, number}, true
+	}
+	m.Input(func() {
+		if w.number == number {
+			m.Submit(to, wire.Request{ID: number, Op: wire.OpQuery, TimeoutMs: uint32(tryTimeout.Milliseconds())})
 		}
 	})
 }
@@ -228,14 +245,19 @@ func (w *Watch) changed(changes []luafsm.Change) {
 	}
 }
 
-// pass sends an update. It skips duplicate events and those that the user may not read.
+// pass sends an update. It skips duplicate events, and those that the user may not read unless
+// they are signals.
 func (w *Watch) pass(t Update) {
 	if t.Event != nil {
 		if t.Event.Seq <= w.seen {
 			return
 		}
 		if w.seen = t.Event.Seq; w.c.denied(access.Need{Right: access.Read, Object: t.Event.Object}) != nil {
-			return
+			if !w.o.Signals || !w.c.user.Rights.Sees(t.Event.Object) {
+				return
+			}
+			signal := *t.Event
+			signal.Values, t.Event = codec.AppendArrayLen(nil, 0), &signal
 		}
 	}
 	w.arrive(t)

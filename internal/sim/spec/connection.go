@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"errors"
+
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -13,11 +15,14 @@ type Connection struct{ *lab.Client }
 
 // Tell implements shell.WorldWatcher.
 func (c Connection) Tell(o client.WatchOptions, onEvent func(client.WatchEvent, error)) (stop func(), err error) {
-	to := lab.WatchOptions{Object: o.Object, Topic: o.Topic, Resume: o.Resume, From: o.From}
+	to := lab.WatchOptions{Object: o.Object, Method: o.Method, Topic: o.Topic, Signals: o.Signals, Resume: o.Resume, From: o.From}
 	path, err := client.EncodeArgs(o.Path...)
 	if err == nil {
 		to.Path = path
 		to.Keys, err = luafsm.DecodePath(path)
+	}
+	if err == nil && o.Method != "" {
+		to.Query, err = client.EncodeQuery(o.Object, o.Method, o.Args...)
 	}
 	if err != nil {
 		return nil, &command.Error{Code: command.CodeBadArgument, Message: err.Error()}
@@ -26,7 +31,7 @@ func (c Connection) Tell(o client.WatchOptions, onEvent func(client.WatchEvent, 
 		if t.Began {
 			o.OnStart(t.Index, 0)
 		}
-		if t.Err == nil && t.Picture == nil && t.Changes == nil && t.Event == nil {
+		if t.Err == nil && t.Picture == nil && t.Changes == nil && t.Event == nil && t.Result == nil {
 			return
 		}
 		e, err := watchEvent(t)
@@ -44,6 +49,11 @@ func watchEvent(t lab.Update) (e client.WatchEvent, err error) {
 	case t.Picture != nil:
 		e.Kind = client.WatchValue
 		e.Value, err = one(t.Picture)
+	case t.Result != nil:
+		e.Kind = client.WatchResult
+		if !errors.As(t.Result.Err(), &e.Err) {
+			e.Values, err = client.DecodeValues(t.Result.Values)
+		}
 	case t.Event != nil:
 		e.Kind = client.WatchEmitted
 		e.Event = client.Event{Seq: t.Event.Seq, Object: t.Event.Object, Topic: t.Event.Topic}

@@ -109,9 +109,9 @@ function every(seconds, f, options) end
 ---@return any ...
 function await(call) end
 
---- Follows a place, such as `kv` or `"kv.data"`, or a topic. Without a function: to wait
---- for news.
----@param target table|string
+--- Watches an object, a path such as `"kv.data"`, a query such as `"box:mine()"`, or a topic.
+--- Without a function, it returns a handle to wait on.
+---@param target syncsh.WatchOptions|table|string
 ---@param f? fun(...: any)
 ---@return syncsh.Watch
 function watch(target, f) end
@@ -149,13 +149,24 @@ function http.post(url, body, options) end
 ---@class syncsh.Call
 ---@field await fun(self: syncsh.Call): any
 
+---@class syncsh.WatchOptions
+---@field topic? string
+---@field path? string|any[] a list of keys requires `object`
+---@field query? string a call such as "box:mine()", or with `object` the method's name
+---@field object? table
+---@field args? any[] the query's arguments
+---@field on_error? fun(problem: table) receives each error that the query raises
+---@field signals? string[] topics to wait for if the user may not watch the path
+---@field from? integer a log index
+
 ---@class syncsh.Watch
 ---@field stop fun(self: syncsh.Watch)
 ---@field stopped boolean
 ---@field index integer of what was told last
 ---@field lagged integer how often it was too slow
 ---@field wait fun(self: syncsh.Watch, seconds?: number) for news; without a function only, as value and blind
----@field value any what is at the place
+---@field value any the value at the path, or the query's first result
+---@field problem? table the error that the query currently raises
 ---@field blind boolean no node could be watched
 
 -- In specs only, for syncsh test.
