@@ -1,11 +1,12 @@
 package node
 
 import (
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// All amounts are in steps, of which a query takes roughly 100 per microsecond.
+// These amounts are in steps, of which a query takes 50 to 200 per microsecond.
 const (
 	// quickSteps is the most that one query may take on the applier.
 	quickSteps = 2000
@@ -19,9 +20,10 @@ const (
 	// quickDebt is the credit that must be earned after a query was too expensive. Otherwise
 	// a stream of such queries would all be started twice.
 	quickDebt = 32 * quickSteps
-	// quickBytesMax is the size of the largest query that the applier runs.
-	quickBytesMax = 4 << 10
 )
+
+// quickBytesMax is the size of the largest query that the applier runs.
+const quickBytesMax = 4 << 10
 
 // quickReads runs short queries on the applier, between two entries. Their version is then
 // released before the next write, which therefore copies nothing.
@@ -30,7 +32,7 @@ const (
 // queries spend it. Without credit, queries go to the reader pool, which can use all CPUs.
 type quickReads struct {
 	credit  int
-	querier luafsm.Querier
+	querier luafsm.Querier // like a reader, it loads its own copy of the scripts after each deploy
 	buf     []byte
 }
 
@@ -76,6 +78,9 @@ func (k *quickReads) try(n *Node, v *luafsm.Version, q *replica.Query) bool {
 			k.credit = -quickDebt
 		}
 		return false
+	}
+	if resultCode(result) != command.CodeOK {
+		used = quickSteps // building a traceback and logging it take time, but no steps
 	}
 	k.credit -= used + quickOverhead
 	c.Reply(q.Ticket.ID, result)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ const quickScript = `local T = object "t"
 function T:init() self.n = 0 end
 function T.replicated:inc() self.n = self.n + 1 end
 function T.query:count(n) for _ = 1, n do end return n end
+function T.query:who() return caller() end
 function T.query:say(n) print("hello") return self:count(n) end`
 
 // nextEntry returns a work item that applies the commands to m.
@@ -64,6 +66,19 @@ func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	}
 
 	n.quick.earn(1 << 20)
+	failing := count(0)
+	failing.Payload = command.AppendQuery(nil, "t", "count", nil)
+	if got := answered(slices.Repeat([]replica.Query{failing}, 1000)...); got == 0 || got > quickCreditMax/quickSteps {
+		t.Errorf("answered %d failing queries, want 1 to %d", got, quickCreditMax/quickSteps)
+	}
+
+	n.quick.earn(1 << 20)
+	acting := count(0)
+	acting.Payload, acting.As = command.AppendQuery(nil, "t", "who", nil), "customer"
+	if answered(acting) != 1 || !bytes.HasSuffix(c.out.buf, []byte(acting.As)) {
+		t.Error("caller() did not return the name that the query acts for")
+	}
+
 	n.readers.push(m.Publish(), short[:1])
 	if answered(short...) != 0 {
 		t.Error("a query overtook its client's query in the pool")
