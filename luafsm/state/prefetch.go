@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"unsafe"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -36,29 +37,37 @@ func (s *Store) Prefetch(v *Version, list func(keys *[PrefetchMax][]byte) int) {
 	if s.uncached = nil; root == nil || list == nil || s.NoFastPaths {
 		return
 	}
+	var links [PrefetchMax]**node // followed in a loop of their own, since that is a cache miss too
 	var nodes [PrefetchMax]*node
 	var items [PrefetchMax]*item
+	var sought [PrefetchMax]key
 	keys, sum := &s.prefetch.keys, uint64(0)
 	count := list(keys)
-	for i := range count {
-		nodes[i] = root
+	for i, text := range keys[:count] {
+		links[i] = &root
+		sought[i] = stringKey(unsafe.String(unsafe.SliceData(text), len(text))) // not used after Prefetch returns
 	}
 	for more := true; more; {
 		more = false
+		for i, link := range links[:count] {
+			if nodes[i] = nil; link != nil {
+				nodes[i] = *link
+			}
+		}
 		for _, n := range nodes[:count] {
 			if n != nil && n.abbr != nil {
 				sum += n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[nodeMax-1]
 			}
 		}
 		for i, n := range nodes[:count] {
-			if nodes[i] = nil; n == nil || n.abbr == nil {
+			if links[i] = nil; n == nil || n.abbr == nil {
 				continue
 			}
-			h, _ := n.head(stringKey(string(keys[i])))
+			h, _ := n.head(sought[i])
 			if j := n.rank(h); j < len(n.items) && n.heads[j] == h {
 				items[i] = &n.items[j]
 			} else if n.kids != nil {
-				nodes[i], more = n.kids[j], true
+				links[i], more = &n.kids[j], true
 			}
 		}
 	}

@@ -63,9 +63,6 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 			kind = byLease
 		}
 		r.reads.Add(len(q.Payload))
-		if r.readQueues[kind] == nil {
-			r.readQueues[kind] = make([]Query, 0, r.lastRound)
-		}
 		r.readQueues[kind] = append(r.readQueues[kind], q)
 		r.readsDue = true
 	default:
@@ -92,8 +89,8 @@ func (r *Replica) beginReads() {
 		return
 	}
 	r.readsDue = false
-	for kind, queries := range r.readQueues {
-		r.readQueues[kind] = nil
+	for kind := range r.readQueues {
+		queries := r.takeReads(readKind(kind))
 		ask := r.raft.Read
 		if readKind(kind) == byLease {
 			ask = r.raft.ReadByLease
@@ -104,9 +101,25 @@ func (r *Replica) beginReads() {
 			r.failReads(queries, command.CodeNoLeader, "no leader is known; an election may be in progress")
 		default:
 			r.readRounds[ask()] = readRound{queries, r.mono, readKind(kind)}
-			r.lastRound = min(len(queries), 1024)
 		}
 	}
+}
+
+// readQueueKeptMax is the capacity of the largest read queue that is reused.
+const readQueueKeptMax = 4096
+
+// takeReads empties a read queue and returns its queries. Copying them allocates less than
+// growing a new queue for each round.
+func (r *Replica) takeReads(kind readKind) []Query {
+	queue := r.readQueues[kind]
+	if cap(queue) > readQueueKeptMax {
+		r.readQueues[kind] = nil
+		return queue
+	}
+	queries := slices.Clone(queue)
+	clear(queue)
+	r.readQueues[kind] = queue[:0]
+	return queries
 }
 
 // readsAnswered handles the read indexes from raft. A lost request is retried at the next

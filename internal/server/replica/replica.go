@@ -174,7 +174,6 @@ type Replica struct {
 
 	reads      Backlog                   // count and size of the queries in the fields below
 	readQueues [2][]Query                // by readKind; no read index requested yet
-	lastRound  int                       // size of the last read round, as a capacity hint for the next
 	readsDue   bool                      // request read indexes at the next output
 	readRounds map[raft.ReadID]readRound // read index requested
 	readable   []readyRead               // read index known, but the applier has not been given that entry yet
