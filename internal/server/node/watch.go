@@ -34,6 +34,9 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 // Every member of the cluster supports it.
 func (n *Node) WatchedVersion() int { return n.watches.MachineVersion() }
 
+// LiveQueries returns the number of open live queries, and how often their methods have run.
+func (n *Node) LiveQueries() (open int, runs uint64) { return n.watches.LiveQueries() }
+
 // subscribe handles an OpWatch from Node.Watch or from a native client.
 func (l *loop) subscribe(from replica.Replier, req wire.Request) {
 	w, _ := from.(*watch.Watch)

@@ -41,6 +41,9 @@ func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account, 
 		}
 	}
 	if s.node != nil { // without a node, this process is only a proxy
+		open, runs := s.node.LiveQueries()
+		m.gauge("syncsh_live_queries", "Number of subscriptions to live queries.", float64(open))
+		m.counter("syncsh_live_query_runs_total", "Number of times that a live query has run.", float64(runs))
 		m.process()
 	}
 	return s.answers.reply(w, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", m.text)
