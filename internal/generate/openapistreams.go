@@ -5,6 +5,7 @@ import "slices"
 // streamPaths are the routes of server-sent events, which are the same in every cluster.
 var streamPaths = map[string]path{
 	"/v1/mirror/{object}":        {Get: &mirror, Post: asItem(mirror)},
+	"/v1/live/{object}/{method}": {Get: &liveQuery, Post: liveQueryWithBody()},
 	"/v1/sync/{stream}":          {Post: &mirrorSync},
 	"/v1/stream":                 {Get: &sharedStream},
 	"/v1/stream/{stream}/{item}": {Delete: &closeItem},
@@ -31,11 +32,38 @@ var mirror = operation{
 	},
 }
 
+var liveQuery = operation{
+	ID:          "live",
+	Summary:     "Run a query and follow its result",
+	Description: "Append /ARG/ARG... to the path to pass arguments.",
+	Parameters:  slices.Concat(mirror.Parameters, []Schema{required("method", "path", "the query's name", Schema{"type": "string"})}),
+	Responses: map[string]Schema{
+		"200": {
+			"description": "Server-sent events. Each event is a JSON array of 'result', 'failed', 'progress' or 'error' records.",
+			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
+		},
+		"default": {"$ref": "#/components/responses/problem"},
+	},
+}
+
+// liveQueryWithBody returns the POST form of liveQuery, for which a shared stream is optional.
+func liveQueryWithBody() *operation {
+	op := asItem(liveQuery)
+	op.ID, op.Summary = "liveWithBody", liveQuery.Summary
+	op.Description = "The body holds the arguments, as for a call. With 'stream' and 'item', the events are sent on a shared stream."
+	op.Body = Schema{"content": Schema{"application/json": Schema{"schema": Schema{"type": []string{"array", "object"}}}}}
+	op.Responses["200"] = liveQuery.Responses["200"]
+	for _, p := range op.Parameters[len(liveQuery.Parameters):] {
+		p["required"] = false
+	}
+	return op
+}
+
 var mirrorSync = operation{
 	ID:      "sync",
 	Summary: "Ask the node that serves a mirror to report when it reaches a log index",
 	Parameters: []Schema{
-		required("stream", "path", "stream id from the most recent 'load' record, or the id of a shared stream", Schema{"type": "string"}),
+		required("stream", "path", "stream id from the most recent 'load' or 'progress' record that has one, or the id of a shared stream", Schema{"type": "string"}),
 		required("index", "query", "log index to wait for, as returned by a call", Schema{"type": "integer", "minimum": 0}),
 	},
 	Responses: map[string]Schema{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -120,6 +121,9 @@ func (n *Node) Hosts() []string { return []string{hostOf(n.cfg.Addr), hostOf(n.a
 // Lags reports whether the node has been leaderless or behind the leader for several
 // seconds. In that state it ends its watches.
 func (n *Node) Lags() bool { return n.lags.Load() }
+
+// SyncWatches is like Watch.Sync for many of the node's watches.
+func (n *Node) SyncWatches(index uint64, watches []*watch.Watch) { n.watches.Sync(index, watches...) }
 
 // Clock returns a value that advances as long as the node is working. It stands still while
 // the node is blocked, for example on its disk.

@@ -2,11 +2,13 @@ package web
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 // An item is the outlet of a stream that travels on a shared stream.
@@ -16,12 +18,12 @@ type item struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	// outcome receives nil before the first message, or the error that prevented it. Only
-	// the item's goroutine uses the field, which is nil from then on.
+	// the goroutine that serves the item uses the field, which is nil from then on.
 	outcome chan<- error
 
 	// Guarded by shared.mu.
-	sync   func(index uint64) // handles sync requests; nil unless a mirror's watch is open
-	wanted uint64             // the index of a sync request that arrived while sync was nil
+	sync   syncable // handles sync requests; nil unless a mirror's watch is open
+	wanted uint64   // the index of a sync request that arrived while sync was nil
 
 	mu      sync.Mutex
 	writing bool // the item has the shared stream's turn
@@ -48,7 +50,7 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 		return err
 	}
 	st.out = it
-	go func() { it.end(st.serve(it.ctx)) }()
+	go it.run(st, errRestart)
 	select {
 	case err = <-outcome:
 	case <-r.Context().Done():
@@ -77,6 +79,37 @@ func (sh *sharedStream) add(n uint64, outcome chan<- error) (*item, error) {
 	return it, nil
 }
 
+// run serves st, whose last watch has ended with err, until it ends or joins the group.
+func (it *item) run(st *stream, err error) {
+	if err = st.resume(it.ctx, err); err != errInGroup {
+		it.end(err)
+	}
+}
+
+// errInGroup ends the goroutine of an item that has joined its shared stream's group.
+var errInGroup = errors.New("the stream continues in its group")
+
+// joinGroup passes st's started watch to the one goroutine that serves all live queries of
+// the shared stream, because a goroutine for each would need more memory than the query.
+// When the watch ends, unregister is called, and the item gets a goroutine again.
+func (it *item) joinGroup(st *stream, w *watch.Watch, unregister func()) {
+	stop := context.AfterFunc(it.ctx, func() {
+		w.Stop()
+		unregister() // the group does not deliver the end of the shared stream
+	})
+	it.shared.group().Add(w, func(updates []*watch.Update, err error) bool {
+		if err == nil {
+			_, err = st.send(updates)
+		}
+		if err != nil {
+			stop()
+			unregister()
+			go it.run(st, err)
+		}
+		return err == nil
+	})
+}
+
 // end removes the item once its stream has ended. If the item has not started, err is the
 // response to its request.
 func (it *item) end(err error) {
@@ -97,11 +130,11 @@ func (it *item) end(err error) {
 }
 
 // syncWith sets the item's handler for the sync requests of the whole stream.
-func (it *item) syncWith(sync func(index uint64)) {
+func (it *item) syncWith(sync syncable) {
 	it.shared.mu.Lock()
 	defer it.shared.mu.Unlock()
 	if it.sync = sync; sync != nil && it.wanted > 0 {
-		sync(it.wanted)
+		sync.Sync(it.wanted)
 		it.wanted = 0
 	}
 }

@@ -24,11 +24,25 @@ type mirror struct {
 // syncer is a stream's entry in Server.streams.
 type syncer struct {
 	user string
-	sync func(index uint64)
+	syncable
 }
+
+// A syncable sends a progress report once it has reached a log index.
+type syncable interface{ Sync(index uint64) }
 
 func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	st := newStream(a, o)
+	if err := st.setMirror(r); err != nil {
+		return err
+	}
+	if err := st.setPath(r); err != nil {
+		return err
+	}
+	return s.serveStream(w, r, st)
+}
+
+// setMirror applies the options that mirrors of paths and of queries have in common.
+func (st *stream) setMirror(r *http.Request) error {
 	heartbeat := progressEvery
 	var err error
 	if text := r.URL.Query().Get("heartbeat"); text != "" {
@@ -44,10 +58,7 @@ func (s *Server) getMirror(w http.ResponseWriter, r *http.Request, a *account, o
 			return badArgument("invalid Last-Event-ID %q: expected an id received from this stream", last)
 		}
 	}
-	if err := st.setPath(r); err != nil {
-		return err
-	}
-	return s.serveStream(w, r, st)
+	return nil
 }
 
 // postSync handles POST /v1/sync/STREAM?index=N.
@@ -61,14 +72,14 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, _ 
 	if !ok || stream.user != a.user.Name {
 		return notFound("no such stream on this node")
 	}
-	stream.sync(index)
+	stream.Sync(index)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
 // syncWith registers a handler for the mirror's sync requests. The returned function
 // unregisters it.
-func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
+func (st *stream) syncWith(sync syncable) (stop func()) {
 	if st.mirror == nil {
 		return func() {}
 	}
@@ -86,18 +97,25 @@ func (st *stream) syncWith(sync func(index uint64)) (stop func()) {
 	}
 }
 
-// loadMirror sends a mirror's initial value. It fails if that value is older than the
-// client's copy. The read is linearizable, so an older value means that the cluster was
-// restored or replaced.
-func (st *stream) loadMirror(index uint64, pages pageSource) error {
+// checkIndex fails if a value is older than the client's copy. The first read is
+// linearizable, so an older value means that the cluster was restored or replaced.
+func (st *stream) checkIndex(index uint64) error {
 	if index < st.spec.Seen {
 		return errReplaced(fmt.Sprintf("the mirror's index %d belongs to a different history", st.spec.Seen))
+	}
+	return nil
+}
+
+// loadMirror sends a mirror's initial value.
+func (st *stream) loadMirror(index uint64, pages pageSource) error {
+	if err := st.checkIndex(index); err != nil {
+		return err
 	}
 	st.mirror.announced = st.mirror.stream
 	return pages(st.pages(index, st.mirror.stream), st.emit)
 }
 
-// progress returns the record for an update that carries neither changes nor an event.
+// progress returns the record for an update that carries no changes, event or result.
 func (st *stream) progress(u *watch.Update) []byte {
 	m := st.mirror
 	m.elapsed = max(m.elapsed, u.Current.Sub(st.arrived).Milliseconds())

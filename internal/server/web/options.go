@@ -28,6 +28,7 @@ type options struct {
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the client's integers are 64-bit floats
 	heartbeat time.Duration // keepalive interval of a watch
+	signals   bool          // see wire.WatchOptions.Signals
 	anyOrder  bool          // the lines of a batch may run and be returned in any order
 }
 
@@ -106,6 +107,8 @@ func (o *options) prefer(headers []string) {
 			o.exact = value == "exact"
 		case "order":
 			o.anyOrder = value == "any"
+		case "signals":
+			o.signals = true
 		case "heartbeat":
 			if seconds, err := strconv.ParseUint(value, 10, 8); err == nil && seconds > 0 {
 				o.heartbeat = min(time.Duration(seconds)*time.Second, pulse)

@@ -57,14 +57,18 @@ func elements(array []byte) [][]byte {
 	return codec.List(&r, (*codec.Reader).Raw)
 }
 
+// encoding returns the slot in which an update caches its text for this stream.
+func (st *stream) encoding() int {
+	if st.o.exact {
+		return 1
+	}
+	return 0
+}
+
 // text returns the comma-separated records for an event or for one call's changes. It
 // caches the result in u, which is safe because only streams on the same path share u.
 func (st *stream) text(u *watch.Update) ([]byte, error) {
-	encoding := 0
-	if st.o.exact {
-		encoding = 1
-	}
-	return u.Text(encoding, func(u *watch.Update) ([]byte, error) {
+	return u.Text(st.encoding(), func(u *watch.Update) ([]byte, error) {
 		r := &record{b: make([]byte, 0, 128), exact: st.o.exact}
 		if e := u.Event; e != nil {
 			r.raw(`{"kind":"event","index":`).number(e.Index).raw(`,"number":`).number(e.Seq).raw(`,"object":`).name(e.Object)

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// relay is like stream.follow, for a server without a node. It watches through the
+// relay is like stream.watch, for a server without a node. It watches through the
 // account's client, which handles failover.
 func (st *stream) relay(ctx context.Context) error {
 	if err := st.checkCluster(); err != nil {
@@ -43,12 +43,17 @@ func (st *stream) relay(ctx context.Context) error {
 	})
 
 	spec, syncs := st.spec, new(client.WatchSync)
-	defer st.syncWith(syncs.Request)()
+	defer st.syncWith(relayedSync{syncs})()
 	o := client.WatchOptions{
 		Object: spec.Object, Topic: spec.Topic, Timeout: st.o.timeout, UntilDropped: spec.UntilDropped, Sync: syncs,
+		Method: spec.Method, Signals: spec.Signals,
 		Resume: spec.Start != wire.WatchNow, Heartbeat: time.Duration(spec.HeartbeatMs) * time.Millisecond,
 	}
-	o.Path, _ = client.DecodeValues(spec.Keys) // cannot fail: setPath encoded them
+	if st.live != nil {
+		o.Args, _ = client.DecodeValues(spec.Args) // nil if the arguments are invalid
+	} else {
+		o.Path, _ = client.DecodeValues(spec.Keys) // cannot fail: setPath encoded them
+	}
 	if o.From = spec.After; spec.Start == wire.WatchAfterNumber {
 		o.From, o.AfterEvent = 0, spec.After
 	}
@@ -80,6 +85,11 @@ func (st *stream) relay(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// relayedSync implements syncable for a client's watch.
+type relayedSync struct{ *client.WatchSync }
+
+func (s relayedSync) Sync(index uint64) { s.Request(index) }
+
 func (st *stream) relayValue(e client.WatchEvent) error {
 	return st.load(e.Index, func(encode pageEncoder, write func([]byte) error) error {
 		text, err := encode(watch.Page{TablePage: command.TablePage{Scalar: encoded(e.Value)[1:]}, First: true})
@@ -97,7 +107,12 @@ func (st *stream) relayValue(e client.WatchEvent) error {
 
 func updateOf(e client.WatchEvent) *watch.Update {
 	u := &watch.Update{Index: e.Index}
-	if e.Kind == client.WatchEmitted {
+	switch {
+	case e.Err != nil:
+		u.Result = command.AppendError(nil, e.Index, e.Err.Code, e.Err.Message, e.Err.Traceback, e.Err.Value)
+	case e.Kind == client.WatchResult:
+		u.Result = command.AppendOK(nil, e.Index, encoded(e.Values...))
+	case e.Kind == client.WatchEmitted:
 		u.Event = &wire.Event{Index: e.Index, Seq: e.Event.Seq, Object: e.Event.Object, Topic: e.Event.Topic, Values: encoded(e.Event.Values...)}
 	}
 	for _, c := range e.Changes {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 const (
@@ -28,8 +29,9 @@ const (
 // Items take turns to write one message each, directly from their watches. Nothing is queued
 // here: if the client reads slowly, updates wait in the node, within its memory budget.
 type sharedStream struct {
-	a   *account
-	ctx context.Context // the parent of the items' contexts
+	a     *account
+	ctx   context.Context     // the parent of the items' contexts
+	group func() *watch.Group // returns the consumer of the live queries, which starts on first use
 
 	out   *eventWriter
 	turn  chan struct{} // whoever has sent to this channel may use out; waiters are served in order
@@ -55,10 +57,15 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 		a: a, ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
 		items: map[uint64]*item{}, withdrawn: map[uint64]bool{},
 	}
+	sh.group = sync.OnceValue(func() *watch.Group {
+		g := watch.NewGroup()
+		go g.Run(ctx, func() {}) // each message has already requested a flush
+		return g
+	})
 	id := s.newStreamID()
 	sh.turn <- struct{}{}
 	s.shared.Store(id, sh)
-	s.streams.Store(id, syncer{a.user.Name, sh.sync})
+	s.streams.Store(id, syncer{a.user.Name, sh})
 	defer s.streams.Delete(id)
 	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
 	<-sh.turn
@@ -141,15 +148,23 @@ func (sh *sharedStream) flushSoon() {
 	}
 }
 
-// sync passes a sync request to every mirror on the stream.
-func (sh *sharedStream) sync(index uint64) {
+// Sync passes a sync request to every mirror and live query on the stream.
+func (sh *sharedStream) Sync(index uint64) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	var local []*watch.Watch
 	for _, it := range sh.items {
-		if it.wanted = max(it.wanted, index); it.sync != nil {
-			it.sync(index)
-			it.wanted = 0
+		switch target := it.sync.(type) {
+		case nil:
+			it.wanted = max(it.wanted, index)
+		case *watch.Watch:
+			local = append(local, target)
+		default:
+			target.Sync(index)
 		}
+	}
+	if len(local) > 0 { // one at a time, they would take quadratic time on a node that is behind
+		sh.a.server.node.SyncWatches(index, local)
 	}
 }
 

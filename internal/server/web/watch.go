@@ -74,10 +74,11 @@ func comeBack(w http.ResponseWriter, r *http.Request, err error) bool {
 }
 
 func isStream(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, "/v1/watch") || strings.HasPrefix(r.URL.Path, "/v1/mirror/") || r.URL.Path == "/v1/stream"
+	p := r.URL.Path
+	return strings.HasPrefix(p, "/v1/watch") || strings.HasPrefix(p, "/v1/mirror/") || strings.HasPrefix(p, "/v1/live/") || p == "/v1/stream"
 }
 
-// A stream turns a watch or a mirror into messages.
+// A stream turns a watch, a mirror or a live query into messages.
 type stream struct {
 	out     outlet
 	a       *account
@@ -91,7 +92,8 @@ type stream struct {
 
 	spec   wire.Watch // for a topic, the cursor advances as events are sent
 	path   command.Path
-	mirror *mirror // nil for a plain watch
+	mirror *mirror    // nil for a plain watch
+	live   *liveQuery // nil except for a live query, which is also a mirror
 
 	begun bool
 	open  bool // a message is partially written
@@ -115,6 +117,7 @@ func (st *stream) setPath(r *http.Request) error {
 
 func (st *stream) setTopic(topic, from, last string) (err error) {
 	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
+	st.spec.Signals = st.o.signals
 	if from != "" {
 		st.spec.Start = wire.WatchAfterIndex
 		if st.spec.After, err = strconv.ParseUint(from, 10, 53); err != nil {
@@ -139,7 +142,7 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, st *stream)
 	if q := r.URL.Query(); q.Has("stream") || q.Has("item") {
 		return s.serveItem(w, r, st)
 	}
-	if r.Method == http.MethodPost {
+	if r.Method == http.MethodPost && st.live == nil {
 		return notAllowed(w, "GET", "method not allowed: %s accepts GET, or POST with stream=ID&item=N", r.URL.Path)
 	}
 	st.out = newEventWriter(w, r, st.o)
@@ -147,40 +150,47 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, st *stream)
 }
 
 // serve streams updates until the client disconnects or this node can't continue. It
-// returns an error only if nothing was sent. Otherwise it ends the stream, and the client
-// reconnects.
-func (st *stream) serve(ctx context.Context) (err error) {
-	if st.a.server.node == nil {
-		err = st.relay(ctx)
-	} else {
-		err = st.follow(ctx)
+// returns an error only if nothing was sent, or errInGroup. Otherwise it ends the stream, and
+// the client reconnects.
+func (st *stream) serve(ctx context.Context) error {
+	return st.resume(ctx, errRestart)
+}
+
+// errRestart tells stream.resume to start the watch again, for example to fetch more retained
+// events.
+var errRestart = errors.New("the watch must be restarted")
+
+// resume is like serve, for a stream whose last watch has ended with err. It starts a new
+// watch whenever the stream can continue.
+func (st *stream) resume(ctx context.Context, err error) error {
+	for ctx.Err() == nil && st.canContinue(err) {
+		if st.a.server.node == nil {
+			err = st.relay(ctx)
+		} else {
+			err = st.watch(ctx)
+		}
+		if err == errInGroup { // st now belongs to another goroutine
+			return err
+		}
+	}
+	if end := (wire.WatchEnd{}); errors.As(err, &end) && end.Reason == wire.EndDropped {
+		err = &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the object %q was dropped at index %d", st.spec.Object, end.Index)}
 	}
 	if !st.begun {
 		return err
 	}
-	if st.mirror != nil && client.CodeOf(err) == client.CodeNotFound {
+	if st.mirror != nil && problemCode(err) == client.CodeNotFound {
 		_ = st.message("", []byte(`{"kind":"error","problem":`), problemOf(err).json(), []byte("}")) // the client may be gone
 	}
 	return nil
 }
 
-// errMoreEvents tells stream.follow to restart the watch and fetch more retained events.
-var errMoreEvents = errors.New("more events to replay")
-
-// follow streams from the local node, restarting the watch whenever it can be resumed.
-func (st *stream) follow(ctx context.Context) error {
-	for {
-		var end wire.WatchEnd
-		switch err := st.watch(ctx); {
-		case err == errMoreEvents:
-		case !errors.As(err, &end) || st.open:
-			return err
-		case end.Reason == wire.EndDropped:
-			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the object %q was dropped at index %d", st.spec.Object, end.Index)}
-		case end.Reason == wire.EndNoLeader:
-			return err
-		}
+// canContinue reports whether a new watch can take over from one that has ended with err.
+func (st *stream) canContinue(err error) bool {
+	if end := (wire.WatchEnd{}); errors.As(err, &end) {
+		return !st.open && end.Reason != wire.EndDropped && end.Reason != wire.EndNoLeader
 	}
+	return err == errRestart
 }
 
 // start opens a watch. It retries while there is no leader or no memory for the initial
@@ -199,13 +209,20 @@ func (st *stream) start(ctx context.Context) (*watch.Watch, client.Result, error
 			return w, res, nil
 		}
 		w.Close()
-		if client.CodeOf(err) == client.CodeTimeout { // opening a watch has no effect, so it is safe to retry
-			err = &client.Error{Code: client.CodeNoLeader, Message: res.Message}
-		}
+		err = retryable(err)
 		if pause := backoff.Next(); !client.CodeOf(err).Repeatable() || time.Until(by) <= pause || !sleep(ctx, pause) {
 			return nil, res, err
 		}
 	}
+}
+
+// retryable turns a timeout into an error that says that nothing has happened, which is
+// always true of opening a watch.
+func retryable(err error) error {
+	if e := (*client.Error)(nil); errors.As(err, &e) && e.Code == client.CodeTimeout {
+		return &client.Error{Code: client.CodeNoLeader, Message: e.Message}
+	}
+	return err
 }
 
 // watch sends the initial value or the retained events, then updates until the watch ends.
@@ -217,12 +234,23 @@ func (st *stream) watch(ctx context.Context) error {
 	if err != nil {
 		return cmp.Or(st.checkCluster(), err)
 	}
-	defer w.Close()
-	if err := st.checkCluster(); err != nil { // the node may have had no cluster before
+	err = st.checkCluster() // the node may have had no cluster before
+	if err == nil && st.live != nil {
+		err = st.startLive(res.Index)
+	}
+	if err != nil {
+		w.Close()
 		return err
 	}
-	defer st.syncWith(w.Sync)()
+	unregister := st.syncWith(w)
+	if it, shared := st.out.(*item); shared && st.live != nil {
+		it.joinGroup(st, w, unregister)
+		return errInGroup
+	}
+	defer w.Close()
+	defer unregister()
 	switch {
+	case st.live != nil: // its first result is an update like the others
 	case st.spec.Topic != "":
 		err = st.replay(res)
 	case !wire.ValueOmitted(res.Values):
@@ -257,7 +285,7 @@ func (st *stream) replay(res client.Result) error {
 		err = st.advance(r.Last) // a client that disconnects before the first event resumes here
 	}
 	if err == nil && !r.Live {
-		return errMoreEvents
+		return errRestart
 	}
 	return err
 }
@@ -305,12 +333,19 @@ func (st *stream) load(index uint64, pages pageSource) error {
 // send sends updates as one message and returns its size. With no updates, it sends a
 // keepalive if one is due.
 func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
+	if st.live != nil && len(updates) > 0 {
+		if err := st.checkArguments(updates[len(updates)-1].Index); err != nil {
+			return 0, err
+		}
+	}
 	pieces, id, seq := make([][]byte, 0, 2*len(updates)), uint64(0), uint64(0)
 	for _, u := range updates {
 		var text []byte
 		switch {
 		case u.Event != nil || u.Changes != nil:
 			text, err = st.text(u)
+		case u.Result != nil:
+			text, err = st.result(u)
 		case st.mirror != nil:
 			text = st.progress(u)
 		default:
