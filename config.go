@@ -64,7 +64,8 @@ type Config struct {
 	History          persist.History // how much old log to keep in Dir for `syncsh at`
 
 	// BackupTo is a directory or s3://BUCKET/PREFIX for scheduled backups of the cluster. S3
-	// requires importing github.com/syncsh/syncsh/contrib/s3.
+	// requires importing github.com/syncsh/syncsh/contrib/s3. Logger gets a warning if the
+	// directory is inside Dir, starts with ~ or looks like HOST:PATH.
 	BackupTo    string
 	BackupEvery time.Duration // at least 1 s; default 1 h
 	BackupKeep  int           // how many backups to keep; default 24

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -184,6 +185,21 @@ func TestBackups(t *testing.T) {
 	s := awaitStatus(t, c, func(s *client.NodeStatus) bool { return s.Backup != nil && s.Backup.Verified })
 	if _, err := persist.CheckSnapshotFile(s.Backup.Location, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestDoubtfulBackupDestinations(t *testing.T) {
+	for to, want := range map[string]string{
+		"~/backups":    "only a shell expands ~",
+		"nas:/backups": "is the local path",
+		"data/backups": "inside the data directory",
+	} {
+		t.Chdir(t.TempDir())
+		var log strings.Builder
+		n := start(t, syncsh.Config{Dir: "data", BackupTo: to, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err := n.Shutdown(t.Context()); err != nil || !strings.Contains(log.String(), want) {
+			t.Errorf("%s: %v; want %q in\n%s", to, err, want, &log)
+		}
 	}
 }
 

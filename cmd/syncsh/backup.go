@@ -44,7 +44,7 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		if err != nil {
 			return err
 		}
-		if text := destinationWarning(location, ""); text != "" {
+		if text := backup.DestinationWarning(location, ""); text != "" {
 			warn(cmd, text)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {

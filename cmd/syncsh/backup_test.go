@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -33,26 +32,6 @@ func TestNameNew(t *testing.T) {
 			if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("old"), 0o600)); err != nil {
 				t.Fatal(err)
 			}
-		}
-	}
-}
-
-func TestDestinationWarning(t *testing.T) {
-	for location, want := range map[string]string{
-		"~/bk":                        "only a shell expands ~",
-		"user@host:x.snap":            "is the local path",
-		"nas1:/backups":               "is the local path",
-		"gs:/backups":                 "is the local path",
-		"data":                        "inside the data directory",
-		"./data/backups/":             "inside the data directory",
-		"data-backups":                "",
-		".":                           "",
-		"./host:x.snap":               "",
-		"at-2026-11-23T10:30:00.snap": "",
-		"s3://backups/shop":           "",
-	} {
-		if got := destinationWarning(location, "data"); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%s: %q, want %q", location, got, want)
 		}
 	}
 }

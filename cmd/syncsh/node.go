@@ -251,9 +251,6 @@ func (f *nodeFlags) advise() {
 	if info, err := os.Stat(f.conf.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
 		f.conf.Logger.Warn("the key file is accessible to all users on this host; run chmod o= "+f.conf.KeyFile, "mode", info.Mode())
 	}
-	if text := destinationWarning(f.backups.to, f.conf.Data); f.backups.to != "" && text != "" {
-		f.conf.Logger.Warn(text)
-	}
 	if login, _ := lastLogin(); login.User != "" {
 		f.conf.Logger.Info("commands without -c connect to the saved login's cluster, not to this node", "login", loginName(login))
 	}

@@ -78,6 +78,11 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	if dir, ok := cfg.Backups.Store.(backup.Dir); ok {
+		if text := backup.DestinationWarning(string(dir), cfg.Data); text != "" {
+			cfg.Logger.Warn(text)
+		}
+	}
 	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), ready: make(chan struct{}), deployed: make(chan struct{})}
 	go s.run()
 	return s, nil
