@@ -20,7 +20,7 @@ RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|V
 positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
 
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare site screenshots docs zones man clean
+.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -203,7 +203,8 @@ bench: ## run the Go benchmarks, except those of make wan; bin/syncsh bench load
 	$(TEST) -v -run '^$$' -bench . -skip '^BenchmarkWAN$$' -benchmem ./...
 
 RECORDS = $(TEST) ./internal/test/e2e -count=1 -timeout 1h -v -run '^TestRecords$$' -records
-bench-records: ## time and memory at 100,000, 1 M and 10 M records; Linux, 10 GiB of memory
+bench-records: compare-tool ## time and memory at 100,000, 1 M and 10 M records, and beside Redis at 1 M; Linux, 10 GiB of memory
+	$(COMPARE_RUN) -rows records
 	$(TEST) -v ./luafsm -run '^$$' -bench RecordMemory -benchtime 1x
 	$(RECORDS) 100000
 	$(RECORDS) 1000000
@@ -218,15 +219,22 @@ pgo: ## regenerate the CPU profile that guides the compiler; run it on an idle m
 # -mod=mod: the module of the comparison follows the dependencies of this one.
 COMPARE := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -mod=mod" $(GO) -C internal/test/compare
 
-compare: build ## on Linux: benchmark Redis, etcd, PySyncObj and lua5.1, and update docs/BENCHMARKS.md; QUICK=1 only checks the setup
-	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
+COMPARE_RUN := bin/compare -syncsh bin/syncsh -etcd bin/etcd -dir bin
+
+compare-tool: build
 	@$(COMPARE) build -o $(CURDIR)/bin/compare .
+
+# A selection of rows or systems is printed, and changes no file.
+compare: compare-tool ## on Linux: benchmark Redis, etcd, PySyncObj and lua5.1, and update the docs; ROWS=regexp SYSTEMS=regexp FLAGS='-time 10m'; QUICK=1 only checks the setup
+	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
 ifdef QUICK
 	$(COMPARE) vet . && $(COMPARE) test .
-	@cp docs/BENCHMARKS.md bin
-	bin/compare -syncsh bin/syncsh -etcd bin/etcd -dir bin -page bin/BENCHMARKS.md -accounts 5000 -rounds 1 -duration 100ms
+	@cp docs/BENCHMARKS.md README.md bin
+	$(COMPARE_RUN) -page bin/BENCHMARKS.md -readme bin/README.md -accounts 5000 -rounds 1 -duration 100ms
+else ifneq ($(value ROWS)$(value SYSTEMS),)
+	$(COMPARE_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
 else
-	bin/compare -syncsh bin/syncsh -etcd bin/etcd -dir bin -page docs/BENCHMARKS.md
+	$(COMPARE_RUN) -page docs/BENCHMARKS.md -readme README.md $(FLAGS)
 endif
 
 site: ## write the playground to bin/site: files for any web server

@@ -5,11 +5,15 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
 // colours has one colour per pair of systems, from the colour-blind-safe Okabe-Ito palette.
 var colours = []string{"#0072b2", "#d55e00", "#009e73"}
+
+// panels are the workloads that have a row for each number in inFlight.
+var panels = []workload{counter, transfer, halfReads, read}
 
 // chart draws throughput against requests in flight as SVG, with one panel per workload on
 // a shared logarithmic axis. Each syncsh configuration is a solid line, and the system it
@@ -22,6 +26,9 @@ func (r *report) chart() string {
 	)
 	low, high := math.Inf(1), math.Inf(-1) // the axis range, as exponents of ten
 	for c := range r.samples {
+		if c.setup != "" || !slices.Contains(panels, c.workload) {
+			continue
+		}
 		low, high = min(low, math.Floor(math.Log10(r.rate(c)))), max(high, math.Floor(math.Log10(r.rate(c)))+1)
 	}
 	y := func(power float64) float64 { return bottom - (bottom-top)*(power-low)/(high-low) }
@@ -42,7 +49,7 @@ func (r *report) chart() string {
 	for power := low; power <= high; power++ {
 		text(left-8, y(power)+4, "end", number(math.Pow(10, power)))
 	}
-	for p, w := range workloads {
+	for p, w := range panels {
 		x0 := float64(left + p*(panel+gap))
 		x := func(i int) float64 { return x0 + inset + float64(i*(panel-2*inset)/(len(inFlight)-1)) }
 		text(x0+panel/2, top-12, "middle", string(w))
@@ -59,7 +66,7 @@ func (r *report) chart() string {
 			}
 			var points []string
 			for i, n := range inFlight {
-				points = append(points, fmt.Sprintf("%.0f,%.1f", x(i), y(math.Log10(r.rate(cell{s, w, n})))))
+				points = append(points, fmt.Sprintf("%.0f,%.1f", x(i), y(math.Log10(r.rate(cell{system: s, row: row{w, n}})))))
 			}
 			line(strings.Join(points, " "), style(j))
 		}

@@ -7,15 +7,20 @@ import (
 	"encoding/xml"
 	"os"
 	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // memoryBank acknowledges every write, but discards the next one of the workload lose.
 type memoryBank struct {
 	mu       sync.Mutex
 	counter  int64
+	reads    int64
 	balances map[string]int64
 	lose     workload
 }
@@ -40,6 +45,9 @@ func (b *memoryBank) transfer(_ context.Context, from, to string, amount int64) 
 }
 
 func (b *memoryBank) balance(_ context.Context, account string) (int64, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reads++
 	return b.balances[account], nil
 }
 
@@ -67,8 +75,8 @@ func TestVerifyDetectsOneLostWrite(t *testing.T) {
 		if err := c.openAccounts(t.Context(), accounts); err != nil {
 			t.Fatal(err)
 		}
-		for _, w := range workloads {
-			s, err := goDriver(syncsh1, b).run(t.Context(), load{Workload: w, InFlight: 16, Seconds: 0.01, Accounts: accounts})
+		for _, w := range panels {
+			s, err := goDriver(syncsh1, "", b).run(t.Context(), load{Workload: w, InFlight: 16, Seconds: 0.01, Accounts: accounts})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -80,36 +88,130 @@ func TestVerifyDetectsOneLostWrite(t *testing.T) {
 	}
 }
 
-func TestWriteReplacesOnlyItsPart(t *testing.T) {
-	r := &report{options: options{accounts: 100}, samples: map[cell][]sample{}}
-	r.skip(missing("etcd", "build it"))
-	for s, ops := range map[system]int64{syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
-		for _, w := range workloads {
-			for _, n := range inFlight {
-				r.samples[cell{s, w, n}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025}}
+func TestWorkloadsReadTheirShare(t *testing.T) {
+	const requests = 10_000 // the tolerance is then ten standard deviations
+	for w, percent := range map[workload]int64{transfer: 0, halfReads: 50, mostReads: 90, read: 100} {
+		b := &memoryBank{balances: map[string]int64{}}
+		b.open(t.Context(), 0, 10)
+		for range requests {
+			if _, err := request(t.Context(), b, load{Workload: w, Accounts: 10}); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
-	page := filepath.Join(t.TempDir(), "page.md")
-	if err := os.WriteFile(page, []byte("before\n"+beginMark+"stale\n"+endMark+"after\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.write(page); err != nil {
-		t.Fatal(err)
-	}
-	text, _ := os.ReadFile(page)
-	for want, present := range map[string]bool{
-		"before\n" + beginMark: true, endMark + "after\n": true, "stale": false,
-		"- etcd skipped": true, string(etcd3): false,
-		"| read | 1,024 | 1,000 (0.25) | 123,000 (0.25) | 2,000 (0.25) |": true,
-		"| read | 1,024 | 62 | **0.50** |":                                true,
-	} {
-		if strings.Contains(string(text), want) != present {
-			t.Errorf("%q present: want %v in\n%s", want, present, text)
+		if got := 100 * b.reads / requests; got < percent-5 || got > percent+5 {
+			t.Errorf("%s: %d %% reads", w, got)
 		}
 	}
-	svg, _ := os.ReadFile(filepath.Join(filepath.Dir(page), chartFile))
-	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !strings.Contains(string(svg), string(redis1)) {
+}
+
+func TestSelectTrials(t *testing.T) {
+	for _, c := range []struct {
+		rows, systems string
+		want          []trial
+	}{
+		{"half.*/16$", "1 node", []trial{{{system: syncsh1, row: row{halfReads, 16}}, {system: redis1, row: row{halfReads, 16}}}}},
+		{"^read/1$", "Py", []trial{{{system: syncshPython, row: row{read, 1}}}}},
+		{"connections|watch", "", []trial{connectionsTrial, observersTrial}},
+		{"records", "", nil},
+	} {
+		o := options{rows: regexp.MustCompile(c.rows), systems: regexp.MustCompile(c.systems)}
+		if got := o.selectTrials(); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("rows %q, systems %q: %v", c.rows, c.systems, got)
+		}
+	}
+}
+
+// After the complete rounds, only the trial with a noisy cell runs again, for longer, until
+// that cell is steady.
+func TestNoisyCellsGetMoreRounds(t *testing.T) {
+	calls := 0
+	run := func(_ context.Context, l load) (sample, error) {
+		rate := 100_000.0
+		if l.Workload == transfer {
+			if calls++; calls == 1 {
+				rate /= 2
+			}
+		}
+		return sample{Ops: int64(rate * l.Seconds), Seconds: l.Seconds}, nil
+	}
+	steady, noisy := cell{system: syncsh1, row: row{counter, 1}}, cell{system: syncsh1, row: row{transfer, 1}}
+	r := &report{options: options{rounds: 3, duration: time.Millisecond}, samples: map[cell][]sample{}}
+	s := &schedule{report: r, clusters: []*cluster{{drivers: []driver{{system: syncsh1, run: run}}}},
+		trials: []trial{{steady}, {noisy}}, end: time.Now().Add(time.Hour), progress: func(string) {}}
+	if err := s.run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if n := len(r.samples[steady]); n != 3 {
+		t.Errorf("the steady cell has %d rounds", n)
+	}
+	if got := r.samples[noisy]; len(got) <= 3 || got[3].Seconds != extraFactor*got[0].Seconds || r.noise(noisy) > noiseGoal {
+		t.Errorf("the noisy cell has an error of %.2f after %v", r.noise(noisy), got)
+	}
+}
+
+// The median of the rounds' ratios would be 2 here, although both cells show the same rate.
+func TestRatiosAgreeWithTheFigures(t *testing.T) {
+	rounds := func(ops ...int64) []sample {
+		return each(ops, func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} })
+	}
+	r := &report{options: options{accounts: 100}, samples: map[cell][]sample{
+		{system: syncsh1, row: row{transfer, 16}}: rounds(2000, 4000, 1000),
+		{system: redis1, row: row{transfer, 16}}:  rounds(1000, 2000, 4000),
+	}, lua: map[string][]luaSample{}}
+	for _, method := range luaMethods {
+		r.lua[method] = []luaSample{{0.00104, 0.00090}, {0.00104, 0.00102}}
+	}
+	for _, want := range []string{"| transfer | 16 | 2,330 (1.0) | 2,330 (1.0) |", "| transfer | 16 | 1.0 |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
+		if !strings.Contains(r.markdown(), want) {
+			t.Errorf("no %q in\n%s", want, r.markdown())
+		}
+	}
+}
+
+func TestWriteReplacesOnlyItsPart(t *testing.T) {
+	dir := t.TempDir()
+	page, readme := filepath.Join(dir, "page.md"), filepath.Join(dir, "readme.md")
+	r := &report{options: options{accounts: 100, page: page, readme: readme}, samples: map[cell][]sample{}}
+	r.skip(missing("etcd", "build it"))
+	for s, ops := range map[system]int64{syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
+		for _, at := range rows {
+			r.samples[cell{system: s, row: at}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025}}
+		}
+	}
+	for i, c := range slices.Concat(connectionsTrial, observersTrial) {
+		r.samples[c] = []sample{{Ops: 1000, Seconds: 1, P99: 0.00025, CPU: 0.01 * float64(i+1)}}
+	}
+	for _, file := range []string{page, readme} {
+		if err := os.WriteFile(file, []byte("before\n"+beginMark+"stale\n"+endMark+"after\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.write(); err != nil {
+		t.Fatal(err)
+	}
+	for file, lines := range map[string][]string{
+		page: {
+			"- etcd skipped",
+			"| read | 1,024 | 1,000 (0.25) | 123,000 (0.25) | 2,000 (0.25) |",
+			"| read | 1,024 | 62 | **0.50** |",
+			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 20 | 2.0 |",
+			"| beside a mirror | 1,000 (0.25) | 60 | 1.5 |",
+		},
+		readme: {"| half transfers, half reads of a balance | 1,000 | 123,000 | 2,000 |"},
+	} {
+		data, _ := os.ReadFile(file)
+		text := string(data)
+		for _, want := range append(lines, "before\n"+beginMark, endMark+"after\n") {
+			if !strings.Contains(text, want) {
+				t.Errorf("no %q in\n%s", want, text)
+			}
+		}
+		if strings.Contains(text, "stale") || strings.Contains(text, string(etcd3)) {
+			t.Errorf("old text or a skipped system in\n%s", text)
+		}
+	}
+	svg, _ := os.ReadFile(filepath.Join(dir, chartFile))
+	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !strings.Contains(string(svg), string(redis1)) || strings.Contains(string(svg), "NaN") {
 		t.Errorf("chart: %v\n%s", err, svg)
 	}
 }

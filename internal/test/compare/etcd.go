@@ -61,7 +61,7 @@ func (t *testbed) etcdCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{name: string(etcd3), version: "etcd " + version, ledger: b, drivers: []driver{goDriver(etcd3, b)}}
+	c := &cluster{name: string(etcd3), version: "etcd " + version, ledger: b, drivers: []driver{goDriver(etcd3, "", b)}}
 	return c, c.openAccounts(t.ctx, t.accounts)
 }
 

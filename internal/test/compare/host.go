@@ -88,6 +88,17 @@ func cpuTime(pid int) (float64, error) {
 	return time.Duration(ts.Nano()).Seconds(), err
 }
 
+// residentMiB returns the memory of a process: field is VmRSS for the current size, or
+// VmHWM for the peak.
+func residentMiB(pid int, field string) (float64, error) {
+	_, rest, _ := strings.Cut(readProc(fmt.Sprint(pid, "/status")), field+":")
+	var kib float64
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return 0, fmt.Errorf("reading %s of process %d: %w", field, pid, err)
+	}
+	return kib / 1024, nil
+}
+
 func median(values []float64) float64 {
 	s := slices.Sorted(slices.Values(values))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2

@@ -19,13 +19,26 @@ const (
 	counter  workload = "counter"
 	transfer workload = "transfer"
 	read     workload = "read"
+	// The mixed workloads choose between a read and a transfer for each request.
+	halfReads workload = "half reads"
+	mostReads workload = "90 % reads"
 	// localRead reads from the client's memory. Only the Python systems support it.
 	localRead workload = "local read"
 )
 
-var (
-	workloads = []workload{counter, transfer, read, localRead}
-	inFlight  = []int{1, 16, 1024}
+// readPercent is the share of a workload's requests that read a balance.
+var readPercent = map[workload]int{halfReads: 50, mostReads: 90, read: 100}
+
+// A setup is how the load reaches a single node, or what else the node serves meanwhile.
+// The zero value is one pipelined connection and nothing else.
+type setup string
+
+const (
+	ownConns   setup = "native protocol" // a connection for each request in flight
+	overHTTP   setup = "HTTP"            // likewise
+	alone      setup = "alone"           // like the zero value, but measured in turns with the next two
+	withWatch  setup = "beside a watch"
+	withMirror setup = "beside a mirror"
 )
 
 const (
@@ -45,9 +58,15 @@ func accountName(i int) string { return "account:" + strconv.Itoa(i) }
 // a transfer that was lost or applied twice.
 func weight(i int) int64 { return int64(i%weights + 1) }
 
-// has reports whether a system can run a workload. PySyncObj has no remote reads.
+// has reports whether a system can run a workload.
 func (s system) has(w workload) bool {
-	return s == syncshPython || s == pySyncObj3 && w != read || s != pySyncObj3 && w != localRead
+	switch s {
+	case syncshPython:
+		return w != halfReads && w != mostReads
+	case pySyncObj3: // has no remote reads
+		return readPercent[w] == 0
+	}
+	return w != localRead
 }
 
 // load describes one measurement. workloads/load.py reads it as JSON.
@@ -63,13 +82,15 @@ type sample struct {
 	Seconds float64 `json:"seconds"`
 	P99     float64 `json:"p99"`   // 99th percentile latency in seconds
 	Moved   int64   `json:"moved"` // change in the checksum of the balances
+	CPU     float64 `json:"-"`     // the server's CPU time in seconds, if it is one process
 }
 
 func (s sample) rate() float64 { return float64(s.Ops) / s.Seconds }
 
-// A driver puts load on a cluster through one client and yields one column of results.
+// A driver puts load on a cluster in one way.
 type driver struct {
 	system system
+	setup  setup
 	run    func(context.Context, load) (sample, error)
 }
 
@@ -82,7 +103,7 @@ type ledger interface {
 	count(ctx context.Context) (int64, error)
 }
 
-// bank is a system that is driven from Go.
+// bank is a client of a system that is driven from Go.
 type bank interface {
 	increment(ctx context.Context) error
 	transfer(ctx context.Context, from, to string, amount int64) error
@@ -93,6 +114,7 @@ type bank interface {
 type cluster struct {
 	name, version string
 	addr          string // the leader's address
+	pid           int    // the server, if there is only one
 	ledger        ledger
 	drivers       []driver
 
@@ -141,9 +163,10 @@ func (c *cluster) verify(ctx context.Context, accounts int) error {
 	return nil
 }
 
-// goDriver runs a closed loop: one goroutine per request in flight, all sharing one client.
-func goDriver(s system, b bank) driver {
-	return driver{s, func(ctx context.Context, l load) (sample, error) {
+// goDriver runs a closed loop: one goroutine per request in flight. The goroutines are
+// spread evenly over the clients.
+func goDriver(s system, how setup, clients ...bank) driver {
+	return driver{s, how, func(ctx context.Context, l load) (sample, error) {
 		latencies, moved := make([][]time.Duration, l.InFlight), make([]int64, l.InFlight)
 		g, ctx := errgroup.WithContext(ctx)
 		start := time.Now()
@@ -151,7 +174,7 @@ func goDriver(s system, b bank) driver {
 		for i := range l.InFlight {
 			g.Go(func() error {
 				for sent := time.Now(); ; {
-					delta, err := request(ctx, b, l)
+					delta, err := request(ctx, clients[i%len(clients)], l)
 					if err != nil {
 						return err
 					}
@@ -177,20 +200,36 @@ func goDriver(s system, b bank) driver {
 	}}
 }
 
+// connectionsDriver is like goDriver, with a client for each request in flight. The clients
+// exist only during a measurement, so that they cost the server nothing during the others.
+func connectionsDriver(s system, how setup, dial func() (b bank, hangUp func(), err error)) driver {
+	return driver{s, how, func(ctx context.Context, l load) (sample, error) {
+		var clients []bank
+		for range l.InFlight {
+			b, hangUp, err := dial()
+			if err != nil {
+				return sample{}, err
+			}
+			defer hangUp()
+			clients = append(clients, b)
+		}
+		return goDriver(s, how, clients...).run(ctx, l)
+	}}
+}
+
 // request executes one random operation and returns its effect on the checksum.
 func request(ctx context.Context, b bank, l load) (int64, error) {
-	switch l.Workload {
-	case counter:
+	switch {
+	case l.Workload == counter:
 		return 0, b.increment(ctx)
-	case transfer:
-		from, amount := rand.N(l.Accounts), 1+rand.Int64N(10)
-		to := (from + 1 + rand.N(l.Accounts-1)) % l.Accounts
-		return amount * (weight(to) - weight(from)), b.transfer(ctx, accountName(from), accountName(to), amount)
-	default:
+	case rand.N(100) < readPercent[l.Workload]:
 		balance, err := b.balance(ctx, accountName(rand.N(l.Accounts)))
 		if err == nil && balance <= 0 {
 			err = fmt.Errorf("read a balance of %d", balance)
 		}
 		return 0, err
 	}
+	from, amount := rand.N(l.Accounts), 1+rand.Int64N(10)
+	to := (from + 1 + rand.N(l.Accounts-1)) % l.Accounts
+	return amount * (weight(to) - weight(from)), b.transfer(ctx, accountName(from), accountName(to), amount)
 }

@@ -33,7 +33,7 @@ func (t *testbed) newLuaBench() (*luaBench, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &luaBench{t, "Lua " + version, node, t.children[len(t.children)-1].Process.Pid}, nil
+	return &luaBench{t, "Lua " + version, node, t.newest().Process.Pid}, nil
 }
 
 func (b *luaBench) measureRound(ctx context.Context, r *report) error {

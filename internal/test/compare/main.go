@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command compare benchmarks syncsh against Redis, etcd, PySyncObj and Lua 5.1 on one host,
-// and rewrites the results in docs/BENCHMARKS.md, which also explains the method. Run it
-// with "make compare".
+// and rewrites the results in README.md and in docs/BENCHMARKS.md, which explains the
+// method. Run it with "make compare".
 //
 // It is a separate module so that the peers' clients are not dependencies of syncsh.
 package main
@@ -16,6 +16,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -25,37 +26,52 @@ import (
 var workloadFiles embed.FS
 
 const (
-	// roundsEnd is the deadline for the last round, measured from the start. It leaves
-	// enough time to verify the state and still finish the run within ten minutes.
-	roundsEnd = 8*time.Minute + 30*time.Second
-	// giveUp is the timeout for the whole run, in case a server stops responding.
-	giveUp = 20 * time.Minute
+	// grace is how long a run may exceed its time limit before it is abandoned, in case a
+	// server stops responding.
+	grace = 10 * time.Minute
 	// timeout bounds a request or a server's start. It is generous because a failed request
 	// has an unknown outcome and therefore ends the run.
 	timeout = time.Minute
 )
 
 type options struct {
-	syncsh, etcd string // paths of the binaries
-	dir, page    string
-	accounts     int
-	rounds       int
-	duration     time.Duration
+	syncsh, etcd  string // paths of the binaries
+	dir           string
+	page, readme  string
+	rows, systems *regexp.Regexp
+	accounts      int
+	rounds        int
+	duration      time.Duration
+	limit         time.Duration
 }
 
 func main() {
 	log.SetFlags(0)
-	var o options
+	all := regexp.MustCompile("")
+	o := options{rows: all, systems: all}
+	pattern := func(into **regexp.Regexp) func(string) error {
+		return func(text string) (err error) {
+			*into, err = regexp.Compile(text)
+			return err
+		}
+	}
 	flag.StringVar(&o.syncsh, "syncsh", "syncsh", "syncsh binary")
 	flag.StringVar(&o.etcd, "etcd", "etcd", "etcd binary")
 	flag.StringVar(&o.dir, "dir", ".", "directory on the disk to measure, for temporary data")
 	flag.StringVar(&o.page, "page", "", "Markdown file to update; the chart is written next to it")
-	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts")
-	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds")
-	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "duration of each measurement")
+	flag.StringVar(&o.readme, "readme", "", "Markdown file to update with the headline figures")
+	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'connections', 'watch', 'records' or 'lua'", pattern(&o.rows))
+	flag.Func("systems", "`regexp` that selects systems by their column headings, such as '1 node'", pattern(&o.systems))
+	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
+	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
+	flag.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement in those rounds")
+	flag.DurationVar(&o.limit, "time", 20*time.Minute, "time from the start by which measurements end; noisy rows get what the rounds leave")
 	flag.Parse()
-	if o.accounts < 2 || o.rounds < 1 || o.duration <= 0 {
-		log.Fatal("compare: -accounts must be at least 2; -rounds and -duration must be positive")
+	if o.accounts < 2 || o.rounds < 1 || o.duration <= 0 || o.limit < 0 {
+		log.Fatal("compare: -accounts must be at least 2; -rounds and -duration must be positive; -time must not be negative")
+	}
+	if o.rows.String()+o.systems.String() != "" && o.page+o.readme != "" {
+		log.Fatal("compare: -page and -readme require a complete run, without -rows or -systems")
 	}
 	if err := run(o); err != nil {
 		log.Fatal("compare: ", err)
@@ -63,9 +79,13 @@ func main() {
 }
 
 func run(o options) (err error) {
+	trials, withRecords, withLua := o.selectTrials(), o.rows.MatchString("records"), o.rows.MatchString("lua")
+	if len(trials) == 0 && !withRecords && !withLua {
+		return errors.New("-rows and -systems select nothing")
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	defer time.AfterFunc(giveUp, stop).Stop()
+	defer time.AfterFunc(o.limit+grace, stop).Stop()
 	start := time.Now()
 	progress := func(step string) { log.Printf("%4.0f s  %s", time.Since(start).Seconds(), step) }
 
@@ -75,48 +95,28 @@ func run(o options) (err error) {
 	}
 	defer func() { t.close(err != nil) }()
 	r := &report{options: o, host: describeHost(t.dir), samples: map[cell][]sample{}}
-
-	var clusters []*cluster
-	for _, startCluster := range []func() (*cluster, error){t.syncshCluster, t.etcdCluster, t.syncshSingle, t.redisSingle, t.pySyncObjCluster} {
-		c, err := startCluster()
-		if r.skip(err) {
-			continue
+	if withRecords {
+		if err := t.measureRecords(r); err != nil && !r.skip(err) {
+			return fmt.Errorf("records: %w", err)
 		}
-		if err != nil {
-			return err
-		}
-		progress("started " + c.name)
-		clusters = append(clusters, c)
-		r.versions = append(r.versions, c.version)
+		progress("measured the records")
 	}
-	python, err := t.pythonClient(clusters[0])
-	if err == nil {
-		clusters[0].drivers = append(clusters[0].drivers, python)
-	} else if !r.skip(err) {
+	clusters, err := t.startClusters(r, trials, progress)
+	if err != nil {
 		return err
 	}
-	lua, err := t.newLuaBench()
-	if err == nil {
-		r.versions = append(r.versions, lua.version)
-	} else if !r.skip(err) {
-		return err
-	}
-
-	for r.completed < o.rounds {
-		began := time.Now()
-		if err := measureRound(ctx, r, clusters); err != nil {
+	var lua *luaBench
+	if withLua {
+		if lua, err = t.newLuaBench(); err == nil {
+			r.versions = append(r.versions, lua.version)
+		} else if !r.skip(err) {
 			return err
 		}
-		if lua != nil {
-			if err := lua.measureRound(ctx, r); err != nil {
-				return err
-			}
-		}
-		r.completed++
-		progress(fmt.Sprint("finished round ", r.completed))
-		if time.Since(start)+time.Since(began) > roundsEnd {
-			break
-		}
+	}
+
+	s := &schedule{report: r, clusters: clusters, trials: trials, lua: lua, end: start.Add(o.limit), progress: progress}
+	if err := s.run(ctx); err != nil {
+		return err
 	}
 	for _, c := range clusters {
 		if err := c.verify(ctx, o.accounts); err != nil {
@@ -124,41 +124,48 @@ func run(o options) (err error) {
 		}
 	}
 	progress("verified the final state")
-
 	fmt.Print(r.markdown())
-	if o.page == "" {
-		return nil
-	}
-	return r.write(o.page)
+	return r.write()
 }
 
-// measureRound runs every benchmark once. The order of the systems is reversed every other
-// round, so that a drift in the host's speed affects them equally.
-func measureRound(ctx context.Context, r *report, clusters []*cluster) error {
-	order := slices.Clone(clusters)
-	if r.completed%2 == 1 {
-		slices.Reverse(order)
+// startClusters starts the installed systems that the trials need.
+func (t *testbed) startClusters(r *report, trials []trial, progress func(string)) (clusters []*cluster, _ error) {
+	needs := func(s system) bool {
+		return slices.ContainsFunc(slices.Concat(trials...), func(c cell) bool { return c.system == s })
 	}
-	for _, w := range workloads {
-		for _, n := range inFlight {
-			for _, c := range order {
-				for _, d := range c.drivers {
-					if !d.system.has(w) {
-						continue
-					}
-					awaitIdle(r.duration)
-					s, err := d.run(ctx, load{Workload: w, InFlight: n, Seconds: r.duration.Seconds(), Accounts: r.accounts})
-					if err != nil {
-						return fmt.Errorf("%s: %s, %d in flight: %w", d.system, w, n, err)
-					}
-					c.record(w, s)
-					k := cell{d.system, w, n}
-					r.samples[k] = append(r.samples[k], s)
-				}
-			}
+	for _, kind := range []struct {
+		needed bool
+		start  func() (*cluster, error)
+	}{
+		{needs(syncsh3) || needs(syncshPython), t.syncshCluster},
+		{needs(etcd3), t.etcdCluster},
+		{needs(syncsh1), t.syncshSingle},
+		{needs(redis1), t.redisSingle},
+		{needs(pySyncObj3), t.pySyncObjCluster},
+	} {
+		if !kind.needed {
+			continue
+		}
+		c, err := kind.start()
+		if r.skip(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		progress("started " + c.name)
+		clusters = append(clusters, c)
+		r.versions = append(r.versions, c.version)
+	}
+	if needs(syncshPython) {
+		python, err := t.pythonClient(clusters[0])
+		if err == nil {
+			clusters[0].drivers = append(clusters[0].drivers, python)
+		} else if !r.skip(err) {
+			return nil, err
 		}
 	}
-	return nil
+	return clusters, nil
 }
 
 // errMissing is wrapped in the error returned when a compared system is not installed.

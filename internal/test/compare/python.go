@@ -31,7 +31,7 @@ func (t *testbed) pythonClient(c *cluster) (driver, error) {
 		return driver{}, fmt.Errorf("syncsh generate: %w: %s", err, out)
 	}
 	w, err := t.startWorker("python", python, t.path("drive_syncsh.py"), c.addr)
-	return driver{syncshPython, w.run}, err
+	return driver{system: syncshPython, run: w.run}, err
 }
 
 // pySyncObjCluster starts three processes. PySyncObj is a library without a separate
@@ -66,7 +66,7 @@ func (t *testbed) pySyncObjCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{name: string(pySyncObj3), ledger: leader, drivers: []driver{{pySyncObj3, leader.run}},
+	c := &cluster{name: string(pySyncObj3), ledger: leader, drivers: []driver{{system: pySyncObj3, run: leader.run}},
 		version: fmt.Sprintf("PySyncObj %s (Python %s)", version, t.version(python, "--version"))}
 	return c, c.openAccounts(t.ctx, t.accounts)
 }

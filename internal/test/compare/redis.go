@@ -11,33 +11,53 @@ import (
 )
 
 func (t *testbed) redisSingle() (*cluster, error) {
-	version := t.version("redis-server", "--version")
-	if version == "" {
-		return nil, missing("Redis", "apt-get install redis-server")
+	conn, addr, err := t.startRedis("redis")
+	if err != nil {
+		return nil, err
+	}
+	b := redisBank{conn}
+	dial := func() (bank, func(), error) {
+		conn, err := dialRedis(addr)
+		if err != nil {
+			return nil, nil, err
+		}
+		return redisBank{conn}, conn.Close, nil
+	}
+	c := &cluster{name: string(redis1), version: t.redisVersion(), pid: t.newest().Process.Pid, ledger: b,
+		drivers: []driver{goDriver(redis1, "", b), connectionsDriver(redis1, ownConns, dial)}}
+	return c, c.openAccounts(t.ctx, t.accounts)
+}
+
+func (t *testbed) redisVersion() string { return "Redis " + t.version("redis-server", "--version") }
+
+// startRedis starts a durable server and connects to it.
+func (t *testbed) startRedis(name string) (c rueidis.Client, addr string, err error) {
+	if t.version("redis-server", "--version") == "" {
+		return nil, "", missing("Redis", "apt-get install redis-server")
 	}
 	addrs, err := t.freeAddrs(1)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	host, port, _ := net.SplitHostPort(addrs[0])
-	err = t.start("redis", t.command("redis-server", "--bind", host, "--port", port, "--dir", t.dir, "--loglevel", "warning",
-		"--save", "", "--appendonly", "yes", "--appendfsync", "always"))
+	err = t.start(name, t.command("redis-server", "--bind", host, "--port", port, "--dir", t.dir, "--loglevel", "warning",
+		"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--appenddirname", name))
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	var b redisBank
 	err = t.await("Redis", func(context.Context) (err error) {
-		// rueidis pipelines concurrent requests on one connection, as the syncsh client does.
-		b.c, err = rueidis.NewClient(rueidis.ClientOption{
-			InitAddress: addrs, ForceSingleClient: true, DisableCache: true, PipelineMultiplex: -1, ConnWriteTimeout: timeout,
-		})
+		c, err = dialRedis(addrs[0])
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	c := &cluster{name: string(redis1), version: "Redis " + version, ledger: b, drivers: []driver{goDriver(redis1, b)}}
-	return c, c.openAccounts(t.ctx, t.accounts)
+	return c, addrs[0], err
+}
+
+// dialRedis returns a client that pipelines concurrent requests on one connection, as the
+// syncsh client does.
+func dialRedis(addr string) (rueidis.Client, error) {
+	return rueidis.NewClient(rueidis.ClientOption{
+		InitAddress: []string{addr}, ForceSingleClient: true, DisableCache: true, DisableRetry: true, PipelineMultiplex: -1, ConnWriteTimeout: timeout,
+	})
 }
 
 var (

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,18 +42,14 @@ const (
 	chartFile = "compare.svg"
 )
 
-type cell struct {
-	system   system
-	workload workload
-	inFlight int
-}
-
 type report struct {
 	options
 	host      string
 	versions  []string
 	skipped   []string
-	completed int                    // number of completed rounds
+	completed int // number of rounds that measured every row
+	extra     int // number of further rounds of single trials
+	records   map[system]recordsResult
 	samples   map[cell][]sample      // one sample per round
 	lua       map[string][]luaSample // by method, one per round
 }
@@ -62,23 +60,44 @@ func (r *report) skip(err error) bool {
 	if !errors.Is(err, errMissing) {
 		return false
 	}
-	log.Print(err)
-	r.skipped = append(r.skipped, err.Error())
+	if !slices.Contains(r.skipped, err.Error()) {
+		log.Print(err)
+		r.skipped = append(r.skipped, err.Error())
+	}
 	return true
 }
 
-func (r *report) measured(s system) bool { return r.samples[cell{s, counter, 1}] != nil }
+// measured reports whether a system has a figure in the main table.
+func (r *report) measured(s system) bool {
+	return slices.ContainsFunc(rows, func(at row) bool { return r.samples[cell{system: s, row: at}] != nil })
+}
 
-func (r *report) rate(c cell) float64 { return median(each(r.samples[c], sample.rate)) }
-
-// ratio computes the pair's ratio in each round and returns the median. Comparing within a
-// round cancels drift in the host's speed.
-func (r *report) ratio(pair [2]system, w workload, n int) float64 {
-	ratios := each(r.samples[cell{pair[0], w, n}], sample.rate)
-	for i, peer := range r.samples[cell{pair[1], w, n}] {
-		ratios[i] /= peer.rate()
+// total adds up a cell's rounds. A median would hide the rounds with a snapshot or a garbage
+// collection, which users do pay for.
+func (r *report) total(c cell) (sum sample) {
+	for _, s := range r.samples[c] {
+		sum.Ops, sum.Seconds, sum.CPU = sum.Ops+s.Ops, sum.Seconds+s.Seconds, sum.CPU+s.CPU
 	}
-	return median(ratios)
+	return sum
+}
+
+func (r *report) rate(c cell) float64 { return r.total(c).rate() }
+
+// cpu returns the server's CPU time per operation, in microseconds.
+func (r *report) cpu(c cell) float64 { return 1e6 * r.total(c).CPU / float64(r.total(c).Ops) }
+
+// noise returns the standard error of a cell's rate as a fraction of it, or 0 if the cell
+// has fewer than two rounds.
+func (r *report) noise(c cell) float64 {
+	n := float64(len(r.samples[c]))
+	if n < 2 {
+		return 0
+	}
+	var variance float64
+	for _, s := range r.samples[c] {
+		variance += math.Pow(s.rate()/r.rate(c)-1, 2) / (n - 1)
+	}
+	return math.Sqrt(variance / n)
 }
 
 func (r *report) markdown() string {
@@ -89,87 +108,194 @@ func (r *report) markdown() string {
 			versions = append(versions, v)
 		}
 	}
-	var spreads []float64
-	for _, samples := range r.samples {
-		rates := each(samples, sample.rate)
-		spreads = append(spreads, 100*(slices.Max(rates)-slices.Min(rates))/median(rates))
-	}
 	fmt.Fprintf(&b, "- Host: %s.\n- Versions: %s.\n", r.host, strings.Join(versions, ", "))
-	fmt.Fprintf(&b, "- Run: %s, %s accounts, median of %d × %v. A cell's fastest and slowest rounds typically differ by %.0f %%, at most by %.0f %%.\n",
-		time.Now().Format(time.DateOnly), number(float64(r.accounts)), r.completed, r.duration, median(spreads), slices.Max(spreads))
+	fmt.Fprintf(&b, "- Run: %s, %s accounts, %d × %v for each cell, and %d more rounds of %v for noisy ones.",
+		time.Now().Format(time.DateOnly), number(float64(r.accounts)), r.completed, r.duration, r.extra, extraFactor*r.duration)
+	if noise := each(slices.Collect(maps.Keys(r.samples)), r.noise); len(noise) > 0 && r.completed > 1 {
+		fmt.Fprintf(&b, " A cell's standard error is typically %.0f %%, at most %.0f %%.", 100*median(noise), 100*slices.Max(noise))
+	}
+	b.WriteString("\n")
 	for _, line := range r.skipped {
 		fmt.Fprintf(&b, "- %s.\n", line)
 	}
-	fmt.Fprintf(&b, "\n![Operations per second by workload and requests in flight](%s)\n", chartFile)
+	if r.page != "" {
+		fmt.Fprintf(&b, "\n![Operations per second by workload and requests in flight](%s)\n", chartFile)
+	}
 	r.writeRates(&b)
 	r.writeRatios(&b)
+	r.writeConnections(&b)
+	r.writeObservers(&b)
+	r.writeRecords(&b)
 	r.writeLua(&b)
 	return b.String()
 }
 
+// writeTable writes a caption and a table of figures. It omits lines in which all but the
+// given number of label columns are empty, and writes nothing if no line is left.
+func writeTable(b *strings.Builder, caption string, labels int, head []string, lines [][]string) {
+	lines = slices.DeleteFunc(lines, func(line []string) bool { return strings.Join(line[labels:], "") == "" })
+	if len(lines) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "\n%s\n\n| %s |\n|---|%s\n", caption, strings.Join(head, " | "), strings.Repeat("--:|", len(head)-1))
+	for _, line := range lines {
+		fmt.Fprintf(b, "| %s |\n", strings.Join(line, " | "))
+	}
+}
+
+// writeGrid writes a table with a line for each row.
+func writeGrid(b *strings.Builder, caption string, columns []string, value func(column int, at row) string) {
+	writeTable(b, caption, 2, append([]string{"workload", "in flight"}, columns...), each(rows, func(at row) []string {
+		line := []string{string(at.workload), thousands(at.inFlight)}
+		for i := range columns {
+			line = append(line, value(i, at))
+		}
+		return line
+	}))
+}
+
+// figure formats a figure of a cell, or returns "" if the cell was not measured.
+func (r *report) figure(of func(cell) float64, c cell) string {
+	if r.samples[c] == nil {
+		return ""
+	}
+	return number(of(c))
+}
+
+// rateAndLatency formats a cell's throughput with its 99th percentile of latency.
+func (r *report) rateAndLatency(c cell) string {
+	if r.samples[c] == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s (%s)", number(r.rate(c)), number(median(each(r.samples[c], func(s sample) float64 { return s.P99 * 1e3 }))))
+}
+
+// relative formats the ratio of two cells' figures, or returns "" unless both were measured.
+func (r *report) relative(of func(cell) float64, c, base cell) string {
+	if r.samples[c] == nil || r.samples[base] == nil || c == base {
+		return ""
+	}
+	return number(ratio(of(c), of(base)))
+}
+
+// ratio divides two figures as they are printed, so that a reader gets the same result.
+func ratio(a, b float64) float64 { return printed(a) / printed(b) }
+
+func printed(v float64) float64 {
+	f, _ := strconv.ParseFloat(strings.ReplaceAll(number(v), ",", ""), 64) // number's result is valid
+	return f
+}
+
 func (r *report) writeRates(b *strings.Builder) {
 	columns := slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !r.measured(s) })
-	b.WriteString("\nOperations per second, with the 99th percentile of latency in milliseconds:\n\n")
-	writeGrid(b, each(columns, func(s system) string { return string(s) }), func(i int, w workload, n int) string {
-		c := cell{columns[i], w, n}
-		if !c.system.has(w) {
-			return ""
-		}
-		return fmt.Sprintf("%s (%s)", number(r.rate(c)), number(median(each(r.samples[c], func(s sample) float64 { return s.P99 * 1e3 }))))
-	})
+	writeGrid(b, "Operations per second, with the 99th percentile of latency in milliseconds:",
+		each(columns, func(s system) string { return string(s) }),
+		func(i int, at row) string { return r.rateAndLatency(cell{system: columns[i], row: at}) })
 }
 
 func (r *report) writeRatios(b *strings.Builder) {
 	pairs := slices.DeleteFunc(slices.Clone(matchups), func(p [2]system) bool { return !r.measured(p[0]) || !r.measured(p[1]) })
-	if len(pairs) == 0 {
-		return
-	}
-	b.WriteString("\nThroughput of syncsh relative to each peer. **Bold** marks where syncsh loses:\n\n")
-	writeGrid(b, each(pairs, func(p [2]system) string { return string(p[0] + " ÷ " + p[1]) }), func(i int, w workload, n int) string {
-		if !pairs[i][0].has(w) || !pairs[i][1].has(w) {
-			return ""
-		}
-		ratio := r.ratio(pairs[i], w, n)
-		if ratio < 1 {
-			return "**" + number(ratio) + "**"
-		}
-		return number(ratio)
-	})
+	writeGrid(b, "Throughput of syncsh relative to each peer. **Bold** marks where syncsh loses:",
+		each(pairs, func(p [2]system) string { return string(p[0] + " ÷ " + p[1]) }),
+		func(i int, at row) string {
+			text := r.relative(r.rate, cell{system: pairs[i][0], row: at}, cell{system: pairs[i][1], row: at})
+			if strings.HasPrefix(text, "0") {
+				return "**" + text + "**"
+			}
+			return text
+		})
 }
 
-// writeGrid writes a table with a row for each workload and number of requests in flight.
-func writeGrid(b *strings.Builder, columns []string, value func(column int, w workload, n int) string) {
-	fmt.Fprintf(b, "| workload | in flight | %s |\n|---|%s\n", strings.Join(columns, " | "), strings.Repeat("--:|", 1+len(columns)))
-	for _, w := range workloads {
-		for _, n := range inFlight {
-			fmt.Fprintf(b, "| %s | %s |", w, thousands(n))
-			for i := range columns {
-				fmt.Fprintf(b, " %s |", value(i, w, n))
-			}
-			b.WriteString("\n")
-		}
+func (r *report) writeConnections(b *strings.Builder) {
+	native, redis := connectionsTrial[0], connectionsTrial[2]
+	writeTable(b, fmt.Sprintf("Transfers from %d connections, with one request in flight on each:", native.inFlight), 1,
+		[]string{"server", "per second (p99 in ms)", "÷ Redis", "server CPU per transfer, µs", "÷ syncsh's native protocol"},
+		each(connectionsTrial, func(c cell) []string {
+			return []string{fmt.Sprint(c.system, ", ", c.setup), r.rateAndLatency(c), r.relative(r.rate, c, redis), r.figure(r.cpu, c), r.relative(r.cpu, c, native)}
+		}))
+}
+
+func (r *report) writeObservers(b *strings.Builder) {
+	base := observersTrial[0]
+	writeTable(b, fmt.Sprintf("Transfers with %s in flight on one syncsh node, while another client follows a value that they don't change:", thousands(base.inFlight)), 1,
+		[]string{"transfers", "per second (p99 in ms)", "server CPU per transfer, µs", "÷ alone"},
+		each(observersTrial, func(c cell) []string {
+			return []string{string(c.setup), r.rateAndLatency(c), r.figure(r.cpu, c), r.relative(r.cpu, c, base)}
+		}))
+}
+
+func (r *report) writeRecords(b *strings.Builder) {
+	if r.records == nil {
+		return
 	}
+	ours, theirs := r.records[syncsh1], r.records[redis1]
+	line := func(label string, ours, theirs float64) []string {
+		return []string{label, number(ours), number(theirs), number(ratio(ours, theirs))}
+	}
+	writeTable(b, fmt.Sprintf("%s records of five fields on one node. A ratio above 1 means that syncsh needs more:", number(float64(r.accounts))), 1,
+		[]string{"records", "syncsh", "Redis", "ratio"}, [][]string{
+			line("restart from a snapshot, s", median(ours.elapsed), median(theirs.elapsed)),
+			line("CPU time of that restart, s", median(ours.cpu), median(theirs.cpu)),
+			line("resident memory after it, MiB", median(ours.resident), median(theirs.resident)),
+			line("peak resident memory while inserting, MiB", ours.peak, theirs.peak),
+		})
 }
 
 func (r *report) writeLua(b *strings.Builder) {
 	if r.lua == nil {
 		return
 	}
-	b.WriteString("\nCPU time of a Lua method in milliseconds. A ratio above 1 means that syncsh is slower:\n\n")
-	b.WriteString("| method | syncsh | lua5.1 | ratio |\n|---|--:|--:|--:|\n")
 	logSum := 0.0
-	for _, method := range luaMethods {
-		of := func(f func(luaSample) float64) float64 { return median(each(r.lua[method], f)) }
-		ratio := of(func(s luaSample) float64 { return s.syncsh / s.reference })
-		logSum += math.Log(ratio)
-		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", method,
-			number(of(func(s luaSample) float64 { return s.syncsh * 1e3 })), number(of(func(s luaSample) float64 { return s.reference * 1e3 })), number(ratio))
-	}
-	fmt.Fprintf(b, "| geometric mean | | | %s |\n", number(math.Exp(logSum/float64(len(luaMethods)))))
+	lines := each(luaMethods, func(method string) []string {
+		var ours, theirs float64
+		for _, s := range r.lua[method] {
+			ours += 1e3 * s.syncsh / float64(len(r.lua[method]))
+			theirs += 1e3 * s.reference / float64(len(r.lua[method]))
+		}
+		logSum += math.Log(ratio(ours, theirs))
+		return []string{"`" + method + "`", number(ours), number(theirs), number(ratio(ours, theirs))}
+	})
+	writeTable(b, "CPU time of a Lua method in milliseconds. A ratio above 1 means that syncsh is slower:", 1,
+		[]string{"method", "syncsh", "lua5.1", "ratio"},
+		append(lines, []string{"geometric mean", "", "", number(math.Exp(logSum / float64(len(luaMethods))))}))
 }
 
-// write replaces the generated part of a page, and writes the chart next to it.
-func (r *report) write(page string) error {
+// headlines returns the README's table.
+func (r *report) headlines() string {
+	columns := slices.DeleteFunc([]system{syncsh3, etcd3, syncsh1, redis1}, func(s system) bool { return !r.measured(s) })
+	line := func(label string, at row) []string {
+		return append([]string{label}, each(columns, func(s system) string { return r.figure(r.rate, cell{system: s, row: at}) })...)
+	}
+	var b strings.Builder
+	writeTable(&b, fmt.Sprintf("With durable writes, and all servers and one Go client sharing %d cores, in operations per second:", runtime.NumCPU()), 1,
+		append([]string{"workload"}, each(columns, func(s system) string { return string(s) })...), [][]string{
+			line("counter, one request at a time", row{counter, 1}),
+			line("counter, 1,024 in flight", row{counter, 1024}),
+			line(fmt.Sprintf("transfers among %s accounts, 1,024 in flight", number(float64(r.accounts))), row{transfer, 1024}),
+			line("half transfers, half reads of a balance", row{halfReads, 1024}),
+			line("10 % transfers, 90 % reads", row{mostReads, 1024}),
+		})
+	return strings.TrimPrefix(b.String(), "\n")
+}
+
+// write updates the page, the chart next to it and the README, if the options name them.
+func (r *report) write() error {
+	if r.page != "" {
+		if err := replaceGenerated(r.page, r.markdown()); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(filepath.Dir(r.page), chartFile), []byte(r.chart()), 0o644); err != nil {
+			return err
+		}
+	}
+	if r.readme == "" {
+		return nil
+	}
+	return replaceGenerated(r.readme, r.headlines())
+}
+
+// replaceGenerated replaces the generated part of a page.
+func replaceGenerated(page, part string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -179,10 +305,7 @@ func (r *report) write(page string) error {
 	if !ok {
 		return fmt.Errorf("%s lacks the lines %q and %q", page, beginMark, endMark)
 	}
-	if err := os.WriteFile(filepath.Join(filepath.Dir(page), chartFile), []byte(r.chart()), 0o644); err != nil {
-		return err
-	}
-	return os.WriteFile(page, []byte(before+beginMark+"\n"+r.markdown()+"\n"+endMark+after), 0o644)
+	return os.WriteFile(page, []byte(before+beginMark+"\n"+part+"\n"+endMark+after), 0o644)
 }
 
 // number formats v > 0 with two significant digits, or with three if v >= 100.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 
@@ -14,15 +15,31 @@ import (
 )
 
 func (t *testbed) syncshCluster() (*cluster, error) { return t.syncshBank(syncsh3, 3) }
-func (t *testbed) syncshSingle() (*cluster, error)  { return t.syncshBank(syncsh1, 1) }
 
-func (t *testbed) syncshBank(s system, size int) (*cluster, error) {
-	out, err := t.command(t.syncsh, "version", "--json").Output()
+func (t *testbed) syncshSingle() (*cluster, error) {
+	c, err := t.syncshBank(syncsh1, 1)
 	if err != nil {
 		return nil, err
 	}
-	var build struct{ Version, Go string }
-	if err := json.Unmarshal(out, &build); err != nil {
+	c.pid = t.newest().Process.Pid
+	pipelined := c.drivers[0]
+	dialNative := func() (bank, func(), error) {
+		conn, err := t.dialSyncsh(c.addr)
+		return syncshBank{conn}, func() { conn.Close() }, err
+	}
+	c.drivers = append(c.drivers,
+		connectionsDriver(syncsh1, ownConns, dialNative),
+		connectionsDriver(syncsh1, overHTTP, func() (bank, func(), error) { return dialHTTP(c.addr) }),
+		driver{syncsh1, alone, pipelined.run},
+		t.beside(pipelined, withWatch, c.addr, watchNobody),
+		t.beside(pipelined, withMirror, c.addr, mirrorCount),
+	)
+	return c, nil
+}
+
+func (t *testbed) syncshBank(s system, size int) (*cluster, error) {
+	version, err := t.syncshVersion()
+	if err != nil {
 		return nil, err
 	}
 	leader, addr, err := t.startSyncsh("bank", size, "fsync")
@@ -30,8 +47,75 @@ func (t *testbed) syncshBank(s system, size int) (*cluster, error) {
 		return nil, err
 	}
 	b := syncshBank{leader}
-	c := &cluster{name: string(s), version: fmt.Sprintf("syncsh %s (%s)", build.Version, build.Go), addr: addr, ledger: b, drivers: []driver{goDriver(s, b)}}
+	c := &cluster{name: string(s), version: version, addr: addr, ledger: b, drivers: []driver{goDriver(s, "", b)}}
 	return c, c.openAccounts(t.ctx, t.accounts)
+}
+
+func (t *testbed) syncshVersion() (string, error) {
+	out, err := t.command(t.syncsh, "version", "--json").Output()
+	if err != nil {
+		return "", err
+	}
+	var build struct{ Version, Go string }
+	err = json.Unmarshal(out, &build)
+	return fmt.Sprintf("syncsh %s (%s)", build.Version, build.Go), err
+}
+
+func (t *testbed) dialSyncsh(addr string) (*client.Client, error) {
+	return client.Dial(t.ctx, client.Config{Addrs: []string{addr}, Timeout: timeout})
+}
+
+// An observer starts to follow a part of the bank that transfers don't change. check fails
+// unless it has done so without interruption.
+type observer func(ctx context.Context, c *client.Client) (check func() error, err error)
+
+// beside returns a driver that runs d while another client observes the bank.
+func (t *testbed) beside(d driver, how setup, addr string, observe observer) driver {
+	return driver{d.system, how, func(ctx context.Context, l load) (sample, error) {
+		c, err := t.dialSyncsh(addr)
+		if err != nil {
+			return sample{}, err
+		}
+		defer c.Close()
+		check, err := observe(ctx, c)
+		if err != nil {
+			return sample{}, err
+		}
+		s, err := d.run(ctx, l)
+		return s, errors.Join(err, check())
+	}}
+}
+
+// watchNobody watches an unused key of the table that transfers write.
+func watchNobody(ctx context.Context, c *client.Client) (func() error, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	next, stop := iter.Pull2(c.Watch(ctx, client.WatchOptions{Object: "bank", Path: []any{"balances", "nobody"}}))
+	if _, err, _ := next(); err != nil { // the initial value
+		stop()
+		cancel()
+		return nil, err
+	}
+	ended := make(chan error)
+	go func() {
+		event, err, ok := next()
+		if stop(); ok && err == nil {
+			err = fmt.Errorf("the unrelated watch received a %v", event.Kind)
+		}
+		ended <- err
+	}()
+	return func() error {
+		cancel()
+		return <-ended
+	}, nil
+}
+
+func mirrorCount(ctx context.Context, c *client.Client) (func() error, error) {
+	m, err := c.Mirror(ctx, client.MirrorOptions{Object: "bank", Path: []any{"count"}})
+	return func() error {
+		defer m.Close()
+		_, err := m.Get(ctx)
+		return err
+	}, err
 }
 
 // startSyncsh starts a cluster, deploys the script named after the given object, and
@@ -56,7 +140,7 @@ func (t *testbed) startSyncsh(object string, size int, durability string) (leade
 	if err != nil {
 		return nil, "", err
 	}
-	leader, err = client.Dial(t.ctx, client.Config{Addrs: []string{addr}, Timeout: timeout})
+	leader, err = t.dialSyncsh(addr)
 	return leader, addr, err
 }
 

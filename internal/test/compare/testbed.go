@@ -46,8 +46,7 @@ func newTestbed(ctx context.Context, o options) (*testbed, error) {
 // close kills the children and deletes their data. After a failure it prints the end of their logs.
 func (t *testbed) close(failed bool) {
 	for _, cmd := range t.children {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails if the child has already exited
-		cmd.Wait()
+		kill(cmd)
 	}
 	if failed && t.ctx.Err() == nil {
 		logs, _ := filepath.Glob(t.path("*.log"))
@@ -62,14 +61,26 @@ func (t *testbed) close(failed bool) {
 	}
 }
 
+// kill kills a child and its descendants, unless it has been killed before.
+func kill(cmd *exec.Cmd) {
+	if cmd.ProcessState == nil {
+		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails if the child has already exited
+		cmd.Wait()
+	}
+}
+
+// newest returns the child that was started last.
+func (t *testbed) newest() *exec.Cmd { return t.children[len(t.children)-1] }
+
 func (t *testbed) path(name string) string { return filepath.Join(t.dir, name) }
 
-// command prepares a child that ignores the user's syncsh and etcd settings and dies with
-// this process. The child gets its own process group, because Redis and PySyncObj fork.
+// command prepares a child that ignores the user's syncsh, etcd and Go runtime settings and dies
+// with this process. The child gets its own process group, because Redis and PySyncObj fork.
 func (t *testbed) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.ctx, name, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "SYNCSH_") || strings.HasPrefix(v, "ETCD_")
+		return strings.HasPrefix(v, "SYNCSH_") || strings.HasPrefix(v, "ETCD_") ||
+			strings.HasPrefix(v, "GOGC=") || strings.HasPrefix(v, "GOMEMLIMIT=")
 	})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	return cmd
@@ -131,7 +142,7 @@ func (t *testbed) await(what string, ready func(context.Context) error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s did not start: %w", what, err)
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
