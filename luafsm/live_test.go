@@ -130,7 +130,7 @@ func TestEveryReadIsRecorded(t *testing.T) {
 		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
 		// A live query doesn't write, dump or fork the state.
 		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",
-		"*dumper.table": "", "*restorer.table": "", "*Store.reach": "", "*Store.Growth": "",
+		"*dumper.table": "", "*restorer.smallTable": "", "*restorer.largeTable": "", "*Store.reach": "", "*Store.Growth": "",
 	})
 }
 
