@@ -29,6 +29,7 @@ type language struct {
 	modules string // names of the runtime's modules
 	waiting string // further modules that the module "recipes" needs
 	join    func(modules string) string
+	exports string // the runtime's classes that are exported
 	export  string // format of the line that exports a runtime class under its public name
 	// reserved lists the words that can't be class names. Adding a word could rename a
 	// class in existing users' code, so the runtime avoids new global names where it can.
@@ -88,7 +89,7 @@ func (l *language) write(objects []command.Object, signatures *signature.Signatu
 			l.writeAsync(c, classes[i], o, c.methods(o, signatures))
 		}
 	}
-	for _, name := range []string{"Mirror", "LocalNode"} { // these names are not reserved, because an object's class may already use them
+	for name := range strings.FieldsSeq(l.exports) { // these names are not reserved, because an object's class may already use them
 		fmt.Fprintf(c, l.export, name, c.class(name))
 	}
 	return []byte(strings.ToValidUTF8(strings.ReplaceAll(c.String(), "\x00", " "), "\uFFFD")) // script comments may contain arbitrary bytes

@@ -46,6 +46,7 @@ function Map.query:__init__(t) end
 function Map.query:__slots__() end
 function Map.query:submit() end
 function Map.query:property() end
+function Map.query:float(max_staleness, ...) end
 function Map.query:live(options) end
 function Map.query:__proto__() end
 local AsyncMap = object "async_map"
@@ -64,7 +65,7 @@ function B:init() end
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
 	// The runtimes must work with an object named after any word in them.
-	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
+	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" waiter recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})
 	}
@@ -116,7 +117,7 @@ function Shop.query:search(kind, limit) end
 `
 
 // An ignore comment is an error under --strict unless the line has that error.
-const shadowsProgram = `from syncsh import Cluster, Dict, Order, Shop
+const shadowsProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
@@ -127,6 +128,11 @@ lacking: Order = {"id": 1}  # type: ignore[typeddict-item]
 prices = Dict(Cluster())
 print(len(prices), [prices[key] for key in prices if key in prices])
 prices.update({"tea": 2}.items())
+with Shop(Cluster().acting_as("ann")).live.search("list", 1, max_staleness=None) as orders:
+    orders.on_change(lambda found: found[0]["customer"].upper())
+    wrong = orders.value  # type: ignore[assignment]
+    mirror: Mirror = orders
+prices.live.keys()  # type: ignore[call-arg]
 prices.tea = 3  # type: ignore[attr-defined]
 `
 

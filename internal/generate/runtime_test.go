@@ -390,6 +390,11 @@ print(futures[249].result(), futures[250].done())`,
 const m = await cluster.mirror("o");
 while (m.index < 2) await new Promise((resolve) => setTimeout(resolve, 10));
 console.log(m.value.join())`,
+		py: `
+m = cluster.mirror("o")
+while m.index < 2:
+    time.sleep(0.01)
+print(*m.value, sep=",")`,
 		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Last-Event-ID") != "" {
 				io.WriteString(w, "id: c.2\n"+`data: [{"kind":"progress","index":2,"elapsed":0,"stream":"third"}]`+"\n\n")
@@ -405,6 +410,12 @@ console.log(m.value.join())`,
 		ts: `
 const users = [cluster.actingAs("ann"), cluster.actingAs("ann"), cluster, cluster.actingAs(" é%"), cluster.actingAs("ann")];
 console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m", [])))))`,
+		py: `
+users = [cluster.acting_as("ann"), cluster.acting_as("ann"), cluster, cluster.acting_as(" é%"), cluster.acting_as("ann")]
+cluster._sender("write").hold_until(gate := Future())
+futures = [user.submit(f"o{i}", "m") for i, user in enumerate(users)]
+gate.set_result(None)
+print(*(future.result() for future in futures))`,
 		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			for range strings.Lines(string(body)) {
@@ -419,6 +430,9 @@ console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m",
 const slow = cluster.actingAs("ann").call("o", "m", []);
 await new Promise((resolve) => setTimeout(resolve));
 console.log(await cluster.actingAs("ben").call("o", "m", []), await slow)`,
+		py: `
+slow = pool.submit(cluster.acting_as("ann").submit, "o", "m").result()
+print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			switch r.Header.Get("Syncsh-As") {
 			case "ann":

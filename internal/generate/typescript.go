@@ -19,6 +19,7 @@ var typescript = &language{
 	modules: typescriptModules,
 	waiting: "waiting",
 	join:    joinTypeScript,
+	exports: "Mirror LocalNode",
 	export:  "\nexport { _%s as %s };\n",
 	reserved: `AbortController AbortSignal Array Ask AsyncGenerator Authorization Awaited Basic Call Change Cluster ConsumeOptions Date
 		ECONNREFUSED Emitted Error Event FORMS GET HeldLock HoldOptions ID Idempotency Infinity JSON Key LINES Last Map Math NonNullable Number

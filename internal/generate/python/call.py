@@ -9,7 +9,7 @@ from typing import Any
 
 from .link import _Nodes
 from .process import _now
-from .values import SyncshError, _encode, _Results
+from .values import SyncshError, _encode, _shaped
 
 _Kind = typing.Literal["write", "query", "renewal"]  # a renewal may be repeated, so it needs no session
 
@@ -22,13 +22,14 @@ class _Call:
     """
 
     __slots__ = (
-        "abandoned", "after", "answer", "by", "caller", "in_flight", "index", "last", "line", "loop", "maybe", "nodes",
-        "object", "returns", "timeout", "waiter",
+        "abandoned", "acting", "after", "answer", "by", "caller", "in_flight", "index", "last", "line", "loop", "maybe",
+        "nodes", "object", "returns", "subject", "timeout", "waiter",
     )  # fmt: skip
 
-    def __init__(self, nodes: _Nodes, line: Any, returns: int, timeout: float):
-        self.nodes, self.returns, self.timeout = nodes, returns, timeout
+    def __init__(self, nodes: _Nodes, acting: str, line: Any, returns: int, timeout: float):
+        self.nodes, self.acting, self.returns, self.timeout = nodes, acting, returns, timeout
         self.object = str(line[0] if type(line) is list else line.get("create") or line.get("drop"))
+        self.subject: object = (acting, self.object) if acting else self.object  # different users' calls need no order
         self.line = _encode(line).encode()
         self.by = _now() + timeout
         self.abandoned = self.in_flight = False
@@ -38,7 +39,7 @@ class _Call:
         self.index = 0  # in the log, once it has taken effect
         self.waiter: Any = None  # a bell to ring, or a future
         self.loop: Any = None  # the event loop or backlog that completes the future
-        self.caller: object = None  # set if later calls of this caller, or to this object, must follow this one
+        self.caller: object = None  # set if later calls of this caller, or with this subject, must follow this one
         self.after: typing.Collection[concurrent.futures.Future[Any]] = ()  # it is not sent before these are done
 
     def pending(self, now: float) -> bool:
@@ -59,9 +60,7 @@ class _Call:
         self.abandoned = True
         unknown, answer = self.in_flight or self.maybe, self.answer
         if type(answer) is list:
-            if self.returns == 1:
-                return answer[0] if answer else None
-            return _Results(answer + [None] * (self.returns - len(answer)))
+            return _shaped(answer, self.returns)
         if answer is not None:
             return answer
         e = self.last or SyncshError("timeout", f"no response within {self.timeout:g} s", None, 504)

@@ -8,7 +8,7 @@ import threading
 import typing
 from typing import Any
 
-from .listener import _Listener
+from .listener import _Listener, _Version
 from .process import _now
 from .threads import _Worker
 from .tree import _Tree
@@ -22,12 +22,12 @@ _KEEPING_UP = 2.0  # the age up to which it waits if they can't: two heartbeats
 class _Copy:
     """A mirror's value, how current it is, and the waits of its readers and of the client's writes.
 
-    A stream feeds it through loading(), apply(), advance() and end().
+    A stream feeds it through loading(), apply(), replace(), advance() and end().
     """
 
-    def __init__(self, name: str, limit: float, listeners: list[_Listener], show: typing.Callable[[tuple[Any, float]], None]):
-        """show() publishes the value, with the time until which it may be read without the lock."""
-        self.name, self.pid = name, os.getpid()
+    def __init__(self, name: str, title: str, limit: float, listeners: list[_Listener], show: typing.Callable[[tuple[Any, float]], None]):
+        """name: its object. show() publishes the value, with the time until which it may be read without the lock."""
+        self.name, self.title, self.pid = name, title, os.getpid()
         self.index = 0
         self.current = -math.inf  # when it was last known to be current
         self.error: SyncshError | None = None  # final
@@ -38,6 +38,7 @@ class _Copy:
         self.request_progress: typing.Callable[[], None] | None = None  # set once a stream keeps it up to date
         self._limit, self._listeners, self._show = limit, listeners, show
         self._tree: _Tree | None = None
+        self._failure: SyncshError | None = None  # the error of a live query, which stands in for its value
         self._loading_at = _now()  # when the last page came
         self._required = 0  # the latest write that has returned before the copy reflected it
         self._missed = 0  # the first such write; until the copy reaches it, no write waits
@@ -45,19 +46,24 @@ class _Copy:
         self._changed = threading.Condition(self._lock)
 
     def read(self, timeout: float, fresh: bool = False) -> tuple[Any, int]:
-        """Returns value and index. May wait for the first load, for this client's writes and, with fresh, for a heartbeat."""
+        """Returns value and index. May wait for the first load and for this client's writes.
+
+        fresh is for opening: it also waits for a heartbeat, and does not raise the error of a live query.
+        """
         required, deadline = self._required, _now() + timeout
         with self._lock:
             while self.error is None:
                 now = _now()
                 if self._tree is not None and self.index >= required and now < self.current + self._limit:
+                    if self._failure is not None and not fresh:
+                        raise SyncshError(**vars(self._failure))
                     return self._tree.share(), self.index
                 if self._tree is None or fresh:
                     by = self._loading_at + timeout + 0.1  # the stream's own error comes first
                 else:
                     by = min(deadline, self.current + self._limit)
                 if not timeout or now >= by:
-                    raise SyncshError("stale", f"the mirror of {self.name} {self._why_stale(now)}", False, 503)
+                    raise SyncshError("stale", f"the {self.title} {self._why_stale(now)}", False, 503)
                 self._changed.wait(min(by - now, 3600))
             raise SyncshError(**vars(self.error))
 
@@ -70,7 +76,7 @@ class _Copy:
 
     def latest(self) -> tuple[object, Any, SyncshError | None]:
         with self._lock:
-            return self.version, self._tree and self._tree.share(), self.error
+            return self.version, self._tree and self._tree.share(), self.error or self._failure
 
     def loading(self) -> None:
         self._loading_at = _now()
@@ -81,15 +87,21 @@ class _Copy:
                 self._show(_UNREADABLE)  # readers now wait for the lock, and the view's reference doesn't force a copy
                 tree, self._tree, self.version = self._tree, None, None  # if this fails, nobody sees half a call
                 tree.apply(changes)
-                self._tree, self.index, self.version = tree, changes[-1]["index"], object()
+                self._tree, self.index, self.version = tree, changes[-1]["index"], _Version()
                 self._publish()
         self.notify()
 
-    def advance(self, index: int, current: float, loaded: _Tree | None) -> None:
+    def replace(self, index: int, current: float, tree: _Tree, version: _Version, failure: SyncshError | None = None) -> None:
         with self._lock:
             self.index, self.current = max(self.index, index), max(self.current, current)
-            if loaded is not None and self.error is None:
-                self._tree, self.version = loaded, object()
+            if self.error is None:
+                self._tree, self.version, self._failure = tree, version, failure
+            self._publish()
+        self.notify()
+
+    def advance(self, index: int, current: float) -> None:
+        with self._lock:
+            self.index, self.current = max(self.index, index), max(self.current, current)
             self._publish()
         self.notify()
 
@@ -110,7 +122,7 @@ class _Copy:
         """Requires the lock."""
         if self.pid != os.getpid():
             return
-        if self._tree is None or self.index < self._required:
+        if self._tree is None or self._failure is not None or self.index < self._required:
             self._show(_UNREADABLE)
         else:
             self._show((self._tree.share(), self.current + self._limit))

@@ -20,6 +20,7 @@ _OVERLAP = 128  # calls per batch from which the node and the callers work at th
 _STALL = 0.05  # seconds for which a batch in flight delays the next one
 _LANES = 32  # batches in flight; each has a thread, a connection and a session
 _LANES_IDLE = 4  # that are kept after a stall
+_LANES_KEPT = 10.0  # seconds for which all are kept after batches for several users
 
 
 class _Flight:
@@ -36,7 +37,8 @@ class _Dispatcher:
     """Gathers calls into batches, gives these to lanes, and enforces deadlines. Its thread does no I/O.
 
     Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes
-    longer than _STALL is left to its lane, and other calls continue on another.
+    longer than _STALL is left to its lane, and other calls continue on another. Calls for different
+    users need a batch each, and these are in flight together.
 
     Many calls are split into two batches that take turns, so that the node executes one while the callers
     handle the other's results. These are held until the next batch is sent: woken callers would keep the GIL.
@@ -54,6 +56,7 @@ class _Dispatcher:
         self._idle: list[tuple[_Lane, _Worker]] = []
         self._size_max = 1 << 20  # of a batch: nginx's default limit
         self._due = math.inf  # no deadline is earlier
+        self._keep_until = 0.0  # idle lanes are not retired before
         self._progressed = self._stopping = self._stopped = False
 
     def put(self, call: _Call) -> None:
@@ -76,19 +79,22 @@ class _Dispatcher:
         while self._pid == os.getpid():
             stopping = self._stopping
             self._receive()
-            batch = self._next_batch()
-            if batch:
-                self._dispatch(batch)
-            if not batch or self._stalled:
+            batches = self._next_batches()
+            if batches:
+                self._dispatch(batches)
+            if not batches or self._stalled:
                 self._release()
-            if not self._stalled:
+            keeping = len(self._idle) > _LANES_IDLE and _now() < self._keep_until
+            if not self._stalled and not keeping:
                 self._retire(keep=_LANES_IDLE)
-            if not batch:
+            if self._order.changed_user:
+                self._order.changed_user, self._progressed = False, True
+            if not batches:
                 if stopping and not self._order and not self._stalled:
                     self._stopped = True
                     self._refuse()
                     return self._retire(keep=0)
-                self._bell.wait(self._due)
+                self._bell.wait(min(self._due, self._keep_until) if keeping else self._due)
 
     def _receive(self) -> None:
         """Takes in new calls, the progress of stalled batches, and the passing of deadlines."""
@@ -109,21 +115,27 @@ class _Dispatcher:
                 self._idle.append((flight.lane, flight.worker))
             self._order.reconsider([c for flight in self._stalled for c in flight.calls if c.pending(now)])
 
-    def _next_batch(self) -> list[_Call]:
+    def _next_batches(self) -> list[list[_Call]]:
         if len(self._stalled) >= _LANES:
             return []
         callers = len(self._order.ready) + sum(map(len, self._held.copy()))
-        return self._order.take(min(_LINES, callers if callers < 2 * _OVERLAP else callers * 5 // 8), self._size_max)
+        most = min(_LINES, callers if callers < 2 * _OVERLAP else callers * 5 // 8)
+        return self._order.take(_LANES - len(self._stalled), most, self._size_max)
 
-    def _dispatch(self, calls: list[_Call]) -> None:
-        """Sends a batch, and waits a moment for it."""
-        flight = _Flight(calls, *(self._idle.pop() if self._idle else (_Lane(self._kind), _Worker())))
-        flight.worker.call_soon_threadsafe(self._fly, flight)
-        if flight.landed.wait(_now() + _STALL):
-            self._idle.append((flight.lane, flight.worker))
-        else:
-            flight.stalled = self._progressed = True
-            self._stalled.append(flight)
+    def _dispatch(self, batches: list[list[_Call]]) -> None:
+        """Sends batches, and waits a moment for them."""
+        flights = [_Flight(calls, *(self._idle.pop() if self._idle else (_Lane(self._kind), _Worker()))) for calls in batches]
+        for flight in flights:
+            flight.worker.call_soon_threadsafe(self._fly, flight)
+        by = _now() + _STALL
+        if len(flights) > 1:
+            self._keep_until = by + _LANES_KEPT
+        for flight in flights:
+            if flight.landed.wait(by):
+                self._idle.append((flight.lane, flight.worker))
+            else:
+                flight.stalled = self._progressed = True
+                self._stalled.append(flight)
 
     def _fly(self, flight: _Flight) -> None:
         """Runs on the lane's thread."""

@@ -17,6 +17,7 @@ import typing
 import weakref
 from collections.abc import Iterator
 from typing import Any
+from urllib.parse import quote
 
 from .process import _FORK_AWARE, _from_signal_handler, _in_uwsgi_master, _now
 from .threads import _in_thread, _spawn
@@ -36,6 +37,30 @@ _NUMERIC = re.compile(r"[\d.:]+$|\[")  # an address that needs no lookup
 _HEADERS = re.compile(rb"\n(content-length|transfer-encoding|connection|preference-applied):[ \t]*([^\r]*)")
 # The head of the usual response: a success that keeps the connection open, and whose length is known.
 _PLAIN = re.compile(rb"HTTP/1\.1 200 OK\r\n(?:(?!(?i:connection|transfer-encoding))[^\r]+\r\n)*?Content-Length: (\d+)\r\n\r\n")
+_NAME_MAX = 256  # bytes of the name of a user to act for
+_CONTROL_CHARACTER = re.compile(r"[\x00-\x1f\x7f-\x9f]")
+
+
+class _Request(typing.NamedTuple):
+    url: str  # below /v1/; it ends with ? or &
+    head: str = ""  # further header lines
+    body: bytes | None = None
+
+    def acting_for(self, acting: str) -> _Request:
+        """acting: a result of _acting_name(), or "" for the login itself.
+
+        An older node would ignore the header and use the login. The parameter makes it fail instead.
+        """
+        return _Request(f"{self.url}acting=true&", f"{self.head}Syncsh-As: {acting}\r\n", self.body) if acting else self
+
+
+def _acting_name(name: object) -> str:
+    """Checks the name of a user to act for, and encodes it for a header."""
+    if not isinstance(name, str):
+        raise TypeError(f"the name of a user must be a str, not {type(name).__name__}")
+    if not 0 < len(name.encode()) <= _NAME_MAX or _CONTROL_CHARACTER.search(name):
+        raise ValueError(f"the name of a user must have 1 to {_NAME_MAX} bytes, and no control characters")
+    return quote(name, "@")
 
 
 class _Nodes:
@@ -143,19 +168,24 @@ class _Link:
             _connect_by_name(connection, self._within(threading.TIMEOUT_MAX))
         self._timeout, self._used, self._sock = 0.0, _now(), connection.sock
 
-    def request(self, path: str, body: bytes | None, head: str = "") -> typing.Iterable[str]:
-        self.send(path, body, head)
-        return self._response(stream=True) if body is None else self.response()
+    def request(self, path: str, body: bytes) -> typing.Iterable[str]:
+        self.send(path, body, "")
+        return self.response()
 
-    def send(self, path: str, body: bytes | None, head: str) -> None:
-        """Sends a request, with further header lines. Without a body it opens a stream, which has no deadline.
+    def stream(self, request: _Request) -> Iterator[str]:
+        """Yields a response that has no deadline, in whole lines."""
+        self.send(request.url, request.body, request.head, "GET" if request.body is None else "POST")
+        return self._response(stream=True)
+
+    def send(self, path: str, body: bytes | None, head: str, method: str = "POST") -> None:
+        """Sends a request, with further header lines.
 
         After an error, here or in the response, further requests go to the next node.
         """
         self.began = _now()
         timeout = 0.9 * (self._by - self.began)  # the node times out first, because it knows better what became of a call
         target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
-        start = f"{'GET' if body is None else 'POST'} {self._root}{target}{self._head}"
+        start = f"{method} {self._root}{target}{self._head}"
         data = (f"{start}{head}\r\n" if body is None else f"{start}{head}Content-Length: {len(body)}\r\n\r\n").encode() + (body or b"")
         self._usual = start if len(data) <= _SMALL and timeout >= self._patience else ""
         if len(data) > _SMALL:

@@ -13,6 +13,19 @@ from .threads import _report_exception, _running_loop, _shielded, _Worker
 from .values import SyncshError
 
 
+class _Version:
+    """One value of a source. The results of a live query also have a digest, since they may repeat."""
+
+    __slots__ = ("digest",)
+
+    def __init__(self, digest: bytes = b""):
+        self.digest = digest
+
+
+def _repeats(version: object, other: object) -> bool:
+    return type(version) is _Version and type(other) is _Version and version.digest == other.digest != b""
+
+
 class _Source(typing.Protocol):
     """What a listener follows."""
 
@@ -20,7 +33,7 @@ class _Source(typing.Protocol):
     version: object  # replaced by every change, and by the end
 
     def latest(self) -> tuple[object, Any, SyncshError | None]:
-        """Returns the version, with its value or the final error. The version is None if there is neither."""
+        """Returns the version, with its value or error. The version is None if there is neither."""
         ...
 
 
@@ -36,7 +49,10 @@ class _Listener:
         on_error: typing.Callable[[SyncshError], object] | None,
         loop: asyncio.AbstractEventLoop | None,
         seen: object,
+        distinct: bool,
     ):
+        """distinct: whether to leave out a result that equals the one seen last, because those between were skipped."""
+        self._distinct = distinct
         self._callback, self._on_error, self._loop, self._seen = callback, on_error, loop, seen
         self._pending: dict[object, object] = {}  # has the loop or notifier on which a call is scheduled or running
         self._task: object = None  # the loop keeps only a weak reference
@@ -70,8 +86,10 @@ class _Listener:
         version, value, error = source.latest()
         result = None
         if version not in (self._seen, None) and not self.cancelled:
-            self._seen = version
-            if error is None:
+            repeated, self._seen = self._distinct and _repeats(version, self._seen), version
+            if repeated:
+                pass
+            elif error is None:
                 result = _shielded(self._callback, value)
             elif self._on_error is not None:
                 result = _shielded(self._on_error, error)

@@ -15,7 +15,7 @@ from .copy import _UNREADABLE, _Copy
 from .link import _Nodes
 from .listener import _Listener
 from .process import _FORK_AWARE, _UWSGI, _now, _start_in_child
-from .stream import _Stream
+from .stream import _Stream, _Subject
 from .threads import _in_thread, _running_loop
 from .values import SyncshError
 
@@ -25,10 +25,10 @@ _RELOAD = 1.0  # the age from which a read reloads a mirror that has no threads,
 class _Mirror:
     """A live local copy of an object's state, from Cluster.mirror(). Threads may share it; a forked child loads its own."""
 
-    def __init__(self, nodes: _Nodes, object: str, path: tuple[Any, ...], max_staleness: float | None):
+    def __init__(self, nodes: _Nodes, subject: _Subject, max_staleness: float | None):
         if max_staleness is not None and not max_staleness >= 0.2:  # two heartbeats
             raise ValueError("max_staleness must be at least 0.2 seconds, or None")
-        self._nodes, self._name, self._path, self._limit = nodes, object, path, max_staleness or math.inf
+        self._nodes, self._subject, self._limit = nodes, subject, max_staleness or math.inf
         self._view: tuple[Any, float] = _UNREADABLE
         self._streams: dict[int, _Stream] = {}  # by process, the latest last
         self._listeners: list[_Listener] = []
@@ -73,7 +73,7 @@ class _Mirror:
         loop = self._loop if self._copy().in_event_loop else None
         if loop is not None or inspect.iscoroutinefunction(callback) or inspect.iscoroutinefunction(on_error):
             loop = _running_loop() or loop
-        return self._listen(callback, on_error, loop)
+        return self._listen(callback, on_error, loop, distinct=True)
 
     def close(self) -> None:
         self._stream().close()
@@ -112,10 +112,11 @@ class _Mirror:
         callback: typing.Callable[[Any], object],
         on_error: typing.Callable[[SyncshError], object] | None,
         loop: asyncio.AbstractEventLoop | None,
+        distinct: bool,
     ) -> typing.Callable[[], None]:
         copy = self._copy()
         version, _, error = copy.latest()
-        listener = _Listener(callback, on_error, loop, version if error is None else None)
+        listener = _Listener(callback, on_error, loop, version if error is None else None, distinct)
         self._listeners.append(listener)
         self._start_notifier()
         copy.notify()
@@ -131,13 +132,13 @@ class _Mirror:
         """Returns this process's stream, which may not have started."""
         pid = os.getpid()
         if (stream := self._streams.get(pid)) is None:
-            copy = _Copy(self._name, self._limit, self._listeners, self._show)
+            copy = _Copy(self._subject.name, self._subject.title, self._limit, self._listeners, self._show)
             inherited = [s.copy for s in self._streams.copy().values() if s.copy.pid != pid]
             if inherited:
                 copy.version = copy.error = inherited[-1].error
                 self._inherit_listeners()
             begun = any(parent.index for parent in inherited)
-            stream = self._streams.setdefault(pid, _Stream(self._nodes, copy, self._path, max(min(self._limit / 4, 1), 0.1), begun))
+            stream = self._streams.setdefault(pid, _Stream(self._nodes, copy, self._subject, max(min(self._limit / 4, 1), 0.1), begun))
         return stream
 
     def _copy(self) -> _Copy:
@@ -210,7 +211,7 @@ class _Values:
             if not loop.is_closed():
                 changed.set()
 
-        copy, cancel = self._mirror._copy(), self._mirror._listen(wake, wake, loop)
+        copy, cancel = self._mirror._copy(), self._mirror._listen(wake, wake, loop, distinct=False)
         try:
             while not self._closed:
                 changed.clear()
@@ -224,6 +225,7 @@ class _Values:
                     if e.code == "closed":
                         break
                     if e.code != "stale":
+                        self._seen = version  # the error of a live query is raised once
                         raise
                 await asyncio.sleep(0.1)
             raise StopAsyncIteration

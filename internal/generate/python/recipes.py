@@ -17,6 +17,7 @@ from .cluster import Cluster
 from .process import _now
 from .threads import _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
+from .waiter import _Waiter
 
 _VALID = 0.9  # of a ttl: the log clock may run 5 % fast, and notifying the holder takes time
 
@@ -84,54 +85,6 @@ class _Lease:
         return lost
 
 
-class _Waiter:
-    """Repeats an attempt whenever a watch suggests that it may succeed."""
-
-    def __init__(self, cluster: Cluster, path: list[Any], promising: typing.Callable[[Any], bool]):
-        self._cluster, self._path, self._promising = cluster, path, promising
-        self._wake = threading.Event()
-        self._connected = self.cancelled = False
-        self.by = math.inf
-
-    def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
-        """Returns the first result that is not None, or None after the timeout. Outlasts outages once it has connected."""
-        self.by = math.inf if timeout is None else _now() + timeout
-        with contextlib.ExitStack() as stack:
-            watching = False
-            while not self.cancelled:
-                try:
-                    result, self._connected = attempt(), True
-                except SyncshError as e:
-                    transient = e.status >= 503 or e.code in ("session", "forgotten")
-                    if not transient or not self._connected or _now() >= self.by:
-                        raise
-                    continue
-                if result is not None or _now() >= self.by:
-                    return result
-                if not watching:
-                    watching = True
-                    _in_thread(self._watch, stack.enter_context(contextlib.closing(self._cluster.watch(*self._path))))
-                self._wake.wait(min(interval, self.by - _now()))
-                self._wake.clear()
-        return None
-
-    def _watch(self, changes: typing.Iterable[dict[str, Any]]) -> None:
-        for change in changes:
-            if self._promising(change.get("value")):
-                self._wake.set()
-
-    async def in_thread(self, wait: typing.Callable[[], Any], undo: typing.Callable[[Any], object]) -> Any:
-        """Awaits a function that calls until(). If the task is cancelled, undo() gets what it has acquired."""
-        future = _in_thread(wait)
-        try:
-            return await asyncio.wrap_future(future)
-        except asyncio.CancelledError:
-            self.cancelled = True
-            self._wake.set()
-            _finish_before_exit(_in_thread(lambda: undo(future.result())), 3 * self._cluster.timeout)
-            raise
-
-
 class HeldLock(_Lease):
     """A lock that is held inside a `with` or `async with` block.
 
@@ -154,7 +107,7 @@ class HeldLock(_Lease):
         self.name, self.token, self.on_lost = name, 0, on_lost
         self.owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
         self._wait, self._holder = wait, None
-        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, self.owner))
+        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, self.owner), "acquired")
         self._interrupt: typing.Callable[[], Any] = lambda: None
         self._interrupted = False
         self._claimed = False  # the cluster may have granted the lock or a place in line
@@ -376,7 +329,7 @@ class _Taker:
 
     def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, timeout: float | None):
         self._cluster, self._object, self._seconds, self._delay, self._timeout = cluster, object, seconds, delay, timeout
-        self.waiter = _Waiter(cluster, [object, "ready_count"], bool)
+        self.waiter = _Waiter(cluster, [object, "ready_count"], bool, "ready")
         self._older = False  # the queue has no reserve_once
         self._key = ""  # makes reserve_once return the same job again
         self._idle = self._claimed = False  # the last attempt found no job; it may have reserved one

@@ -37,7 +37,8 @@ class _Sender:
         self._dispatcher = _Dispatcher(kind, self._finish)
         self._worker = _Worker(self._run_dispatcher)
         self._finisher = _Worker()  # waits for mirrors
-        self._closed = False
+        self._turns: dict[asyncio.AbstractEventLoop, object] = {}  # identifies the current iteration of each event loop
+        self._closed = self._submitted_acting = False
         # A greenlet gains little from doing its own I/O, and its timeout could not be told from the socket's.
         self._direct = not _uses_greenlets()
 
@@ -50,6 +51,8 @@ class _Sender:
                 self._send(call)
             else:
                 call.waiter = _Bell()
+                if self._kind == "write" and self._backlog.size and (call.acting or self._submitted_acting):
+                    call.caller = threading.get_ident()  # its thread's submitted calls may be in another user's batch
                 self._enqueue(call)
                 if not call.waiter.wait(call.by):  # it may have ended, and be waiting for a mirror
                     call.abandoned = True
@@ -63,7 +66,7 @@ class _Sender:
         call.loop = asyncio.get_running_loop()
         call.waiter = call.loop.create_future()
         if self._kind == "write":
-            call.caller = call.object  # tasks that start together expect their order to be kept
+            call.caller = call.object, self._turn(call.loop)  # tasks that start together expect their order to be kept
         try:
             self._callers[call] = None
             self._start(call)
@@ -72,11 +75,19 @@ class _Sender:
             call.abandoned = True
             self._callers.pop(call, None)
 
+    def _turn(self, loop: asyncio.AbstractEventLoop) -> object:
+        if (turn := self._turns.get(loop)) is None:
+            loop.call_soon(self._turns.pop, loop, None)
+            self._turns[loop] = turn = object()
+        return turn
+
     def submit(self, call: _Call) -> concurrent.futures.Future[Any]:
         future = _started_future()
         call.waiter, call.loop = future, self._backlog
         if self._kind == "write":
             call.caller = threading.get_ident()
+            if call.acting:
+                self._submitted_acting = True
         try:
             self._backlog.add(call)
             self._start(call)

@@ -1,118 +1,137 @@
-"""The connection that keeps a mirror's copy up to date."""
+"""What keeps a copy up to date."""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
+import os
 import time
 import typing
-from typing import Any
 
+from .content import _Content
+from .control import _Control
 from .copy import _Copy
-from .link import _TRY, _Link, _Nodes
+from .follow import _Follower, _Records
+from .link import _Link, _Nodes, _Request
 from .process import _now
-from .threads import _Worker
-from .tree import _Tree
+from .shared import _current_hub, _Hub, _Item
+from .threads import _Bell, _Worker
 from .values import SyncshError
-from .watch import _follow, _url_path
+
+
+class _Subject(typing.NamedTuple):
+    """What a mirror or a live query follows."""
+
+    name: str  # of the object
+    title: str  # for errors
+    request: _Request
+    new_content: typing.Callable[[_Copy], _Content]
 
 
 class _Stream:
-    """Feeds a copy from one thread, and requests progress for it from another."""
+    """Feeds a copy from the client's shared connection or, if that is not possible, from one of its own.
 
-    def __init__(self, nodes: _Nodes, copy: _Copy, path: tuple[Any, ...], heartbeat: float, begun: bool):
+    Its thread connects and reconnects. While the shared connection carries the stream, that thread only waits.
+    """
+
+    def __init__(self, nodes: _Nodes, copy: _Copy, subject: _Subject, heartbeat: float, begun: bool):
         self.copy = copy
-        self._nodes, self._depth, self._heartbeat, self._begun = nodes, len(path), heartbeat, begun
-        self._url = f"mirror/{_url_path(copy.name, path)}?heartbeat={heartbeat:.3f}s&"
-        self._link, self._reader, self._syncer = _Link(), _Worker(self._run), _Worker()
-        self._target: tuple[str, _Link] | None = None  # for sync requests: the stream's id, and a link to its node
-        self._synced: object = None  # the last of them
+        self._nodes, self._begun = nodes, begun
+        self._request = subject.request._replace(url=f"{subject.request.url}heartbeat={heartbeat:.3f}s&")
+        self._content, self._dates = subject.new_content(copy), _Dates(heartbeat)
+        self._link, self._thread, self._bell = _Link(), _Worker(self._run), _Bell()
+        self._hub: _Hub | None = None
+        self._started = False
+        self._control: _Control | None = None  # which takes its sync requests
+        self._own_control = False
 
     def start(self) -> bool:
         """Starts the threads, unless they have been started. Returns False if there can be none."""
-        if self.copy.error is not None:
+        if self._started or self.copy.error is not None:
             return True
-        if not (self._syncer.start() and self._reader.start()):
-            return False
-        self.copy.request_progress = self._request_progress
-        return True
+        self._hub = hub = self._hub or _current_hub(self._nodes)
+        while not hub.join(self):
+            self._hub = hub = _current_hub(self._nodes)
+        self._started = hub.start() and self._thread.start()
+        if self.copy.error is not None:  # it has ended meanwhile
+            hub.leave(self)
+        return self._started
 
     def load(self) -> None:
         """Without threads: brings the copy up to date, and disconnects."""
-        before = self.copy.current
-        with contextlib.closing(self._receive()) as steps:
-            for _ in steps:
+        before, follower = self.copy.current, self._new_follower()
+        with contextlib.closing(follower.follow(lambda: self._dates.repeat)) as messages:
+            for records in messages:
+                self._receive(records, self._link.began, lambda _: None)
                 if self.copy.current > before and self.copy.readable():
                     return
 
     def close(self) -> None:
+        self._end(SyncshError("closed", f"the {self.copy.title} is closed", False, 409))
+
+    def _end(self, error: SyncshError) -> None:
         self._link.stop()
-        self._syncer.stop()
-        self.copy.end(SyncshError("closed", "the mirror is closed", False, 409))
+        self._bell.ring()
+        self.copy.end(error)
+        if self._hub is not None and self.copy.pid == os.getpid():
+            self._hub.leave(self)
+
+    def _new_follower(self) -> _Follower:
+        return _Follower(self._nodes, self._link, self._request, None, self._begun)
 
     def _run(self) -> None:
+        hub, follower = typing.cast(_Hub, self._hub), self._new_follower()
+
+        def started(name: str) -> None:
+            self._use(hub.new_control(self._link._at, name), own=True)
+
         try:
-            for name in self._receive():
-                if name is not None:
-                    self._retarget((name, _Link(self._link._at)))
+            for records in follower.follow(lambda: self._dates.repeat, lambda: self._share(hub, follower)):
+                self._receive(records, self._link.began, started)
         except SyncshError as e:
-            self.copy.end(e)
+            self._end(e)
         except Exception as e:  # noqa: BLE001 (readers must learn that the thread has ended)
             if not self._link.stopped:
-                self.copy.end(SyncshError("bad_argument", f"invalid data in the mirror of {self.copy.name}: {e!r}", False, 502))
+                self._end(SyncshError("bad_argument", f"invalid data in the {self.copy.title}: {e!r}", False, 502))
         finally:
             self._link.close()
-            self._retarget(None)
-            self._syncer.stop()
+            self._use(None)
+            hub.leave(self)
 
-    def _receive(self) -> typing.Generator[str | None, None, None]:
-        """Feeds the copy. Yields the stream's id whenever it gets a new one, and None after each message."""
-        copy, link, loading = self.copy, self._link, None
-        dates = _Dates(self._heartbeat)
-        for records, _ in _follow(self._nodes, link, self._url, None, self._begun, lambda: dates.repeat):
-            dates.received(link.began)
-            for kind, group in itertools.groupby(records, lambda r: r["kind"].replace("removed", "change")):
-                if kind == "change":
-                    copy.apply(list(group))
-                    continue
-                for record in group:
-                    if "stream" in record:
-                        yield record["stream"]
-                    if kind == "load":
-                        loading = _Tree(record.get("value"), self._depth)
-                        copy.loading()
-                    elif kind == "page" and loading is not None:
-                        loading.load(record)
-                        copy.loading()
-                    elif kind == "progress":
-                        copy.advance(record["index"], dates.date(record["elapsed"] / 1000), loading)
-                        loading = None
-                    elif kind == "error":
-                        raise SyncshError(**record["problem"])
-            yield None
+    def _share(self, hub: _Hub, follower: _Follower) -> bool:
+        """Makes one attempt on the shared connection. Returns False if the stream needs its own."""
 
-    def _retarget(self, target: tuple[str, _Link] | None) -> None:
-        old, self._target = self._target, target
-        if old is not None:
-            old[1].stop()
-            self._syncer.call_soon_threadsafe(old[1].close)
-        if target is not None and self.copy.wanted > self.copy.index:
-            self._request_progress()
+        def receive(records: _Records, began: float, control: _Control) -> bool:
+            self._receive(records, began, lambda _: self._use(control))
+            return self._dates.repeat
 
-    def _request_progress(self) -> None:
-        self._syncer.call_soon_threadsafe(self._sync)
+        self._use(None)
+        return hub.carry(_Item(follower, self._bell, receive))
 
-    def _sync(self) -> None:
-        target, index = self._target, self.copy.wanted
-        if target is None or self._synced == (target, index):
-            return
-        self._synced, (name, link) = (target, index), target
-        for _ in range(4):  # behind a load balancer, a new connection may reach the right node
-            if self.copy.index < index and self.copy.error is None:
-                with contextlib.suppress(SyncshError):
-                    link.open(self._nodes, _TRY, _now() + _TRY)
-                    "".join(link.request(f"sync/{name}?index={index}&", b""))
-                    return
+    def _receive(self, records: _Records, began: float, started: typing.Callable[[str], object]) -> None:
+        """Feeds the copy. began: when the request was sent. started() gets the id of each watch that the node starts."""
+        self._dates.received(began)
+        for kind, group in itertools.groupby(records, lambda r: r["kind"].replace("removed", "change")):
+            run = list(group)
+            if kind == "error":
+                raise SyncshError(**run[0]["problem"])
+            for record in run if kind != "change" else ():
+                if "stream" in record:
+                    self._content.restart()
+                    started(record["stream"])
+                if kind == "progress":
+                    self._content.progress(record["index"], self._dates.date(record["elapsed"] / 1000))
+            self._content.receive(kind, run)
+
+    def _use(self, control: _Control | None, own: bool = False) -> None:
+        """Directs the copy's sync requests."""
+        if self._control is not None:
+            self._control.remove(self.copy)
+            if self._own_control:
+                self._control.close()
+        self._control, self._own_control = control, own
+        if control is not None:
+            control.add(self.copy)
 
 
 class _Dates:

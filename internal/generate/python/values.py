@@ -52,10 +52,20 @@ class _Results(tuple[Any, ...]):
         return len(self) > 0 and self[0] is not None and self[0] is not False
 
 
+def _shaped(values: list[Any], returns: int) -> Any:
+    """Returns a method's first value, or a tuple of at least `returns` values."""
+    if returns == 1:
+        return values[0] if values else None
+    return _Results(values + [None] * (returns - len(values)))
+
+
 def _problem(status: int, text: bytes) -> SyncshError:
     """Returns the error in a response, which may come from a proxy instead of a node."""
     with contextlib.suppress(ValueError, TypeError):
-        return SyncshError(**_decode(text.decode()))
+        problem = _decode(text.decode())
+        if "detail" in problem and str(problem["detail"]).startswith('unknown option "acting"'):
+            problem["detail"] = "acting for a user requires a newer version of syncsh: upgrade the nodes"
+        return SyncshError(**problem)
     detail = f"a proxy responded with status {status}"
     if status >= 500 or status == 408:
         return SyncshError("timeout", detail, None, 504)

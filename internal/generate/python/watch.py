@@ -1,4 +1,4 @@
-"""Streams of server-sent events: watches and subscriptions."""
+"""Watches and subscriptions."""
 
 from __future__ import annotations
 
@@ -6,19 +6,17 @@ import asyncio
 import builtins
 import collections
 import contextlib
-import math
 import os
 import threading
-import time
 import typing
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
-from .link import _TRY, _Link, _Nodes
-from .process import _now
+from .follow import _Follower
+from .link import _Link, _Nodes, _Request
 from .threads import _started_future, _Worker
-from .values import SyncshError, _decode, _encode
+from .values import SyncshError, _encode
 
 
 def _check_path(object: Any, path: tuple[Any, ...]) -> None:
@@ -31,47 +29,6 @@ def _check_path(object: Any, path: tuple[Any, ...]) -> None:
 def _url_path(object: str, path: typing.Iterable[Any]) -> str:
     keys = [_encode(key).replace("/", "\\u002f") for key in path]  # proxies decode %2F
     return "/".join(quote(segment, "") for segment in [object, *keys])
-
-
-def _follow(
-    nodes: _Nodes, link: _Link, url: str, last: Any, begun: bool, reconnect: typing.Callable[[], bool] = lambda: False
-) -> typing.Generator[tuple[list[dict[str, Any]], Any], None, None]:
-    """Yields the records of whole messages, possibly none, with the id to resume from, until the link is stopped.
-
-    Once it has begun, here or in a parent process, it outlasts outages. After each yield, reconnect() says whether
-    to replace the request.
-    """
-    by, patience, outdated = math.inf if begun else _now() + nodes.timeout, nodes._first_try(nodes.timeout), 0
-    while not link.stopped:
-        try:
-            link.open(nodes, patience, by)
-            message: dict[str, str] = {}
-            for lines in link.request(url, None, "" if last is None else f"Last-Event-ID: {quote(str(last))}\r\n"):
-                records: list[dict[str, Any]] = []
-                complete = False
-                for line in lines.split("\n")[:-1]:
-                    name, _, value = line.partition(": ")
-                    if line:
-                        message[name] = value
-                    elif "id" in message or "data" in message:
-                        records += _decode(message["data"]) if "data" in message else []
-                        last, complete, message = message.get("id", last), True, {}
-                if complete:
-                    by, patience = math.inf, _TRY
-                    yield records, last
-                    if reconnect():
-                        break
-        except SyncshError as e:
-            if e.status == 404 and e.detail.startswith("there is nothing at /v1/mirror"):
-                if (outdated := outdated + 1) >= len(nodes.nodes) and by < math.inf:
-                    raise SyncshError(e.code, "mirrors require a newer version of syncsh: upgrade the nodes", False, 404) from None
-            elif not link.stopped and (e.status < 503 or _now() + patience / 10 > by):
-                raise
-        finally:
-            link.close()
-        if not link.stopped:
-            link.leave()
-            time.sleep(min(0.25, patience / 10))
 
 
 class _Position(typing.NamedTuple):
@@ -103,11 +60,12 @@ class _Reading:
 class _Feed:
     """A watch's connection in one process. It reads on a thread of its own, so that an interrupted wait loses nothing."""
 
-    def __init__(self, nodes: _Nodes, url: str, position: _Position):
+    def __init__(self, nodes: _Nodes, request: _Request, position: _Position):
         self.position, self.pid = position, os.getpid()
         self.error: Exception | None = None  # final
         self._link, self._worker = _Link(), _Worker()
-        self._messages = _follow(nodes, self._link, url, position.last, position.begun)
+        self._follower = _Follower(nodes, self._link, request, position.last, position.begun)
+        self._messages = self._follower.follow()
         self._reading: _Reading | None = None
 
     def read(self) -> _Reading:
@@ -121,9 +79,9 @@ class _Feed:
     def _read(self, reading: _Reading) -> None:
         try:
             if not self.position.unread:
-                if (message := next(self._messages, None)) is None:
+                if (records := next(self._messages, None)) is None:
                     raise SyncshError("closed", "the watch is closed", False, 409)
-                self.position = _Position(collections.deque(message[0]), message[1], True)
+                self.position = _Position(collections.deque(records), self._follower.last, True)
         except Exception as e:  # noqa: BLE001 (the reader gets it)
             self.error = e
             self._worker.stop()
@@ -144,13 +102,14 @@ class _Feed:
 class _Watch(Iterator[dict[str, Any]]):
     """Yields updates to `for` or `async for`, until close(). A forked child continues from the same position."""
 
-    def __init__(self, nodes: _Nodes, url: str, last: Any):
-        self._nodes, self._url, self._closed = nodes, url, False
-        self._feed = _Feed(nodes, url, _Position(collections.deque(), last, False))
+    def __init__(self, nodes: _Nodes, request: _Request, last: Any, begun: bool):
+        """begun: whether even the first request outlasts outages."""
+        self._nodes, self._request, self._closed = nodes, request, False
+        self._feed = _Feed(nodes, request, _Position(collections.deque(), last, begun))
 
     def _own_feed(self) -> _Feed:
         if (feed := self._feed).pid != os.getpid():
-            self._feed = feed = _Feed(self._nodes, self._url, feed.position)
+            self._feed = feed = _Feed(self._nodes, self._request, feed.position)
         return feed
 
     def _read_ahead(self) -> _Reading:

@@ -14,6 +14,7 @@ from syncsh import AsyncLock, AsyncQueue, Cluster, Lock, Queue, SyncshError
 NAME, TTL = os.environ["NAME"], float(os.environ["TTL"])
 random.seed(os.environ["SEED"])
 cluster = Cluster()
+USERS = f"{NAME}-a", f"{NAME}-b"
 HOLDERS = {
     "shared": lambda waited: random.random() / 5,
     f"long-{NAME}": lambda waited: math.inf,
@@ -69,7 +70,27 @@ def read_pair(mirror):
     record("mirror", "pair", pair["up"], pair["down"])
 
 
-def with_threads(events, mirrors):
+def read_live(both):
+    pair = both.value
+    record("live", "pair", pair["up"], pair["down"])
+
+
+@contextlib.contextmanager
+def visiting(user):
+    try:
+        yield
+    except SyncshError:
+        record("visit-failed", user, 0)
+        raise
+
+
+def read_visits(user, visits, mine):
+    record("visit", user, visits)
+    value = mine.value
+    record("mine", user, value["visits"], value["user"])
+
+
+def with_threads(events, mirrors, live):
     def loop(what, step):
         while not stopped():
             with reporting(what):
@@ -97,6 +118,11 @@ def with_threads(events, mirrors):
         written = cluster.call("counter", "inc")
         record("own-write", "counter", mirrors[1].value, written)
 
+    def visit(user):
+        with visiting(user):
+            visits = cluster.acting_as(user).call("probe", "visit")
+        read_visits(user, visits, live[user])
+
     def follow():
         time.sleep(1)  # the position was fixed before
         with reporting("events"):
@@ -107,6 +133,8 @@ def with_threads(events, mirrors):
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.call("counter", "inc"), migrating=lambda _: cluster.call("rows", "add"))
     if mirrors:
         steps.update({"mirror": lambda _: read_pair(mirrors[0]), "own-write": own_write})
+    if live:
+        steps.update(dict.fromkeys(USERS, visit), live=lambda _: read_live(live["both"]))
     threads = [threading.Thread(target=loop, args=step) for step in steps.items()] + [threading.Thread(target=follow)]
     for thread in threads:
         thread.start()
@@ -118,7 +146,7 @@ def with_threads(events, mirrors):
     return []
 
 
-async def with_tasks(events, mirrors):
+async def with_tasks(events, mirrors, live):
     async def loop(what, step):
         while not stopped():
             with reporting(what):
@@ -167,6 +195,14 @@ async def with_tasks(events, mirrors):
         written = await cluster.acall("counter", "inc")
         record("own-write", "counter", mirrors[1].value, written)
 
+    async def both(_):
+        read_live(live["both"])
+
+    async def visit(user):
+        with visiting(user):
+            visits = await cluster.acting_as(user).acall("probe", "visit")
+        read_visits(user, visits, live[user])
+
     async def follow():
         await asyncio.sleep(1)  # the position was fixed before
         with reporting("events"):
@@ -177,6 +213,8 @@ async def with_tasks(events, mirrors):
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.acall("counter", "inc"), migrating=lambda _: cluster.acall("rows", "add"))
     if mirrors:
         steps.update({"mirror": mirror, "own-write": own_write})
+    if live:
+        steps.update(dict.fromkeys(USERS, visit), live=both)
     following = asyncio.create_task(follow())
     await asyncio.gather(*(loop(*step) for step in steps.items()))
     events.close()
@@ -189,9 +227,14 @@ def main():
     with contextlib.ExitStack() as stack:
         paths = [("probe", "pair"), ("counter", "value")] if hasattr(cluster, "mirror") else []
         mirrors = [stack.enter_context(cluster.mirror(*path, max_staleness=TTL / 2)) for path in paths]
+        live = {}
+        if hasattr(cluster, "live"):
+            live = {user: stack.enter_context(cluster.acting_as(user).live("probe", "mine", max_staleness=TTL / 2)) for user in USERS}
+            live["both"] = stack.enter_context(cluster.live("probe", "both", max_staleness=TTL / 2))
+            live["both"].on_change(lambda pair: record("changed", "pair", pair["up"]))
         events = cluster.events("tick")
         record("ready", "-", 0)
-        tasks = asyncio.run(with_tasks(events, mirrors)) if NAME == "asyncio" else with_threads(events, mirrors)
+        tasks = asyncio.run(with_tasks(events, mirrors, live)) if NAME == "asyncio" else with_threads(events, mirrors, live)
     if hasattr(cluster, "close"):  # earlier releases lack it, and mirrors
         cluster.close()
     by = time.monotonic() + TTL

@@ -352,7 +352,7 @@ def check_a_mirror_is_stale_after_a_suspension_and_recovers(cluster):
     """The node is suspended too, so its clock has not counted the time either."""
     mirror, now = cluster.mirror("counter", max_staleness=60), syncsh._now
     syncsh._now = lambda: now() + 600
-    assert mirror.age >= 600 or mirror._stream()._link.began > now()
+    assert mirror.age >= 600 or mirror._stream()._dates._began > now()
     eventually(lambda: mirror.age < 60)
 
 

@@ -1,0 +1,108 @@
+"""How the helpers wait for a lock or a job."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import math
+import threading
+import time
+import typing
+from typing import Any
+
+from .cluster import Cluster
+from .process import _now
+from .threads import _finish_before_exit, _in_thread
+from .values import SyncshError
+from .watch import _Watch
+
+_UNWATCHED = 0.5  # seconds between attempts if nothing can be watched
+_SIGNALS = 0.05  # seconds between attempts after signals, which may concern any lock of the object
+_REMEMBERED = 1024  # objects of which a client remembers that it may not read them
+
+
+class _Waiter:
+    """Repeats an attempt whenever a watch suggests that it may succeed.
+
+    It watches a path in the object's state. If the user may only call methods, it follows the signals of a topic instead.
+    """
+
+    def __init__(self, cluster: Cluster, path: list[Any], promising: typing.Callable[[Any], bool], topic: str):
+        self._cluster, self._path, self._promising, self._topic = cluster, path, promising, topic
+        self._object: str = path[0]
+        self._wake = threading.Event()
+        self._connected = self.cancelled = self._unwatched = False
+        self.by = math.inf
+
+    def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
+        """Returns the first result that is not None, or None after the timeout. Outlasts outages once it has connected."""
+        self.by = math.inf if timeout is None else _now() + timeout
+        with contextlib.ExitStack() as stack:
+            watching = False
+            while not self.cancelled:
+                began = _now()
+                try:
+                    result, self._connected = attempt(), True
+                except SyncshError as e:
+                    transient = e.status >= 503 or e.code in ("session", "forgotten")
+                    if not transient or not self._connected or _now() >= self.by:
+                        raise
+                    continue
+                if result is not None or _now() >= self.by:
+                    return result
+                if not watching:
+                    watching = True
+                    watches = self._cluster._waiting_watches(self._path, self._topic)
+                    _in_thread(self._watch, *[stack.enter_context(contextlib.closing(watch)) for watch in watches])
+                self._wake.wait(min(_UNWATCHED if self._unwatched else interval, self.by - _now()))
+                if self._object in self._cluster._unreadable:
+                    time.sleep(max(min(began + _SIGNALS, self.by) - _now(), 0))
+                self._wake.clear()
+        return None
+
+    def _watch(self, changes: _Watch, signals: _Watch) -> None:
+        try:
+            if not self._follow_changes(changes):
+                self._follow_signals(signals)
+        except SyncshError as e:
+            if not self._unwatched:
+                logging.getLogger("syncsh").warning("can't watch %s, so it is polled every %g s: %s", self._object, _UNWATCHED, e)
+            self._unwatched = True
+            self._wake.set()
+
+    def _follow_changes(self, changes: _Watch) -> bool:
+        """Returns False if the user may not read the object."""
+        unreadable = self._cluster._unreadable
+        if self._object in unreadable:
+            return False
+        try:
+            for change in changes:
+                if self._promising(change.get("value")):
+                    self._wake.set()
+            return True
+        except SyncshError as e:
+            if e.code != "denied":
+                raise
+        if len(unreadable) >= _REMEMBERED:
+            unreadable.clear()
+        unreadable.add(self._object)
+        return False
+
+    def _follow_signals(self, signals: _Watch) -> None:
+        signals._read_ahead().wait()
+        self._wake.set()  # the signal may have come before the subscription
+        for event in signals:
+            if event["object"] == self._object:
+                self._wake.set()
+
+    async def in_thread(self, wait: typing.Callable[[], Any], undo: typing.Callable[[Any], object]) -> Any:
+        """Awaits a function that calls until(). If the task is cancelled, undo() gets what it has acquired."""
+        future = _in_thread(wait)
+        try:
+            return await asyncio.wrap_future(future)
+        except asyncio.CancelledError:
+            self.cancelled = True
+            self._wake.set()
+            _finish_before_exit(_in_thread(lambda: undo(future.result())), 3 * self._cluster.timeout)
+            raise
