@@ -234,7 +234,7 @@ func (m *Machine) Apply(e raft.Entry, r *Results) {
 		}
 	}
 	m.index = e.Index
-	m.store.Prefetch(nil, nil) // drop the reference to the prefetched table, which may have been deleted
+	m.store.ForgetLookup()
 	m.store.Begin()
 	t := m.store.Section(sectionMachine)
 	t.SetString("index", lua.LNumber(m.index))

@@ -289,7 +289,7 @@ func (q *Querier) leave() {
 	q.run, q.view = queryRun{}, nil
 	if q.prog != nil {
 		q.prog.x.view, q.prog.x.roots = nil, nil
-		q.prog.x.store.Prefetch(nil, nil)
+		q.prog.x.store.ForgetLookup()
 	}
 }
 
