@@ -69,9 +69,15 @@
 // jobs of a queue. docs/GUARANTEES.md has their rules, and docs/GO.md is a guide to this
 // package.
 //
+// # Live data
+//
+// [Client.Watch] iterates over changes and events. [Client.Mirror] keeps a local copy of part
+// of the state, and [Client.Live] of a query's result.
+//
 // # Source layout
 //
 // client.go has the synchronous API and request.go the asynchronous one beneath it.
 // session.go makes retries safe, conn.go runs one connection, and connect.go and nearest.go
-// choose the node.
+// choose the node. watch.go runs a watch across failovers, through a feed (feed.go): its own
+// connection, or for mirrors and live queries the one in shared.go.
 package client

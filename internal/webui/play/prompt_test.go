@@ -150,3 +150,11 @@ func TestBudget(t *testing.T) {
 		t.Errorf("%d bytes are kept", len(got))
 	}
 }
+
+// A live query at the prompt prints each new result.
+func TestLiveQuery(t *testing.T) {
+	g := open(t, 1)
+	g.run(`watch("counter:get()", function(n) print("now", n) end)`)
+	g.run(`counter:inc(41)`)
+	g.until("the new result", func() bool { return strings.Contains(g.text.String(), "now\t41") })
+}
