@@ -31,6 +31,7 @@ func TestIgnoredArguments(t *testing.T) {
 		`local t = require("syncsh.time") t.time{year = 1, minute = 2}`:        `unknown option "minute"`,
 		`local A = object "a" function A:m() after(1, print, {renew = 1}) end`: `after: unknown option "renew"`,
 		`local function f() watch{topic = "a", form = 0} end`:                  `watch: unknown option "form"`,
+		`local function f() watch{query = "a:b()", on_error = 1} end`:          `option "on_error" must be a function`,
 		`local cron = require("syncsh.cron") cron.date(0, nil, "UTC")`:         `cron.date: argument #3 is ignored`,
 		inMethod(`self:m(1, 2)`):                                               `a:m: argument #2 is ignored; the usage is a:m(x)`,
 
