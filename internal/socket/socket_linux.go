@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 	"unsafe"
 )
@@ -17,7 +18,9 @@ const rawBytesMax = 256 << 10
 func Wrap(conn net.Conn) net.Conn {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			return &rawConn{tcp, raw}
+			s := &rawConn{TCPConn: tcp, raw: raw}
+			s.in.try, s.out.try = s.in.read, s.out.write
+			return s
 		}
 	}
 	return conn
@@ -25,7 +28,42 @@ func Wrap(conn net.Conn) net.Conn {
 
 type rawConn struct {
 	*net.TCPConn
-	raw syscall.RawConn
+	raw     syscall.RawConn
+	in, out transfer
+}
+
+// A transfer holds the arguments and results of a Read or Write in progress. A closure with
+// these variables would be allocated for every call.
+type transfer struct {
+	mu    sync.Mutex
+	try   func(fd uintptr) (done bool) // read or write
+	b     []byte
+	n     int
+	errno syscall.Errno
+}
+
+// run calls t.try whenever the socket is ready, until it is done.
+func (t *transfer) run(whenReady func(func(uintptr) bool) error, b []byte) (int, syscall.Errno, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.b, t.n, t.errno = b, 0, 0
+	err := whenReady(t.try)
+	t.b = nil
+	return t.n, t.errno, err
+}
+
+func (t *transfer) read(fd uintptr) bool {
+	t.n, t.errno = rawCall(syscall.SYS_READ, fd, t.b)
+	return t.errno != syscall.EAGAIN
+}
+
+func (t *transfer) write(fd uintptr) bool {
+	for t.errno = 0; t.n < len(t.b) && (t.errno == 0 || t.errno == syscall.EINTR); {
+		var more int
+		more, t.errno = rawCall(syscall.SYS_WRITE, fd, t.b[t.n:])
+		t.n += more
+	}
+	return t.errno != syscall.EAGAIN
 }
 
 func rawCall(trap, fd uintptr, b []byte) (int, syscall.Errno) {
@@ -34,15 +72,13 @@ func rawCall(trap, fd uintptr, b []byte) (int, syscall.Errno) {
 }
 
 func (s *rawConn) Read(b []byte) (int, error) {
-	var n int
-	var errno syscall.Errno
-	err := s.raw.Read(func(fd uintptr) bool {
-		n, errno = rawCall(syscall.SYS_READ, fd, b)
-		return errno != syscall.EAGAIN
-	})
-	switch {
+	n, errno, err := s.in.run(s.raw.Read, b)
+	switch op, _ := err.(*net.OpError); {
+	case op != nil: // a deadline or a closed connection; net/http ends a read that way after every request
+		op.Op = "read"
+		return 0, op
 	case err != nil, errno == syscall.EINTR:
-		return s.TCPConn.Read(b) // reports a deadline or a closed connection in the usual form
+		return s.TCPConn.Read(b)
 	case errno != 0:
 		return 0, s.failed("read", errno)
 	case n == 0 && len(b) > 0:
@@ -52,16 +88,7 @@ func (s *rawConn) Read(b []byte) (int, error) {
 }
 
 func (s *rawConn) Write(b []byte) (int, error) {
-	var n int
-	var errno syscall.Errno
-	err := s.raw.Write(func(fd uintptr) bool {
-		for errno = 0; n < len(b) && (errno == 0 || errno == syscall.EINTR); {
-			var more int
-			more, errno = rawCall(syscall.SYS_WRITE, fd, b[n:])
-			n += more
-		}
-		return errno != syscall.EAGAIN
-	})
+	n, errno, err := s.out.run(s.raw.Write, b)
 	if op, ok := err.(*net.OpError); ok {
 		op.Op = "write"
 	} else if errno != 0 {

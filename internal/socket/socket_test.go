@@ -46,6 +46,20 @@ func TestCarriesMoreThanItsBuffers(t *testing.T) {
 	}
 }
 
+func TestReadsAndWritesDoNotAllocate(t *testing.T) {
+	a, b := tcpPair(t)
+	from, to, buf := Wrap(a), Wrap(b), make([]byte, 1)
+	allocs := testing.AllocsPerRun(100, func() {
+		_, writeErr := from.Write(buf)
+		if _, err := to.Read(buf); err != nil || writeErr != nil {
+			t.Fatal(writeErr, err)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations for a write and a read", allocs)
+	}
+}
+
 // net/http and the client's messages depend on the form of a connection's errors.
 func TestFailsLikeTCP(t *testing.T) {
 	if runtime.GOOS != "linux" {
