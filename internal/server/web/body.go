@@ -90,7 +90,9 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 			held += more
 			body = append(make([]byte, 0, len(body)+int(more)), body...)
 		}
-		control.SetReadDeadline(time.Now().Add(arrivingTimeout))
+		if len(body) > 0 { // Server.guarded has set the first deadline
+			control.SetReadDeadline(time.Now().Add(arrivingTimeout))
+		}
 		for from := len(body); len(body) < cap(body) && len(body) < max(2*from, chunkBytes); {
 			n, err := r.Body.Read(body[len(body):cap(body)])
 			if body = body[:len(body)+n]; int64(len(body)) > most { // possible only without Content-Length

@@ -210,12 +210,10 @@ func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account, o *
 // answer executes one call and writes the response. It retries once if the cached
 // description may be outdated; see outdated.go.
 func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *options) error {
-	ctx, cancel := o.within(r.Context())
-	defer cancel()
-	by, _ := ctx.Deadline()
+	ctx, by := r.Context(), time.Now().Add(o.timeout)
 	usesParams := c.named != nil || slices.ContainsFunc(c.segments, ambiguous)
 	for fresh := false; ; fresh = true {
-		d, err := a.describe(ctx, o, c.object, fresh)
+		d, err := a.describeBy(ctx, by, o, c.object, fresh)
 		if err != nil {
 			return err
 		}
@@ -231,8 +229,8 @@ func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *opt
 		}
 		j.by = by
 		o.key.stamp(j, 0)
-		res, err := a.wait(r.Context(), j)
-		if !fresh && (maybeOutdated(err) || usesParams && a.describeAt(ctx, d, res.Index) != d) {
+		res, err := a.wait(ctx, j)
+		if !fresh && (maybeOutdated(err) || usesParams && a.describeJobAt(ctx, j, res.Index) != d) {
 			continue
 		}
 		if err != nil {
@@ -281,7 +279,8 @@ func (r returned) shape(i int) jsonvalue.Shape {
 }
 
 func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) error {
-	b, err := appendResult(nil, res, j.returns)
+	const envelopeBytes = 64 // enough for what surrounds the values
+	b, err := appendResult(make([]byte, 0, len(res.Values)+envelopeBytes), res, j.returns)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
@@ -36,21 +37,47 @@ func (d *description) signature(m command.Method) signature.Signature {
 	return d.signatures.Of(cmp.Or(d.object.Prototype, d.object.Name), m)
 }
 
+// cached returns the description of an object as far as the cache knows it, or nil if
+// nothing is cached.
+func (a *account) cached(object string) *description {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	known := a.deployed
+	if known == nil {
+		return nil
+	}
+	if d := known.described[object]; d != nil {
+		return d
+	}
+	if _, listed := known.catalog.Object(object); !listed { // on a miss, the caller retries without the cache
+		return &description{Description: new(command.Description), signatures: known.signatures}
+	}
+	return known.describe(object)
+}
+
+// describeBy is like describe, with the deadline as an argument. Most calls find their
+// description in the cache, and so need no context with a timer.
+func (a *account) describeBy(ctx context.Context, by time.Time, o *options, object string, fresh bool) (*description, error) {
+	if !fresh {
+		if d := a.cached(object); d != nil {
+			return d, nil
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, by)
+	defer cancel()
+	return a.describe(ctx, o, object, true)
+}
+
 // describe returns the description of an object. If fresh is set, it queries the cluster
 // instead of relying on the cache. ctx must carry the request's deadline.
 func (a *account) describe(ctx context.Context, o *options, object string, fresh bool) (*description, error) {
-	a.mu.Lock()
-	known := a.deployed
-	if known != nil && !fresh {
-		defer a.mu.Unlock()
-		if d := known.described[object]; d != nil {
+	if !fresh {
+		if d := a.cached(object); d != nil {
 			return d, nil
 		}
-		if _, listed := known.catalog.Object(object); !listed { // on a miss, the caller retries without the cache
-			return &description{Description: new(command.Description), signatures: known.signatures}, nil
-		}
-		return known.describe(object), nil
 	}
+	a.mu.Lock()
+	known := a.deployed
 	a.mu.Unlock()
 	if known == nil {
 		known = &deployed{catalog: new(api.Catalog)}

@@ -40,6 +40,13 @@ func (a *account) describeAt(ctx context.Context, d *description, index uint64) 
 	return d
 }
 
+// describeJobAt is describeAt for j's object, within j's deadline.
+func (a *account) describeJobAt(ctx context.Context, j *job, index uint64) *description {
+	ctx, cancel := context.WithDeadline(ctx, j.by)
+	defer cancel()
+	return a.describeAt(ctx, j.d, index)
+}
+
 // confirm records that the description was still current at index.
 func (d *description) confirm(index uint64) {
 	for was := d.confirmed.Load(); was < index && !d.confirmed.CompareAndSwap(was, index); {
@@ -57,7 +64,7 @@ func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
 		if !jsonvalue.DependsOnShape(&r, j.returns.exact) {
 			continue
 		}
-		d := a.describeAt(ctx, j.d, res.Index)
+		d := a.describeJobAt(ctx, j, res.Index)
 		if m, ok := d.object.Method(j.method); ok {
 			j.returns.fields, j.returns.types = d.signature(m).Returns, d.signatures.Types
 		}
