@@ -1,9 +1,14 @@
 package client
 
 import (
+	"bytes"
+	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -22,5 +27,53 @@ func TestWaiterPollsAtOlderNode(t *testing.T) {
 	attempts := 0
 	if err := w.until(t.Context(), func() (bool, error) { attempts++; return attempts == 2, nil }); err != nil {
 		t.Error(err)
+	}
+}
+
+// A waiter that may not watch the lock asks for signals. A signal costs it a query, and a call
+// only once the lock is its own.
+func TestHoldWakesOnSignals(t *testing.T) {
+	type subscriber struct {
+		conn *wiretest.Conn
+		id   uint64
+	}
+	var watcher atomic.Pointer[subscriber]
+	var checks, acquires atomic.Uint64
+	const others = 3 // how often the lock goes to someone else
+	c := dial(t, Config{Timeout: wiretest.Patience, Addrs: []string{start(t, &wiretest.Node{}, nil, func(conn *wiretest.Conn, r wire.Request, b []byte) []byte {
+		switch {
+		case r.Op == wire.OpWatch:
+			spec, _ := wire.DecodeWatch(r.Payload)
+			if spec.Topic != "acquired" || !spec.Signals {
+				return answerCode(b, r, CodeDenied, "only methods")
+			}
+			if spec.Start == wire.WatchAfterNumber { // not the request that only finds the position
+				defer watcher.Store(&subscriber{conn, r.ID})
+			}
+			conn.Send(wire.AppendReply(nil, r.ID, command.AppendOK(nil, 7, wire.AppendReplay(nil, wire.Replay{Live: true}))))
+			return b
+		case r.Op == wire.OpQuery:
+			n := checks.Add(1)
+			if n > others {
+				return answerOK(b, r, "me")
+			}
+			for watcher.Load() == nil {
+				time.Sleep(time.Millisecond)
+			}
+			event := wire.AppendEvent(nil, wire.Event{Seq: n, Object: "lock", Topic: "acquired", Values: codec.AppendArrayLen(nil, 0)})
+			watcher.Load().conn.Send(wire.AppendEventFrame(nil, watcher.Load().id, event))
+			return answerOK(b, r, "other")
+		case bytes.Contains(r.Payload, []byte("release")):
+			return answerOK(b, r, true)
+		case bytes.Contains(r.Payload, []byte("acquire")) && acquires.Add(1) == 1:
+			return answerOK(b, r, nil, "other")
+		}
+		return answerOK(b, r, 1)
+	})}})
+	if err := c.Hold(t.Context(), "lock", "door", HoldOptions{Owner: "me", TTL: time.Hour}, func(context.Context, int64) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if checks.Load() != others+1 || acquires.Load() != 2 {
+		t.Errorf("%d queries and %d attempts, want %d and 2", checks.Load(), acquires.Load(), others+1)
 	}
 }
