@@ -8,6 +8,8 @@ export interface _Content {
   readonly loaded: boolean;
   /** The error that a query raised in place of its latest result. */
   readonly failure?: SyncshError | undefined;
+  /** The value or failure as a string, if equal ones are not to be reported again. */
+  readonly text?: string | undefined;
   /** Returns the last value, which will never change. */
   share(): _Value;
   /** Takes the next record of the stream. Returns whether the value or the failure has changed, as of the record's index. */
@@ -57,10 +59,10 @@ export class _State implements _Content {
 export class _Result implements _Content {
   readonly title: string;
   failure: SyncshError | undefined;
+  text: string | undefined;
   #returns: number;
   #value: _Value = null;
   #succeeded = false;
-  #text: string | undefined; // the value or failure, encoded: a node repeats it after a reconnection
 
   constructor(object: string, method: string, returns: number) {
     this.title = `the live query ${object}:${method}`;
@@ -68,7 +70,7 @@ export class _Result implements _Content {
   }
 
   get loaded(): boolean {
-    return this.#text !== undefined;
+    return this.text !== undefined;
   }
 
   share(): _Value {
@@ -84,8 +86,8 @@ export class _Result implements _Content {
     if (r.kind !== "result" && r.kind !== "failed") return false;
     const failed = r.kind === "failed", value = failed ? this.#value : returned(r.values, this.#returns);
     const text = encode(failed ? [r.problem.code, r.problem.detail, r.problem.value] : [value]);
-    if (text === this.#text) return false;
-    this.#text = text;
+    if (text === this.text) return false; // a node repeats it after a reconnection
+    this.text = text;
     this.#value = value;
     this.#succeeded ||= !failed;
     this.failure = failed ? new SyncshError(r.problem) : undefined;

@@ -26,7 +26,6 @@ export class _Mirror<T = _Value> {
   #content: _Content;
   #limit: number;
   #stop: AbortController;
-  #changes = 0; // how often the content has changed
   #index = 0;
   #current = -Infinity; // the uptime() at which it was last known to be current
   #loadingAt = now(); // when a page came
@@ -101,15 +100,14 @@ export class _Mirror<T = _Value> {
    * `callback` reports the recovery. Returns an unsubscribe function.
    */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
-    // A live query never repeats a result to a listener that has it.
-    let known = this.#fresh ? this.#changes : undefined;
+    let known = this.#fresh ? this.#content.text : undefined; // the result that this listener has
     return this.subscribe(() => {
-      const { value, error } = this.getSnapshot();
+      const { value, error } = this.getSnapshot(), { text, failure } = this.#content;
       if (error) {
-        if (onError) known = undefined;
+        if (onError || failure) known = undefined;
         onError?.(error);
-      } else if (known !== this.#changes || !(this.#content instanceof _Result)) {
-        known = this.#changes;
+      } else if (text === undefined || text !== known) {
+        known = text;
         callback(value);
       }
     });
@@ -209,14 +207,14 @@ export class _Mirror<T = _Value> {
       }
       // If the wall clock was only set forward, the gap would stay in the age like the delay of a slow request.
       if (slept !== suspended()) [slept, slow] = [suspended(), true];
-      const before = this.#changes;
+      let changed = false;
       for (const r of records) {
         if (r.stream) { // in a load, or in the first progress if there is none
           this.#stream = { token: r.stream, origin, synced: 0, syncing: false };
           void this.#sync();
         }
         if (this.#content.apply(r)) {
-          this.#changes++;
+          changed = true;
           this.#index = Math.max(this.#index, r.index);
         }
         if (r.kind === "load" || r.kind === "page") {
@@ -233,7 +231,7 @@ export class _Mirror<T = _Value> {
           throw new SyncshError(r.problem);
         }
       }
-      this.#notify(this.#changes !== before);
+      this.#notify(changed);
     }
   }
 
