@@ -39,7 +39,7 @@ const (
 )
 
 // liveDrivers are the drivers that use live queries and act for users.
-var liveDrivers = []string{"python", "asyncio", "go"}
+var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 
 // TestHelpers runs the real clients against three nodes under faults, and checks the history
 // that they record against docs/GUARANTEES.md.

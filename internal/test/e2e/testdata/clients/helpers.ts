@@ -70,6 +70,32 @@ const mirroring = cluster as unknown as Mirroring, options = { maxStaleness: ttl
 const pair = await mirroring.mirror?.<{ up: number; down: number }>("probe", "pair", options);
 const count = await mirroring.mirror?.<number>("counter", "value", options);
 
+// They also lack live queries and views.
+interface Live<T> { value: T; onChange(callback: (value: T) => void): unknown; close(): unknown }
+interface Living extends Pick<Cluster, "call"> {
+  live<T>(object: string, method: string, args: [], options: { maxStaleness: number }): Promise<Live<T>>;
+  actingAs(name: string): Living;
+}
+const living = "live" in cluster ? (cluster as unknown as Living) : undefined;
+const both = await living?.live<{ up: number; down: number }>("probe", "both", [], options);
+both?.onChange(({ up }) => record("changed", "pair", up));
+
+/** Calls as a user, and reads that user's live query after each call. */
+async function visitor(user: string): Promise<() => Promise<void>> {
+  const view = living!.actingAs(user), mine = await view.live<{ user: string; visits: number }>("probe", "mine", [], options);
+  const visit = async () => {
+    try {
+      record("visit", user, await view.call("probe", "visit", []));
+    } catch (e) {
+      record("visit-failed", user, 0);
+      throw e;
+    }
+    record("mine", user, mine.value.visits, mine.value.user);
+  };
+  return () => loop("visit", visit).finally(() => mine.close());
+}
+const visitors = living ? [await visitor(`${name}-a`), await visitor(`${name}-b`)] : [];
+
 const events = cluster.events("tick");
 await (events as { ready?: Promise<unknown> }).ready;
 record("ready", "-", 0);
@@ -94,7 +120,13 @@ await Promise.all([
     const written: unknown = await cluster.call("counter", "inc", []);
     record("own-write", "counter", count.value, written);
   }),
+  both && loop("live", async () => {
+    const { up, down } = both.value;
+    record("live", "pair", up, down);
+  }),
+  ...visitors.map((visit) => visit()),
 ]);
+both?.close();
 pair?.close();
 count?.close();
 await events.return();
