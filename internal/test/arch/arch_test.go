@@ -67,6 +67,7 @@ var allowed = map[string][]string{
 	"internal/webui/play":     {"internal/api", "raft", "persist", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/sim/spec", "internal/lua/signature", "internal/cli/tty", "internal/cli/deploy"},
 	"internal/webui/page":     {"internal/api", "client", "internal/command", "internal/wire", "internal/cli/shell", "internal/webui/play", "internal/cli/top", "internal/cli/tty", "internal/cli/deploy", "internal/codec", "internal/lua/lint", "scripts"},
 	"internal/test/nodetest":  {"client", "internal/wire"},
+	"internal/test/chromium":  {},
 	"internal/test/e2e":       {},
 	"internal/test/chaos":     {},
 	"internal/test/release":   {},
@@ -126,7 +127,7 @@ var inCoreExcept = map[string][]string{
 }
 
 // osAndNet may be used by these; the rest is handed its files and connections.
-var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
+var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // ofFS are the files of persist that are file systems; the rest of it reaches
 // files through them only, so that a simulator sees all that it does.

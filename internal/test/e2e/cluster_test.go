@@ -23,6 +23,7 @@ var binary string
 
 func TestMain(m *testing.M) {
 	wiretest.Waiting()
+	os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin") // for nginx
 	nodetest.Main(m, &binary)
 }
 

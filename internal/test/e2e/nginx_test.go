@@ -20,9 +20,7 @@ func startNginx(t *testing.T, block string) string {
 	t.Helper()
 	nginx, err := exec.LookPath("nginx")
 	if err != nil {
-		if nginx, err = exec.LookPath("/usr/sbin/nginx"); err != nil {
-			t.Skip("needs nginx")
-		}
+		t.Skip("needs nginx")
 	}
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	conf := "daemon off; master_process off; pid nginx.pid; events {} http { access_log off;\n"

@@ -225,7 +225,7 @@ var (
 	looks     = regexp.MustCompile(`^(cat|grep) `)
 	fileName  = regexp.MustCompile(`^\w+\.\w+$`)
 	// What .ci/run installs for pages about clients in other languages.
-	tools = regexp.MustCompile(`(?m)^\$ (curl|node|npm|openssl|python3) `)
+	tools = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
 )
 
 // modules are packages of the npm registry.
@@ -241,7 +241,7 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 	}
 	for _, m := range tools.FindAllStringSubmatch(string(text), -1) {
 		if _, err := exec.LookPath(m[1]); err != nil || m[1] == "npm" && !exists(modules) {
-			t.Skipf("%s needs curl, openssl, node, python3 and 'npm install --prefix .ci'", file)
+			t.Skipf("%s needs curl, openssl, nginx, node, python3 and 'npm install --prefix .ci'", file)
 		}
 	}
 	p := &page{t: t, file: file, dir: checkout(t), addrs: wiretest.Addrs(t, 6), terminals: map[string]*terminal{}}

@@ -1,0 +1,140 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/test/chromium"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// startBookingSite runs the first block of the example's walkthrough, which starts the nodes and nginx.
+func startBookingSite(t *testing.T) *page {
+	needClients(t)
+	chromium.Find(t)
+	for _, tool := range []string{"nginx", "openssl", "curl"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skip("needs " + tool)
+		}
+	}
+	t.Parallel()
+	p := &page{t: t, file: "examples/booking/README.md", dir: checkout(t), addrs: wiretest.Addrs(t, 6)}
+	text, err := os.ReadFile(filepath.Join(p.dir, p.file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.shell = openTerminal(t, p.dir, p.env())
+	t.Cleanup(func() {
+		if t.Failed() {
+			p.logs()
+			t.Log(p.shell.run("tail run/site/error.log", nil))
+		}
+	})
+	first, _, _ := strings.Cut(string(text), "\n```\n")
+	for _, s := range parsePage(first) {
+		if p.step(s); t.Failed() {
+			t.FailNow()
+		}
+	}
+	return p
+}
+
+// A visitor is a browser profile that is logged in to the booking page.
+type visitor struct {
+	t    *testing.T
+	name string
+	tabs []*chromium.Tab
+}
+
+func visit(t *testing.T, browser *chromium.Browser, addr, name string, tabs int) *visitor {
+	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
+	for i := range tabs {
+		tab := browser.NewTab(profile)
+		if i == 0 { // the profile remembers the password; a page can't fetch while it is in the address
+			tab.Must("Page.navigate", map[string]any{"url": fmt.Sprintf("https://%s:%[1]s-password@%s/page.js", name, addr)}, nil)
+		}
+		tab.Must("Page.navigate", map[string]any{"url": "https://" + addr}, nil)
+		v.tabs = append(v.tabs, tab)
+	}
+	return v
+}
+
+// await waits until JavaScript has the wanted value in a tab.
+func (v *visitor) await(tab int, js string, want any) {
+	v.t.Helper()
+	for by := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		got, err := v.tabs[tab].Eval(js)
+		if err == nil && got == want {
+			return
+		}
+		if errors.Is(err, chromium.ErrEnded) || time.Now().After(by) {
+			v.t.Fatalf("%s's tab %d: %s\ngot %v (%v), want %v\n%s", v.name, tab, js, got, err, want, strings.Join(v.tabs[tab].Browser.Errors(), "\n"))
+		}
+	}
+}
+
+// sees waits until a list is current and has the wanted rows, in every tab.
+func (v *visitor) sees(list, want string) {
+	v.t.Helper()
+	for tab := range v.tabs {
+		v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, list), want)
+	}
+}
+
+// clicks presses the button of a row, in the last tab.
+func (v *visitor) clicks(list, row string) {
+	v.t.Helper()
+	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, list, row), true)
+}
+
+// Two visitors see only their own bookings, live, through the loss of the leader and a deploy. One
+// of them has ten tabs open.
+func TestBookingPage(t *testing.T) {
+	p := startBookingSite(t)
+	browser := chromium.Start(t, "--ignore-certificate-errors", "--process-per-site")
+	ann, bob := visit(t, browser, p.addrs[3], "ann", 10), visit(t, browser, p.addrs[3], "bob", 1)
+	bob.await(0, `document.querySelectorAll("#shows li").length`, 12.0)
+	bob.await(0, `window.shown = "", new MutationObserver(() => shown += mine.textContent).observe(mine, {childList: true}), true`, true)
+
+	ann.clicks("shows", "Aida")
+	bob.clicks("shows", "Tosca")
+	ann.sees("mine", "Aida")
+	bob.sees("mine", "Tosca")
+	ann.sees("top", "Aida: 1, Tosca: 1")
+
+	// Bob's own header has no effect, and a page that tries to act for somebody gets an error.
+	const forged = `fetch("/syncsh/v1/call/booking/mine%s", {headers: {"Syncsh-As": "visitor:ann"}}).then(r => r.json()).then(r => r.code ?? r.values[0].map(t => t.show).join())`
+	bob.await(0, fmt.Sprintf(forged, ""), "Tosca")
+	bob.await(0, fmt.Sprintf(forged, "?acting=true"), "bad_argument")
+
+	c := &cluster{t: t, key: filepath.Join(p.dir, "run/cluster.key")}
+	for _, addr := range p.addrs[:3] {
+		c.nodes = append(c.nodes, &process{addr: addr})
+	}
+	if out := p.shell.run("examples/nodes kill "+c.awaitHealthy(3).Leader, nil); out != "" {
+		t.Fatal(out)
+	}
+	bob.clicks("shows", "Norma")
+	ann.clicks("shows", "Tosca")
+	ann.sees("mine", "Aida, Tosca")
+	bob.sees("mine", "Tosca, Norma")
+	ann.sees("top", "Tosca: 2, Aida: 1, Norma: 1")
+
+	// The new version shows titles in capitals, and the open pages follow it.
+	script := filepath.Join(t.TempDir(), "booking.lua")
+	p.shell.run(`sed 's/rows\[#rows + 1\] = ticket/rows[#rows + 1] = {id = ticket.id, show = ticket.show:upper()}/' examples/booking/booking.lua >`+script, nil)
+	c.syncsh("deploy", script, "-c", c.connect())
+	ann.sees("mine", "AIDA, TOSCA")
+	bob.sees("mine", "TOSCA, NORMA")
+	ann.clicks("mine", "TOSCA")
+	ann.sees("mine", "AIDA")
+	bob.sees("top", "Aida: 1, Norma: 1, Tosca: 1")
+	bob.sees("mine", "TOSCA, NORMA")
+	bob.await(0, `/norma/i.test(shown) && !/aida/i.test(shown)`, true)
+}
