@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -16,6 +18,7 @@ import (
 )
 
 // startNginx runs nginx with the given http block, and returns the address that replaces port 8080.
+// The block may use a certificate, and a password file in which every user's password is "secret".
 func startNginx(t *testing.T, block string) string {
 	t.Helper()
 	nginx, err := exec.LookPath("nginx")
@@ -32,6 +35,10 @@ func startNginx(t *testing.T, block string) string {
 	}
 	conf += strings.Replace(block, "listen 8080", "listen "+addr, 1) + "}\n"
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	certify(t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "cert-key.pem"))
+	if err := os.WriteFile(filepath.Join(dir, "visitors.txt"), []byte("ann:{PLAIN}secret\na%6en:{PLAIN}secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-p", dir, "-e", "error.log", "-c", "nginx.conf"}
@@ -64,28 +71,41 @@ func TestNginxConfiguration(t *testing.T) {
 	}
 	_, block, _ := strings.Cut(string(page), "```nginx\n")
 	block, _, _ = strings.Cut(block, "```")
-	c := newCluster(t, 1)
-	down := wiretest.Addrs(t, 2)
-	proxy := startNginx(t, strings.NewReplacer("127.0.0.1:7400", down[0], "127.0.0.1:7401", c.connect(), "127.0.0.1:7402", down[1]).Replace(block))
+	c := newCluster(t, 3)
+	proxy := startNginx(t, strings.NewReplacer(
+		"127.0.0.1:7400", c.nodes[0].addr, "127.0.0.1:7401", c.nodes[1].addr, "127.0.0.1:7402", c.nodes[2].addr, "listen 8443", "listen 8080",
+	).Replace(block))
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
-	c.syncsh("deploy", "kv", "-c", c.connect())
+	c.syncsh("deploy", "kv", "../../../examples/booking/booking.lua", "-c", c.connect())
 
 	const site = "app.example.com:8080"
-	expect := func(status int, want, method, path, body string, header ...string) {
+	user := "ann"
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}
+	request := func(method, path, body string, header ...string) *http.Response {
 		t.Helper()
-		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+proxy+"/syncsh"+path, strings.NewReader(body))
+		r, err := http.NewRequestWithContext(t.Context(), method, "https://"+proxy+"/syncsh"+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Host, r.Close = site, true
+		r.Host = site
+		r.SetBasicAuth(user, "secret")
 		for i := 0; i < len(header); i += 2 {
 			r.Header.Set(header[i], header[i+1])
 		}
-		response, err := http.DefaultTransport.RoundTrip(r)
+		response, err := transport.RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
 		}
+		if response.ProtoMajor != 2 {
+			t.Fatalf("the protocol is %s, so a browser could open only six tabs", response.Proto)
+		}
+		t.Cleanup(func() { response.Body.Close() })
+		return response
+	}
+	expect := func(status int, want, method, path, body string, header ...string) {
+		t.Helper()
+		response, err := request(method, path, body, header...), error(nil)
 		defer response.Body.Close()
 		got := response.Header.Get("Content-Type") + " "
 		for b := make([]byte, 1024); !strings.Contains(got, want) && err == nil; { // a stream has no end
@@ -105,7 +125,43 @@ func TestNginxConfiguration(t *testing.T) {
 	expect(200, `"values"`, "POST", "/v1/calls", `["kv","set","large","`+strings.Repeat("x", 2<<20)+`"]`)
 	const watch = "/v1/watch/kv/data/app%2Fcolour"
 	expect(200, `"value":"red"`, "GET", watch, "", "Accept", "text/event-stream")
-	c.nodes[0].Kill()
+
+	// Ten pages' streams are spread over the nodes, and each request about one reaches its node.
+	expect(200, `"values"`, "POST", "/v1/call/booking/book", `["Aida"]`)
+	var id string
+	for range 10 {
+		lines := bufio.NewScanner(request("GET", "/v1/stream", "").Body)
+		await := func(text string) string {
+			for lines.Scan() {
+				if _, rest, found := strings.Cut(lines.Text(), text); found {
+					return rest
+				}
+			}
+			t.Fatalf("the stream ended before %s", text)
+			return ""
+		}
+		id = strings.TrimSuffix(await(`"stream":"`), `"}`)
+		expect(204, "", "POST", "/v1/live/booking/mine?stream="+id+"&item=1", "")
+		expect(204, "", "POST", "/v1/sync/"+id+"?index=1", "")
+		if t.Failed() {
+			return
+		}
+		await(`"kind":"result"`)
+		expect(204, "", "DELETE", "/v1/stream/"+id+"/1", "")
+	}
+
+	// A visitor can't choose the name, and one that the node would decode to another's is refused.
+	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:bob")
+	user = "bob"
+	expect(401, "", "GET", "/v1/call/booking/mine", "")
+	user = "a%6en"
+	expect(400, "requires the header", "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:ann")
+	user = "ann"
+
+	for _, p := range c.nodes {
+		p.Kill()
+	}
+	expect(502, "", "POST", "/v1/mirror/kv?stream="+id+"&item=2", "", "Accept", "text/event-stream")
 	expect(200, "text/event-stream retry: 1000\n", "GET", watch, "", "Accept", "text/event-stream")
 	expect(502, "", "GET", watch, "")
 	expect(502, "", "POST", "/v1/calls", set)
