@@ -18,7 +18,7 @@ const (
 	// frame limit.
 	bodyBytesMax = 64 << 20
 	// ownBytesMax is the memory budget of a server without a node. It applies separately to
-	// request bodies and to responses.
+	// request bodies, responses and subscriptions.
 	ownBytesMax = 256 << 20
 	// valueBytes is the approximate memory overhead of one parsed JSON value.
 	valueBytes = 64

@@ -15,6 +15,7 @@ import (
 type item struct {
 	shared *sharedStream
 	number uint64
+	size   int64 // charged to Server.subscriptions while the item is in shared.items
 	ctx    context.Context
 	cancel context.CancelFunc
 	// outcome receives nil before the first message, or the error that prevented it. Only
@@ -45,7 +46,7 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 		return err
 	}
 	outcome := make(chan error, 1)
-	it, err := sh.add(n, outcome)
+	it, err := sh.add(n, st.size(r), outcome)
 	if err != nil {
 		return err
 	}
@@ -63,17 +64,21 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 	return err
 }
 
-// add registers item n.
-func (sh *sharedStream) add(n uint64, outcome chan<- error) (*item, error) {
+// add registers item n, which uses size bytes.
+func (sh *sharedStream) add(n uint64, size int64, outcome chan<- error) (*item, error) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	switch {
+	case sh.items == nil:
+		return nil, errNoStream
 	case sh.items[n] != nil || sh.withdrawn[n]:
 		return nil, badArgument("item %d has already been used on this stream", n)
 	case len(sh.items)+len(sh.ended) >= itemsMax:
 		return nil, &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("this stream has reached its limit of %d items", itemsMax)}
+	case !sh.a.server.subscriptions.Take(size):
+		return nil, errStreamMemory
 	}
-	it := &item{shared: sh, number: n, outcome: outcome}
+	it := &item{shared: sh, number: n, size: size, outcome: outcome}
 	it.ctx, it.cancel = context.WithCancel(sh.ctx)
 	sh.items[n] = it
 	return it, nil
@@ -120,7 +125,10 @@ func (it *item) end(err error) {
 	it.cancel()
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	delete(sh.items, it.number)
+	if sh.items != nil {
+		delete(sh.items, it.number)
+		sh.a.server.subscriptions.Add(-it.size)
+	}
 	if it.outcome != nil {
 		it.outcome <- err
 		return

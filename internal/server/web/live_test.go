@@ -200,6 +200,36 @@ function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor
 	sh.expectResult(2, `[700]`)
 }
 
+// What the server keeps of a live query's request counts against the budget, until the query ends.
+func TestLiveItemsAreBudgeted(t *testing.T) {
+	s := newSite(t, node.Config{Memory: 32 << 20})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	sh, held := s.share(ctx), s.node.WatchBuffers()
+	padded := `["k"` + strings.Repeat(" ", 30_000) + `]`
+	n := 1
+	for ; ; n++ {
+		status, text := s.ask(sh.item(n, "/v1/live/kv/get"), padded)
+		if status == http.StatusServiceUnavailable && n > 1 {
+			break
+		}
+		if status != http.StatusNoContent || int64(n*len(padded)) > held.Limit() {
+			t.Fatalf("item %d with a limit of %d bytes: %d %s", n, held.Limit(), status, text)
+		}
+	}
+	s.expect(503, `/memory`, "POST /v1/live/kv/get", padded)
+	s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
+	s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/1", "")
+	for sh.next(1).Kind != "end" {
+	}
+	sh.body.Close()
+	for held.Load() != 0 {
+		if s.ask("GET /livez", ""); ctx.Err() != nil {
+			t.Fatalf("%d bytes remain after the stream has ended", held.Load())
+		}
+	}
+}
+
 // With permissions only for methods, a topic watch must ask for signals, and gets no values.
 func TestSignals(t *testing.T) {
 	admin := boardSite(t)

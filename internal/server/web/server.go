@@ -65,14 +65,16 @@ type Server struct {
 	pacer   pacer
 	streams sync.Map // syncer of each mirror, by stream name
 
-	shared      sync.Map // each *sharedStream, by id
-	sharedCount atomic.Int64
+	shared        sync.Map // each *sharedStream, by id
+	sharedCount   atomic.Int64
+	subscriptions *node.Holder // memory of items and live queries, besides their watches
 }
 
 // OfNode returns a Server for the HTTP connections on a node's port.
 func OfNode(n *node.Node, log *slog.Logger) *Server {
 	s := newServer(log, n.Hosts())
 	s.node, s.bodies.held, s.answers.held = n, n.Requests(), n.Responses()
+	s.subscriptions = n.WatchBuffers()
 	return s
 }
 
@@ -82,6 +84,7 @@ func OfClient(c *client.Client, log *slog.Logger) *Server {
 	s := newServer(log, nil)
 	s.members, s.self = c, c
 	s.bodies.held, s.answers.held = node.NewHolder(ownBytesMax), node.NewHolder(ownBytesMax)
+	s.subscriptions = node.NewHolder(ownBytesMax)
 	s.users[""] = newAccount(s, c)
 	return s
 }

@@ -38,9 +38,9 @@ type sharedStream struct {
 	dirty chan struct{} // signals that there is something to flush, or an end to report
 
 	mu        sync.Mutex
-	items     map[uint64]*item
-	ended     []uint64        // items whose end the client has not yet been sent
-	withdrawn map[uint64]bool // items that were closed while unknown; a DELETE can overtake its POST
+	items     map[uint64]*item // nil once the stream has ended
+	ended     []uint64         // items whose end the client has not yet been sent
+	withdrawn map[uint64]bool  // items that were closed while unknown; a DELETE can overtake its POST
 }
 
 // getStream handles GET /v1/stream.
@@ -74,8 +74,19 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	}
 	s.shared.Delete(id)
 	cancel()
+	sh.removeItems()
 	sh.turn <- struct{}{} // never released: the response must not be used after its handler returns
 	return nil
+}
+
+// removeItems forgets all items, whose contexts must have ended.
+func (sh *sharedStream) removeItems() {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for _, it := range sh.items {
+		sh.a.server.subscriptions.Add(-it.size)
+	}
+	sh.items = nil
 }
 
 // newStreamID returns an id that can't be guessed. It starts with the node's name, so that a

@@ -236,7 +236,7 @@ func TestStalledSharedStream(t *testing.T) {
 		if _, err := s.member.Call(ctx, "kv", "set", "k", fmt.Sprint(written, strings.Repeat("x", 100_000))); err != nil {
 			t.Fatal(err)
 		}
-		if held.Load() > held.Limit() {
+		if held.Load() > held.Limit()*5/4 { // an update is charged before room is made for it
 			t.Fatalf("the items hold %d bytes of %d", held.Load(), held.Limit())
 		}
 	}

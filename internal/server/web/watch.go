@@ -26,6 +26,9 @@ const (
 	reconnectAfter = "retry: 1000\n"
 	// progressEvery is the default progress interval for topic watches and mirrors.
 	progressEvery = time.Second
+	// These are the memory overheads of a stream, of each argument in its path, and of a
+	// request on an HTTP/2 connection. A connection's own memory is budgeted by the node.
+	streamBytes, segmentBytes, handlerBytes = 2 << 10, 16, 16 << 10
 	// Messages are paced so that an idle node sends updates immediately and a busy node
 	// batches them. All streams share a virtual clock, and each message advances it by
 	// messageCost. When the clock's lead over real time exceeds the burst allowance, the
@@ -145,8 +148,29 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, st *stream)
 	if r.Method == http.MethodPost && st.live == nil {
 		return notAllowed(w, "GET", "method not allowed: %s accepts GET, or POST with stream=ID&item=N", r.URL.Path)
 	}
+	if st.live != nil { // the node's limit on open watches does not count live queries
+		size := st.size(r)
+		if r.ProtoMajor > 1 {
+			size += handlerBytes
+		}
+		if !s.subscriptions.Take(size) {
+			return errStreamMemory
+		}
+		defer s.subscriptions.Add(-size)
+	}
 	st.out = newEventWriter(w, r, st.o)
 	return st.serve(r.Context())
+}
+
+var errStreamMemory = &client.Error{Code: client.CodeOverloaded, Message: "the node's memory for watches and live queries is full"}
+
+// size returns the memory that st uses besides its watch. It keeps parts of its request.
+func (st *stream) size(r *http.Request) int64 {
+	n := streamBytes + len(r.RequestURI) + len(r.Header.Get("Last-Event-ID"))
+	if st.live != nil {
+		n += len(st.live.body) + segmentBytes*len(st.live.segments)
+	}
+	return int64(n)
 }
 
 // serve streams updates until the client disconnects or this node can't continue. It
