@@ -11,6 +11,11 @@ PGO         ?= cmd/syncsh/cpu.pgo
 CORES       := $(shell getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 
+# How long a test waits for something that must happen. Long tests have much more to wait for.
+export TEST_PATIENCE = $(PATIENCE)
+PATIENCE := 5m
+quick test: PATIENCE := 50s
+
 # Packages whose goroutines share memory. luafsm has none, but these of its tests read beside a writer.
 RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/...
 RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|VMAgreesWithVersion2)$$

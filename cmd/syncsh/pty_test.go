@@ -87,7 +87,7 @@ func (p *person) count() int {
 	return len(p.all)
 }
 
-const patience = wiretest.Patience
+var patience = wiretest.Patience
 
 // until waits for what was seen to be as wanted; ok is asked with the lock held.
 func (p *person) until(ok func() bool, complaint func() string) {

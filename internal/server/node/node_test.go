@@ -20,7 +20,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-const patience = wiretest.Patience
+var patience = wiretest.Patience
 
 func TestMain(m *testing.M) {
 	wiretest.Waiting()

@@ -32,7 +32,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-const patience = wiretest.Patience
+var patience = wiretest.Patience
 
 // site is a cluster of one that serves HTTP, and somebody who asks it.
 type site struct {

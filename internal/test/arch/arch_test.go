@@ -67,7 +67,7 @@ var allowed = map[string][]string{
 	"internal/webui/play":     {"internal/api", "raft", "persist", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/sim/spec", "internal/lua/signature", "internal/cli/tty", "internal/cli/deploy"},
 	"internal/webui/page":     {"internal/api", "client", "internal/command", "internal/wire", "internal/cli/shell", "internal/webui/play", "internal/cli/top", "internal/cli/tty", "internal/cli/deploy", "internal/codec", "internal/lua/lint", "scripts"},
 	"internal/test/nodetest":  {"client", "internal/wire"},
-	"internal/test/chromium":  {},
+	"internal/test/chromium":  {"internal/wire"},
 	"internal/test/e2e":       {},
 	"internal/test/chaos":     {},
 	"internal/test/release":   {},

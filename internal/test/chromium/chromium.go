@@ -13,10 +13,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// patience is how long the browser may take to respond. It is generous because the host may be busy.
-const patience = 5 * time.Minute
+// patience is how long the browser may take to respond.
+var patience = wiretest.Patience
 
 // ErrEnded is returned when the browser has exited.
 var ErrEnded = errors.New("the browser has ended")

@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-const patience = wiretest.Patience
+var patience = wiretest.Patience
 
 var binary string
 

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-const patience = wiretest.Patience
+var patience = wiretest.Patience
 
 // browser is a headless Chromium with one page.
 type browser struct {

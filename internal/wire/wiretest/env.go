@@ -1,15 +1,26 @@
 package wiretest
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"os"
 	"strings"
 	"time"
 )
 
-// Patience is how long a test waits for something that must happen. It is generous because
-// the host may be busy.
-const Patience = 5 * time.Minute
+// Patience is how long a test waits for something that must happen. It allows for a busy host,
+// yet a stuck test fails within a minute. The variable TEST_PATIENCE overrides it, for long
+// tests and for hosts that are severely overloaded.
+var Patience = patienceFrom(os.Getenv("TEST_PATIENCE"))
+
+func patienceFrom(text string) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(text, "50s"))
+	if err != nil || d <= 0 {
+		panic(fmt.Sprintf("TEST_PATIENCE=%s: expected a duration, such as 5m", text))
+	}
+	return d
+}
 
 // ForgetEnv unsets the SYNCSH_* environment variables and hides saved logins, so that
 // commands started by a test do not connect to the developer's own cluster. It also unsets
