@@ -25,9 +25,10 @@ func newBlame() *cobra.Command {
 		Use:   "blame PATH",
 		Short: "Show which calls changed a value",
 		Long: `Shows the most recent calls that changed a state path, newest first: the log
-index, time, caller, call and value at that point. The caller is a user, or the
-session of an unauthenticated client. PATH is an object or a path inside it, in
-Lua syntax. For an object or a table, a change to any part of it counts.
+index, time, caller, call and value at that point. The caller is a user and the name
+that it acted for, if any, or the session of an unauthenticated client. PATH is an
+object or a path inside it, in Lua syntax. For an object or a table, a change to
+any part of it counts.
 
 ` + aboutPast,
 		Example: `  syncsh blame 'kv.data["user:5"]' --data ./n1
@@ -133,8 +134,8 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 
 func who(c shell.LogCommand) string {
 	switch {
-	case c.User != "":
-		return c.User
+	case c.Sender() != "":
+		return c.Sender()
 	case c.Session != 0:
 		return fmt.Sprintf("session %016x", c.Session)
 	case c.Kind == "tick":

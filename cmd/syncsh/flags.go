@@ -35,6 +35,7 @@ import (
 type clientFlags struct {
 	targetFlags
 	conf    client.Config // derived from the flags
+	acting  string        // the name to act for, if any
 	timeout time.Duration
 	stale   bool
 	read    string
@@ -49,6 +50,7 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 	f := &clientFlags{}
 	fs := cmd.Flags()
 	f.targetFlags.add(cmd)
+	f.addActing(fs)
 	fs.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "timeout for each call (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&f.stale, "stale", false, "shorthand for --read stale")
 	fs.StringVar(&f.read, "read", "linearizable", `read consistency: 'linearizable' sees all previously acknowledged calls;
@@ -69,6 +71,23 @@ func addClientFlags(cmd *cobra.Command) *clientFlags {
 		return f.checkRead(cmd.Flags())
 	}
 	return f
+}
+
+// addActing adds --as. An empty value is an error, so that an unset shell variable can't make
+// a command run as the bare login.
+func (f *clientFlags) addActing(fs *pflag.FlagSet) {
+	fs.Var((*actingFlag)(&f.acting), "as", "act for this user of the application, whom caller() then returns")
+}
+
+// actingFlag is the value of --as.
+type actingFlag string
+
+func (a *actingFlag) String() string { return string(*a) }
+func (a *actingFlag) Type() string   { return "string" }
+
+func (a *actingFlag) Set(name string) error {
+	*a = actingFlag(name)
+	return command.CheckActing(name)
 }
 
 func (f *clientFlags) checkRead(fs *pflag.FlagSet) error {
@@ -156,6 +175,9 @@ func (f *clientFlags) with(cmd *cobra.Command, run func(ctx context.Context, c *
 			return asInterrupted(ctx, err)
 		}
 		defer c.Close()
+		if f.acting != "" {
+			return asInterrupted(ctx, run(ctx, c.As(f.acting)))
+		}
 		return asInterrupted(ctx, run(ctx, c))
 	})
 }

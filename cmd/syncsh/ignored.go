@@ -77,7 +77,7 @@ func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
 // would apply to.
 var withoutReads = []string{
 	"drop", "member promote", "member remove", "member replace", "members", "snapshot", "status",
-	"timers discard", "timers retry", "top", "transfer", "user add", "user remove",
+	"timers discard", "timers retry", "top", "transfer", "user add", "user permit", "user remove",
 }
 
 // ignoredFlags returns a warning for each flag that is set but has no effect.
@@ -89,11 +89,14 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 			}
 		}
 	}
-	clusterFlags := []string{"connect", "key-file", "read", "stale"} // not --timeout, which SYNCSH_TIMEOUT sets too
+	clusterFlags := []string{"connect", "key-file", "as", "read", "stale"} // not --timeout, which SYNCSH_TIMEOUT sets too
 	if cmd.Flags().Changed("key-file") && strings.Contains(flagValue(cmd, "connect"), "@") {
 		warnings = append(warnings, "the user in --connect has no effect with --key-file, which connects as an administrator")
 	}
 	name := strings.TrimPrefix(cmd.CommandPath(), "syncsh ")
+	if name == "status" || name == "top" || name == "members" {
+		ignored("on 'syncsh "+name+"'", "as")
+	}
 	switch {
 	case slices.Contains(withoutReads, name):
 		ignored("on 'syncsh "+name+"'", "read", "stale")
@@ -106,6 +109,9 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	case name == "run":
 		if flag := connectFlagIn(args[1:]); flag != "" {
 			warnings = append(warnings, fmt.Sprintf("%s is passed to the script; to select the cluster, put it before %s", flag, args[0]))
+		}
+		if slices.ContainsFunc(args[1:], func(arg string) bool { return arg == "--as" || strings.HasPrefix(arg, "--as=") }) {
+			warnings = append(warnings, "--as is passed to the script; to act for a user, put it before "+args[0])
 		}
 	case name == "node":
 		if flagValue(cmd, "durability") != "async" {

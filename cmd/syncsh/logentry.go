@@ -125,7 +125,9 @@ func (l *logEntry) write(w io.Writer) {
 				session = fmt.Sprintf("  session %016x/%d", c.Session, c.Serial)
 			}
 			if c.User != "" {
-				session = "  by " + c.User + session
+				session = "  by " + c.Sender() + session
+			} else if c.As != "" {
+				session = "  " + c.Sender() + session
 			}
 			fmt.Fprintf(w, "%d  term %d  %s  %s%s%s\n", c.Index, l.Term, l.clock.Format("2006-01-02T15:04:05.000Z"), c.Text, session, mark)
 		}

@@ -72,6 +72,7 @@ var endings = map[string]string{
 	"syncsh user":             "2",
 	"syncsh user add":         "0 2 3 4 5 130 json",
 	"syncsh user list":        "0 2 3 4 5 130 json",
+	"syncsh user permit":      "0 1 2 3 4 5 130 json",
 	"syncsh user remove":      "0 1 2 3 4 5 130 json",
 	"syncsh verify":           "0 1 2 json",
 	"syncsh version":          "0 2 json",

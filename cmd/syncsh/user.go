@@ -23,10 +23,10 @@ func newUser() *cobra.Command {
 admin permission.`,
 		Example: "  syncsh user add anna read call:counter --key-file cluster.key\n  syncsh user remove anna",
 		RunE: func(*cobra.Command, []string) error {
-			return usage("user: expected add NAME PERMISSION..., remove NAME or list; see 'syncsh user --help'")
+			return usage("user: expected add NAME PERMISSION..., permit NAME PERMISSION..., remove NAME or list; see 'syncsh user --help'")
 		},
 	}
-	cmd.AddCommand(newUserAdd(), newUserRemove(), newUserList())
+	cmd.AddCommand(newUserAdd(), newUserPermit(), newUserRemove(), newUserList())
 	return cmd
 }
 
@@ -35,7 +35,8 @@ func newUserAdd() *cobra.Command {
 		Use:   "add NAME PERMISSION...",
 		Short: "Create a user and print its connection string",
 		Long: `Creates a user and prints its connection string, which contains a new secret that
-is shown only once. If the user exists, its permissions and secret are replaced.
+is shown only once. If the user exists, its permissions and secret are replaced;
+'syncsh user permit' keeps the secret.
 
   read[:OBJECTS]  query, watch and list objects
   call[:OBJECTS]  also call their methods
@@ -46,34 +47,37 @@ is shown only once. If the user exists, its permissions and secret are replaced.
 Each permission includes those above it. OBJECTS is a comma-separated list of
 names; a trailing * matches any suffix. OBJECT.METHOD allows calling one method,
 without access to the object's state, watches or events. An object or method that
-does not exist yet is accepted with a warning.`,
+does not exist yet is accepted with a warning.
+
+  as:NAMES        act for an application's own users, with --as or Syncsh-As
+
+NAMES is a list like OBJECTS. This permission allows nothing else: it only changes
+the user that caller() returns. Administrators may act for anybody.`,
 		Example: `  syncsh user add anna read call:counter,kv* --key-file cluster.key -c 10.0.0.1:7400
   syncsh user add ben call:board.take,board.mine --key-file cluster.key
+  syncsh user add shop call:board.take,board.mine 'as:shop:*' --key-file cluster.key
   syncsh user add ci deploy --key-file cluster.key >ci.txt`,
 		Args: cobra.MinimumNArgs(2),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) == 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return []cobra.Completion{"read", "call", "deploy", "admin"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+			return completePermission()
 		},
 	}
 	f := addClientFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name, rights := args[0], args[1:]
-		if err := access.CheckName(name); err != nil {
-			return usage("%v", err)
-		}
-		parsed, err := access.ParseRights(rights)
-		if err = cmp.Or(err, parsed.Check()); err != nil {
-			return usage("%v", err)
+		parsed, err := parseUser(name, rights)
+		if err != nil {
+			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			status, err := c.NodeStatus(ctx) // before AddUser, so that a failure can't lose the new secret
 			if err != nil {
 				return err
 			}
-			warnings, err := idlePermissions(ctx, c, parsed)
+			warnings, err := permissionWarnings(ctx, c, name, parsed)
 			if err != nil {
 				return err
 			}
@@ -94,6 +98,68 @@ does not exist yet is accepted with a warning.`,
 		})
 	}
 	return cmd
+}
+
+func newUserPermit() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "permit NAME PERMISSION...",
+		Short: "Replace a user's permissions and keep its secret",
+		Long: `Replaces all of a user's permissions; see 'syncsh user add --help'. The secret
+stays valid. Connected clients reconnect with the new permissions, and watches
+that are no longer allowed end.`,
+		Example: "  syncsh user permit anna read call:counter,kv* --key-file cluster.key",
+		Args:    cobra.MinimumNArgs(2),
+	}
+	f := addClientFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name, rights := args[0], args[1:]
+		parsed, err := parseUser(name, rights)
+		if err != nil {
+			return err
+		}
+		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
+			warnings, err := permissionWarnings(ctx, c, name, parsed)
+			if err != nil {
+				return err
+			}
+			if err := c.SetPermissions(ctx, name, rights...); err != nil {
+				return err
+			}
+			for _, text := range warnings {
+				warn(cmd, text)
+			}
+			return f.print(map[string]any{"name": name, "rights": rights}, "%s: %s", name, strings.Join(rights, " "))
+		})
+	}
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return completePermission()
+		}
+		return f.completeWith(cmd, userNames)
+	}
+	return cmd
+}
+
+// parseUser checks a user's name and parses its permissions.
+func parseUser(name string, rights []string) (access.Rights, error) {
+	parsed, err := access.ParseRights(rights)
+	if err = cmp.Or(access.CheckName(name), err, parsed.Check()); err != nil {
+		return nil, usage("%v", err)
+	}
+	return parsed, nil
+}
+
+func completePermission() ([]cobra.Completion, cobra.ShellCompDirective) {
+	return []cobra.Completion{"read", "call", "deploy", "admin", "as:"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+// userNames returns the users as completions.
+func userNames(ctx context.Context, c *client.Client) (names []cobra.Completion) {
+	users, _ := c.Users(ctx)
+	for _, u := range users {
+		names = append(names, described(u.Name, strings.Join(u.Rights, " ")))
+	}
+	return names
 }
 
 // addrsForOthers returns the addresses for a connection string: the given addresses,
@@ -129,13 +195,7 @@ func newUserRemove() *cobra.Command {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return f.completeWith(cmd, func(ctx context.Context, c *client.Client) (names []cobra.Completion) {
-			users, _ := c.Users(ctx)
-			for _, u := range users {
-				names = append(names, described(u.Name, strings.Join(u.Rights, " ")))
-			}
-			return names
-		})
+		return f.completeWith(cmd, userNames)
 	}
 	return cmd
 }

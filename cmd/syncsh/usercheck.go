@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
@@ -30,4 +31,48 @@ func idlePermissions(ctx context.Context, c *client.Client, rights access.Rights
 		warnings = append(warnings, api.IdlePermissions(&catalog.Description, access.Rights{g})...)
 	}
 	return warnings, nil
+}
+
+// sharedNames returns a warning for each case in which caller() could return the same name
+// for a login and for a user that another login acts for, once name has these permissions.
+// It is no error, because a support tool may be meant to act for real logins.
+func sharedNames(users []client.UserInfo, name string, rights access.Rights) (warnings []string) {
+	var covered, actors []string
+	for _, u := range users {
+		if u.Name == name {
+			continue
+		}
+		if rights.Names(u.Name) {
+			covered = append(covered, u.Name)
+		}
+		if theirs, _ := access.ParseRights(u.Rights); theirs.Names(name) { // a later release may know more permissions
+			actors = append(actors, u.Name)
+		}
+	}
+	const advice = "and scripts can't tell the two apart; a prefix with a colon, as in as:shop:*, never matches a login"
+	if len(covered) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s may act for the login %s, %s", name, firstOf(covered), advice))
+	}
+	if len(actors) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s may act for the login %s, %s", firstOf(actors), name, advice))
+	}
+	return warnings
+}
+
+// firstOf returns the first name, and the number of the others if there are any.
+func firstOf(names []string) string {
+	if len(names) == 1 {
+		return names[0]
+	}
+	return fmt.Sprintf("%s (and %d more)", names[0], len(names)-1)
+}
+
+// permissionWarnings returns the warnings about giving a user these permissions.
+func permissionWarnings(ctx context.Context, c *client.Client, name string, rights access.Rights) ([]string, error) {
+	idle, err := idlePermissions(ctx, c, rights)
+	if err != nil {
+		return nil, err
+	}
+	users, err := c.Users(ctx)
+	return append(idle, sharedNames(users, name, rights)...), err
 }

@@ -45,6 +45,7 @@ your permissions; all other requests are rejected.`,
 		},
 	}
 	f.targetFlags.add(cmd)
+	f.addActing(cmd.Flags())
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7480", "local host:port to listen on; port 0 picks a free port")
 	addSupervised(cmd.Flags(), &supervised, "the API's URL")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -73,11 +74,14 @@ your permissions; all other requests are rejected.`,
 			if f.conf.KeyFile != "" {
 				who = "an administrator"
 			}
+			if who = cmp.Or(f.conf.User, who); f.acting != "" {
+				who += ", acting for " + f.acting
+			}
 			if supervised {
 				tellParent("target", api)
 			} else {
 				fmt.Fprintf(tty.Stdout, "page:     http://%s/#%s\nprograms: %s\n", l.Addr(), secret, api)
-				fmt.Fprintf(tty.Stdout, "Requests to both URLs run as %s. Press Ctrl-C to stop.\n", cmp.Or(f.conf.User, who))
+				fmt.Fprintf(tty.Stdout, "Requests to both URLs run as %s. Press Ctrl-C to stop.\n", who)
 			}
 			if err := s.Serve(l); ctx.Err() == nil {
 				return err

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
@@ -30,6 +31,7 @@ type Node interface {
 type Console struct {
 	Session  *shell.Session
 	node     Node
+	acting   atomic.Pointer[client.Client] // the view that .as selected, or nil
 	out      io.Writer
 	err      io.Writer
 	pretty   *shell.Pretty // nil without a terminal

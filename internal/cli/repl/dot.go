@@ -34,6 +34,7 @@ func init() { // a direct initialiser would form a cycle, because dotHelp lists 
 		{".status", "", "show the cluster's status", dotStatus},
 		{".members", "", "list the members", dotMembers},
 		{".connect", "NODE", "switch to another node", dotConnect},
+		{".as", "[NAME]", "act for a user of the application, whom caller() then returns; without NAME, stop", dotAs},
 		{".load", "FILE", "run a Lua file (or deploy it, if it defines objects); also accepts a bundled object", dotLoad},
 		{".edit", "[OBJECT]|new", "edit an object's script (or a new one) in $EDITOR, then deploy and save the script", dotEdit},
 		{".drop", "OBJECT", "delete an object and its state", dotDrop},
@@ -217,7 +218,7 @@ func dotExplain(ctx context.Context, c *Console, arg string) error {
 }
 
 func dotSnapshot(ctx context.Context, c *Console, _ string) error {
-	index, err := c.node.Snapshot(ctx)
+	index, err := c.sender().Snapshot(ctx)
 	if err == nil {
 		fmt.Fprintf(c.out, "snapshot at index %d\n", index)
 	}

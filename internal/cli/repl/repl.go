@@ -24,6 +24,7 @@ import (
 // Config configures Run.
 type Config struct {
 	Node    Node
+	As      string // the argument of an initial .as, if any
 	Timeout time.Duration
 	Mode    client.Mode // read consistency mode
 	JSON    bool
@@ -58,7 +59,12 @@ func Run(ctx context.Context, conf Config) error {
 	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
 	defer s.Close()
 	c := NewConsole(s, conf.Node, "stdin", conf.Extra)
-	return Interruptible(ctx, func(ctx context.Context) error { return RunInput(ctx, c, os.Stdin) })
+	return Interruptible(ctx, func(ctx context.Context) error {
+		if err := dotAs(ctx, c, conf.As); err != nil {
+			return err
+		}
+		return RunInput(ctx, c, os.Stdin)
+	})
 }
 
 // terminal is an interactive REPL.
@@ -117,6 +123,9 @@ func runTerminal(ctx context.Context, conf Config) error {
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
+	if err := dotAs(ctx, t.console, conf.As); err != nil {
+		return err
+	}
 	t.console.confirm, t.console.history = t.confirm, t.history
 	if !redirected {
 		t.console.terminal = os.Stdin
@@ -204,7 +213,7 @@ func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, new
 		line = []rune(text)
 		pos = len(line)
 	}
-	if newLine, newPos, ok = t.cells.changed(line, pos, key, len(t.promptText()), screenWidth()); ok || !replaced {
+	if newLine, newPos, ok = t.cells.changed(line, pos, key, tty.Width(t.promptText()), screenWidth()); ok || !replaced {
 		return newLine, newPos, ok
 	}
 	return slices.Clone(line), pos, true
@@ -442,19 +451,24 @@ func (t *terminal) promptText() string {
 		return *q
 	}
 	text := *t.prompt.Load()
+	if t.console != nil {
+		text += t.console.actingText()
+	}
+	text += "> "
 	if t.more.Load() {
-		return strings.Repeat(" ", max(len(text)-4, 0)) + "... "
+		return strings.Repeat(" ", max(tty.Width(text)-4, 0)) + "... "
 	}
 	return text
 }
 
-// prompt returns the prompt for a node's status. st is nil while the REPL is disconnected.
+// prompt returns the start of the prompt for a node's status. st is nil while the REPL is
+// disconnected.
 func prompt(st *client.NodeStatus) string {
 	if st == nil {
-		return "syncsh (no node)> "
+		return "syncsh (no node)"
 	}
 	if st.Role == "past" {
-		return fmt.Sprintf("syncsh %s at %d> ", st.Name, st.Applied)
+		return fmt.Sprintf("syncsh %s at %d", st.Name, st.Applied)
 	}
-	return fmt.Sprintf("syncsh %s %s t%d> ", st.Name, st.Role, st.Term)
+	return fmt.Sprintf("syncsh %s %s t%d", st.Name, st.Role, st.Term)
 }

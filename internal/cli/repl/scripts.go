@@ -86,7 +86,7 @@ func (c *Console) deployTyped(ctx context.Context, source string) error {
 // over returns a Deployer that refuses to replace a script that has been redeployed since
 // the given description was fetched.
 func (c *Console) over(read *command.Description) deploy.Deployer {
-	if cl, ok := c.node.(*client.Client); ok {
+	if cl, ok := c.sender().(*client.Client); ok {
 		return deploy.Over{Client: cl, Read: read}
 	}
 	return c.node
@@ -104,7 +104,7 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 		return c.Session.Run(ctx, s.Name, s.Source, nil)
 	}
 	c.CameFrom(arg)
-	if err = c.deploy(ctx, c.node, read); err == nil && c.reloader != nil {
+	if err = c.deploy(ctx, c.sender(), read); err == nil && c.reloader != nil {
 		c.reloader.add(arg)
 	}
 	return err
@@ -266,7 +266,7 @@ func dotDrop(ctx context.Context, c *Console, name string) error {
 			return nil
 		}
 	}
-	if err := c.node.Drop(ctx, name); err != nil {
+	if err := c.sender().Drop(ctx, name); err != nil {
 		return err
 	}
 	fmt.Fprintln(c.out, "dropped "+name)

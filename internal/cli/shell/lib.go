@@ -39,7 +39,7 @@ func (s *Session) openLibraries() {
 	setFunctions(l, l.G.Global, luastd.Library{
 		nameExplain: s.luaExplain,
 		"print":     s.luaPrint, "sleep": s.luaSleep, "every": s.luaEvery, "after": s.luaAfter, "watch": s.luaWatch, "await": s.luaAwait,
-		"help": s.luaHelp, "object": s.createObject, "exit": s.luaExit, "now": s.luaNow,
+		"help": s.luaHelp, "object": s.createObject, "exit": s.luaExit, "now": s.luaNow, "acting_as": s.luaActingAs,
 	})
 	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"date": luaDate, "exit": s.luaExit})
 	openCoroutines(s, l)

@@ -89,10 +89,15 @@ func (s *Session) luaRandom(l *lua.LState) int {
 // and watches belong to the process of the task that started them. Killing a process stops
 // all its tasks at their next instruction.
 type Process struct {
+	*process
 	cluster Cluster
-	ctx     context.Context
-	cancel  context.CancelFunc
-	tasks   []*task // in start order
+}
+
+// process is the state that a Process shares with its views, which act for a user.
+type process struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	tasks  []*task // in start order
 
 	changes  uint64             // number of asynchronous writes started
 	changing map[*handle]uint64 // asynchronous writes in flight, with their sequence numbers
@@ -105,7 +110,7 @@ type Process struct {
 // NewProcess returns a process that sends its requests to c.
 func (s *Session) NewProcess(c Cluster) *Process {
 	ctx, cancel := context.WithCancel(s.ctx)
-	return &Process{cluster: c, ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}
+	return &Process{&process{ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}, c}
 }
 
 // Kill cancels the process and resumes its waiting tasks in start order.
@@ -126,7 +131,7 @@ func (s *Session) Unfinished(p *Process) (out []*lua.LFunction) {
 		return nil
 	}
 	for t := range s.timers {
-		if t.proc == p && t.period == 0 {
+		if t.proc.process == p.process && t.period == 0 {
 			out = append(out, t.fn)
 		}
 	}

@@ -76,7 +76,7 @@ func returnsValue(block []ast.Stmt) bool {
 // forLocalMethods reports whether name is a client-only global used inside a module's
 // function. This is allowed, because the function may be meant for local methods.
 func (c *checker) forLocalMethods(name string) bool {
-	return (name == "watch" || name == "await") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
+	return (name == "watch" || name == "await" || name == "acting_as") && !c.fn.chunk && !c.inMachine() && returnsValue(c.src.Chunk)
 }
 
 func (c *checker) require(e *ast.FuncCallExpr) bool {

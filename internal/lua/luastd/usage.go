@@ -85,6 +85,7 @@ var ClientUsages = []Usage{
 			{"topic", ""}, {"path", ""}, {"object", ""}, {"from", ""},
 			{"query", "string"}, {"args", "table"}, {"on_error", "function"}, {"signals", "table"}}},
 	{Call: "await(call)"},
+	{Call: "acting_as(name, f, ...)"},
 	{Call: "help([what])"},
 	{Call: "exit([code])"},
 	{Call: "http.get(url [, options])", OptionsAt: 2, Options: httpOptions},

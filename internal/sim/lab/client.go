@@ -27,13 +27,18 @@ const (
 
 // Client simulates a client.Client, with its own connection and session.
 type Client struct {
+	*clientCore
+	user access.User // the name is empty if the client has a cluster member's permissions
+}
+
+// clientCore is the state that a client shares with the views that As returns.
+type clientCore struct {
 	w    *World
 	name string
 	node *member // the node that this client used last
 	dead bool
 
-	user       access.User // the name is empty if the client has a cluster member's permissions
-	registered bool        // the user has been added to the cluster
+	registered bool // the user has been added to the cluster
 
 	session uint64        // 0 until the session is open
 	usedAt  time.Duration // when the session was last needed
@@ -72,7 +77,7 @@ type try struct {
 
 // NewClient returns a client, which opens its session on its first call.
 func (w *World) NewClient(name string) *Client {
-	return &Client{w: w, name: name, ended: map[uint64]bool{}}
+	return &Client{clientCore: &clientCore{w: w, name: name, ended: map[uint64]bool{}}}
 }
 
 func (c *Client) Name() string { return c.name }
@@ -220,7 +225,7 @@ func (a *call) begin() {
 
 func (t *try) request() wire.Request {
 	a := t.call
-	req := wire.Request{ID: t.id, Op: a.op, Mode: a.mode, TimeoutMs: uint32(tryTimeout.Milliseconds()), Payload: a.payload}
+	req := wire.Request{ID: t.id, Op: a.op, Mode: a.mode, TimeoutMs: uint32(tryTimeout.Milliseconds()), Payload: a.payload, As: a.c.user.Acting}
 	if a.c.user.Name != "" {
 		req.Login = a.c.user.Login()
 	}

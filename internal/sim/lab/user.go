@@ -25,6 +25,13 @@ func (w *World) NewUser(name string, permissions []string) (*Client, error) {
 // Rights returns the permissions of the client's user.
 func (c *Client) Rights() access.Rights { return c.user.Rights }
 
+// As returns a view of the client that acts for a user, like client.Client.As.
+func (c *Client) As(name string) *Client {
+	view := *c
+	view.user.Acting = name
+	return &view
+}
+
 // register adds the client's user, and then opens its session.
 func (c *Client) register() {
 	add := command.AppendSetUser(nil, 0, 0, c.user.Name, c.user.Public, c.user.Node, c.user.Rights.Strings())
@@ -36,12 +43,7 @@ func (c *Client) register() {
 
 // denied returns the error that a node would return if the client's user lacks a
 // permission, or nil.
-func (c *Client) denied(need access.Need) error {
-	if c.user.Name == "" || c.user.Rights.Allow(need) {
-		return nil
-	}
-	return &command.Error{Code: command.CodeDenied, Message: c.user.Rights.Denied(c.user.Name, need)}
-}
+func (c *Client) denied(need access.Need) error { return c.user.Authorize(need) }
 
 // need returns the permission that a command requires. Queries are checked when they run.
 func (a *call) need() access.Need {

@@ -28,12 +28,20 @@ type ending struct {
 // A link is a client's connection, which keeps track of its requests for the ending.
 type link struct {
 	Connection
+	*traffic
+}
+
+// traffic is what a link shares with its views.
+type traffic struct {
 	world    *world
 	inFlight int
 }
 
+// ActingAs implements shell.Actor.
+func (l *link) ActingAs(name string) shell.Cluster { return &link{Connection{l.As(name)}, l.traffic} }
+
 func (p *testRun) connect(c *lab.Client) *link {
-	l := &link{Connection: Connection{c}, world: p.world}
+	l := &link{Connection{c}, &traffic{world: p.world}}
 	p.world.links = append(p.world.links, l)
 	return l
 }

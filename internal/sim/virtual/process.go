@@ -319,7 +319,6 @@ func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
 			if s, ok := q.Ticket.To.(Sender); ok {
 				p.querier.User = s.User()
 			}
-			p.querier.User.Acting = q.As
 			if r, ok := q.Ticket.To.(Reader); ok {
 				r.Read(p.querier, v)
 			} else {

@@ -192,6 +192,12 @@ type connection struct {
 	g *game
 }
 
+// ActingAs implements shell.Actor.
+func (c connection) ActingAs(name string) shell.Cluster {
+	c.Client = c.As(name)
+	return c
+}
+
 // Do implements shell.Cluster.
 func (c connection) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if op == wire.OpQuery && slices.Equal(payload, command.AppendDescribe(nil)) {

@@ -109,6 +109,12 @@ function every(seconds, f, options) end
 ---@return any ...
 function await(call) end
 
+--- Calls f. The calls, timers and watches that it starts act for a user of the application.
+---@param name string
+---@param f function
+---@return any ...
+function acting_as(name, f, ...) end
+
 --- Watches an object, a path such as `"kv.data"`, a query such as `"box:mine()"`, or a topic.
 --- Without a function, it returns a handle to wait on.
 ---@param target syncsh.WatchOptions|table|string

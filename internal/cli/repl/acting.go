@@ -1,0 +1,54 @@
+package repl
+
+import (
+	"context"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// actingColumnsMax limits the width of the name in the prompt.
+const actingColumnsMax = 40
+
+// dotAs implements .as NAME, and .as without a name, which stops acting for a user.
+func dotAs(ctx context.Context, c *Console, name string) error {
+	if name == "" {
+		c.acting.Store(nil)
+		return c.Session.Use(ctx, c.node)
+	}
+	if err := command.CheckActing(name); err != nil {
+		return &shell.UsageError{Text: err.Error()}
+	}
+	login, ok := c.node.(*client.Client)
+	if !ok {
+		return &shell.UsageError{Text: ".as requires a running cluster"}
+	}
+	view := login.As(name)
+	if _, err := view.NodeStatus(ctx); err != nil { // report a missing permission now, not with every input
+		return err
+	}
+	if err := c.Session.Use(ctx, view); err != nil {
+		return err
+	}
+	c.acting.Store(view)
+	return nil
+}
+
+// sender returns the Node for requests that the log attributes to a user.
+func (c *Console) sender() Node {
+	if view := c.acting.Load(); view != nil {
+		return view
+	}
+	return c.node
+}
+
+// actingText returns the part of the prompt that names the user of .as, if there is one.
+func (c *Console) actingText() string {
+	view := c.acting.Load()
+	if view == nil {
+		return ""
+	}
+	return " as " + tty.Cut(tty.Harmless(view.Acting()), actingColumnsMax)
+}

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/secure"
+)
+
+// The name reaches the script through every node, and appears in the audit log.
+func TestActingAtEveryNode(t *testing.T) {
+	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
+	var log lines
+	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile, cfg.Logger = key, slog.New(slog.NewTextHandler(&log, nil)) })
+	login := func(cfg client.Config) *client.Client {
+		c, err := dialWith(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	admin := login(client.Config{Addrs: addrs, KeyFile: key})
+	deployNamed(t, admin, "who.lua", `local W = object "who"
+function W.replicated:call() return (select(2, caller())) end
+function W.query:query() return (select(2, caller())) end`)
+	secret, err := admin.AddUser(ctx, "app", "call:who", "as:shop:*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var app *client.Client
+	for _, addr := range addrs {
+		app = login(client.Config{Addrs: []string{addr}, User: "app", Secret: secret})
+		if v, err := app.As("shop:anna").Call(ctx, "who", "call"); one(t, v, err) != "shop:anna" {
+			t.Errorf("a call at %s was made by %v", addr, v)
+		}
+		if v, err := app.As("shop:ben").Query(ctx, "who", "query"); one(t, v, err) != "shop:ben" {
+			t.Errorf("a query at %s was made by %v", addr, v)
+		}
+	}
+
+	// An open client follows a change of its permissions.
+	if err := admin.As("otto").SetPermissions(ctx, "app", "call:who"); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(patience); err == nil && time.Now().Before(deadline); { // until its node has applied the change
+		_, err = app.As("shop:ben").NodeStatus(ctx)
+	}
+	if client.CodeOf(err) != client.CodeDenied {
+		t.Errorf("after the permission was withdrawn: %v", err)
+	}
+	if v, err := app.Call(ctx, "who", "call"); one(t, v, err) != "app" {
+		t.Errorf("the login's own call was made by %v", v)
+	}
+	for _, want := range []string{`what=user user="" as=otto from=`, `target="permit app: call:who"`, `what=status user=app as=shop:ben from=`} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log lacks %s", want)
+		}
+	}
+}

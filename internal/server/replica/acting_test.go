@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// While an older member holds the machine version back, the leader rejects what that member
+// could not apply, and says why.
+func TestActingBeforeTheUpgrade(t *testing.T) {
+	o := newOne(t, 3)
+	o.r.cfg.Runs = command.ActingSince
+	o.lead()
+	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: command.ActingSince - 1}})
+	o.runs(2, command.ActingSince)
+	o.runs(3, command.ActingSince-1)
+	call, key := command.AppendCall(nil, 0, 0, "o", "m", nil), make([]byte, 32)
+	for _, req := range []wire.Request{
+		{Op: wire.OpPropose, Payload: call, As: "anna"},
+		{Op: wire.OpCheck, Payload: call, As: "anna"},
+		{Op: wire.OpPropose, Payload: command.AppendSetUser(nil, 0, 0, "app", key, key, []string{"call", "as:*"})},
+		{Op: wire.OpPropose, Payload: command.AppendSetUser(nil, 0, 0, "app", nil, nil, []string{"call"})},
+	} {
+		var response lastResponse
+		o.r.Submit(&response, req)
+		if o.stillLeads(); !strings.Contains(string(response), "requires machine version 4") {
+			t.Errorf("%v %q: %q", req.Op, req.Payload, response)
+		}
+	}
+}
+
+// lastResponse is a Replier that keeps the encoded result.
+type lastResponse string
+
+func (l *lastResponse) Reply(_ uint64, result []byte) { *l = lastResponse(result) }
