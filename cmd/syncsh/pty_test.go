@@ -253,6 +253,12 @@ func TestTerminalShows(t *testing.T) {
 	p.types("2)\r")
 	p.sees("counter:inc(2)\n2\n")
 
+	// The prompt names the user of .as.
+	p.types(".as shop:zoë\r")
+	p.sees(" as shop:zoë> ")
+	p.types(".as\r")
+	p.sees(prompt)
+
 	// Records as columns, long values cut, all of them with .all.
 	p.types("{{id = 1, owner = 'ann'}, {id = 20, owner = 'bob'}}\r")
 	p.sees("}}\nid  owner\n 1  ann\n20  bob\n")

@@ -14,6 +14,10 @@ const actingColumnsMax = 40
 
 // dotAs implements .as NAME, and .as without a name, which stops acting for a user.
 func dotAs(ctx context.Context, c *Console, name string) error {
+	login, ok := c.node.(*client.Client)
+	if name == "" && ok && login.Acting() != "" {
+		return &shell.UsageError{Text: "this command can't stop acting for a user; omit --as, and begin with .as NAME instead"}
+	}
 	if name == "" {
 		c.acting.Store(nil)
 		return c.Session.Use(ctx, c.node)
@@ -21,7 +25,6 @@ func dotAs(ctx context.Context, c *Console, name string) error {
 	if err := command.CheckActing(name); err != nil {
 		return &shell.UsageError{Text: err.Error()}
 	}
-	login, ok := c.node.(*client.Client)
 	if !ok {
 		return &shell.UsageError{Text: ".as requires a running cluster"}
 	}

@@ -84,6 +84,9 @@ error(table.concat(names, " "), 0)`)) {
 		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
 			continue
 		}
+		if name == "acting_as" { // it passes all further arguments on
+			continue
+		}
 		if got := stderrOf(t, callee+"(nil, nil, nil, nil, nil, nil, nil, nil)"); !strings.Contains(got, "warning: a.lua:1: "+name+": argument #") {
 			t.Errorf("%s needs a luastd.Usage; with eight arguments: %s", name, got)
 		}
