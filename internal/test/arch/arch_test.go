@@ -228,8 +228,10 @@ func listed(pkg string) string {
 	return pkg
 }
 
-// forTests tells whether a package is there for tests only, such as wiretest.
-func forTests(pkg string) bool { return strings.HasSuffix(pkg, "test") }
+// forTests reports whether only tests use a package, such as wiretest.
+func forTests(pkg string) bool {
+	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium"
+}
 
 // checkImport returns what is wrong with pkg importing path, empty if nothing.
 func checkImport(pkg, path string) string {
