@@ -93,7 +93,13 @@ func (b redisBank) audit(ctx context.Context, first, end int) (int64, error) {
 	return b.eval(ctx, redisAudit, nil, first, end, weights).AsInt64()
 }
 
-func (b redisBank) count(ctx context.Context) (int64, error) { return b.balance(ctx, "counter") }
+func (b redisBank) count(ctx context.Context) (int64, error) {
+	n, err := b.balance(ctx, "counter")
+	if rueidis.IsRedisNil(err) { // no selected row has incremented it
+		return 0, nil
+	}
+	return n, err
+}
 
 func (b redisBank) increment(ctx context.Context) error {
 	return b.eval(ctx, redisIncrement, []string{"counter"}).Error()
