@@ -22,6 +22,7 @@ function T:init() self.value, self.data = 0, {colour = "red"} end
 function T.replicated:inc() self.value = self.value + 1; emit("inc", self.value, {a = 1}) return self.value end
 function T.replicated:put(k, v) self.data[k] = v end
 function T.query:plus(n) assert(self.value < 9, 'too many'); return self.value + n, 'x' end
+function T.query:who() return (select(2, caller())) end
 `
 
 // A watch outlives an outage, however long: it says that there is none to watch, and goes
@@ -108,6 +109,7 @@ func TestWatch(t *testing.T) {
 		{[]string{"tally:plus(0)"}, 1, []string{`\d+ tally:plus\(0\) = 8, "x"`, `\d+ tally:plus\(0\) fails: script: .*too many`}},
 		{[]string{"tally:plus(1)", "--json"}, 1, []string{
 			`{"kind":"failed","index":\d+,"object":"tally","method":"plus","code":"script","message":".*too many"}`}},
+		{[]string{"tally:who()", "--as", "ann"}, 1, []string{`\d+ tally:who\(\) = "ann"`}},
 	} {
 		t.Run(strings.Join(k.args, " "), func(t *testing.T) {
 			cmd := exec.Command("syncsh", append([]string{"watch", "-c", addr}, k.args...)...)
