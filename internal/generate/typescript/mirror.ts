@@ -2,7 +2,7 @@
 import { type _Content, _Result } from "./content.js";
 import type { _Request } from "./nodes.js";
 import type { _Origin, _Streams } from "./streams.js";
-import { after, now, sleep, suspended, uptime } from "./time.js";
+import { after, now, suspended, uptime } from "./time.js";
 import { type _Value, SyncshError } from "./values.js";
 
 const _KEEPS_UP = 2000; // the greatest age of a mirror that gets its heartbeats
@@ -165,12 +165,17 @@ export class _Mirror<T = _Value> {
     return this.#error ?? new SyncshError({ code: "stale", detail: `${this.#content.title} ${why}`, happened: false, status: 503 });
   }
 
-  /** Waits for the next message, at most so long. */
-  async #progress(ms: number): Promise<void> {
-    const woken = new AbortController(), wake = () => woken.abort();
-    this.#waiters.add(wake);
-    await sleep(ms, woken.signal);
-    this.#waiters.delete(wake);
+  /** Waits for the next message, at most so long. Each write does this for each mirror, which makes sleep() too expensive. */
+  #progress(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        clearTimeout(timer);
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = after(ms, wake);
+      this.#waiters.add(wake);
+    });
   }
 
   #end(error: SyncshError) {

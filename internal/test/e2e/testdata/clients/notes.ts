@@ -171,7 +171,7 @@ async function twenty(value: string): Promise<Mirror[]> {
 
 // From here on a consumer's poll never comes, so only a watch can wake it.
 const realSetTimeout = setTimeout;
-globalThis.setTimeout = ((run: () => void, ms: number) => realSetTimeout(run, ms === 5000 ? 3_600_000 : ms)) as typeof setTimeout;
+globalThis.setTimeout = ((run: () => void, ms: number, ...args: []) => realSetTimeout(run, ms === 5000 ? 3_600_000 : ms, ...args)) as typeof setTimeout;
 
 /** Starts a consumer, and puts a job once it is idle. */
 async function consumeOne(idle: () => unknown): Promise<void> {
@@ -184,6 +184,7 @@ async function consumeOne(idle: () => unknown): Promise<void> {
 }
 
 { // Helpers wait for signals if they may only use methods.
+  console.warn = assert.fail;
   await consumeOne(() => count(/^POST watch\?topic=ready/) && count(/^POST calls\?read/));
   await reset();
 
