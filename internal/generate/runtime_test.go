@@ -52,6 +52,7 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 		t.Cleanup(c.servers[i].Close)
 		addrs = append(addrs, c.servers[i].Listener.Addr().String())
 	}
+	t.Cleanup(c.release) // otherwise a failed case could keep its server from closing
 	return c, strings.Join(addrs, ",")
 }
 
