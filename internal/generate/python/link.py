@@ -342,9 +342,9 @@ class _Link:
         self._stopped = True
         sock = self._sock
         if sock is not None and self._pid == os.getpid():  # a child shares its parent's socket
-            plain: Any = super(type(sock), sock) if hasattr(sock, "cipher") else sock  # TLS is not thread-safe
+            plain: Any = super(type(sock), sock) if hasattr(sock, "cipher") else sock  # TLS is not thread-safe, nor is gevent's wrapper
             with contextlib.suppress(OSError):  # it is closed
-                plain.shutdown(socket.SHUT_RDWR)
+                getattr(sock, "_sock", plain).shutdown(socket.SHUT_RDWR)
 
     def _after_fork(self) -> None:
         """Closes the child's descriptor, or an inherited greenlet would read what was sent to the parent."""

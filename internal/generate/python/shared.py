@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import atexit
 import itertools
 import math
+import os
 import threading
+import time
 import typing
 
 from .control import _Control
 from .follow import _Follower, _Message, _messages, _Records
 from .link import _TRY, _Link, _Nodes, _Request
-from .process import _now, _scheduler
+from .process import _POLL, _now, _scheduler, _uses_greenlets
 from .threads import _Bell, _Worker
 from .values import SyncshError, _decode
 
@@ -123,20 +126,26 @@ class _Shared:
             nodes._leave(at)
 
 
+class _Member(typing.Protocol):
+    def disconnect(self) -> _Worker:
+        """Ends its thread, and returns that."""
+        ...
+
+
 class _Hub:
     """The threads and the connection that a client's streams share in one process, from the first stream until the last has left."""
 
     def __init__(self, nodes: _Nodes):
         self.nodes, self._scheduler = nodes, _scheduler()
         self._reader, self._syncer, self.closer = _Worker(), _Worker(), _Worker()
-        self._members: set[object] = set()
+        self._members: set[_Member] = set()
         self._ended = False
         self._shared: _Shared | None = None
         self._numbers = itertools.count(1)
         self._opening = threading.BoundedSemaphore(_OPENING)
         self._lock = threading.RLock()  # never held while waiting; a signal handler may re-enter it
 
-    def join(self, member: object) -> bool:
+    def join(self, member: _Member) -> bool:
         """Returns False if the hub has ended."""
         with self._lock:
             self._members.add(member)
@@ -148,7 +157,7 @@ class _Hub:
         """Starts the threads, from the user's: after gevent's patch, a real thread would start greenlets that never run."""
         return self._reader.start() and self._syncer.start() and self.closer.start()
 
-    def leave(self, member: object) -> None:
+    def leave(self, member: _Member) -> None:
         with self._lock:
             self._members.discard(member)
             if not self._members:
@@ -156,6 +165,12 @@ class _Hub:
                 self._forget()
                 for worker in self._reader, self._syncer, self.closer:
                     worker.stop()
+
+    def halt(self) -> None:
+        """Ends all threads, and waits briefly for that."""
+        workers, by = [self._reader, self._syncer, self.closer, *[member.disconnect() for member in self._members.copy()]], _now() + _TRY
+        for worker in workers:
+            worker.join(by)
 
     def _forget(self) -> None:
         key = id(self.nodes), self._scheduler
@@ -249,3 +264,12 @@ _HUBS: dict[tuple[int, tuple[int, int]], _Hub] = {}  # by the client's id and th
 def _current_hub(nodes: _Nodes) -> _Hub:
     key = id(nodes), _scheduler()
     return _HUBS.get(key) or _HUBS.setdefault(key, _Hub(nodes))
+
+
+@atexit.register
+def _halt_real_threads() -> None:
+    """Real threads use gevent's sockets once it has patched the process. If one wakes while the interpreter shuts down, that crashes."""
+    if _uses_greenlets() and (hubs := [hub for (_, scheduler), hub in _HUBS.copy().items() if scheduler == (os.getpid(), 0)]):
+        for hub in hubs:
+            hub.halt()
+        time.sleep(4 * _POLL)  # a thread frees its greenlets after it can be joined

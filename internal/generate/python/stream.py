@@ -69,9 +69,13 @@ class _Stream:
     def close(self) -> None:
         self._end(SyncshError("closed", f"the {self.copy.title} is closed", False, 409))
 
-    def _end(self, error: SyncshError) -> None:
+    def disconnect(self) -> _Worker:
         self._link.stop()
         self._bell.ring()
+        return self._thread
+
+    def _end(self, error: SyncshError) -> None:
+        self.disconnect()
         self.copy.end(error)
         if self._hub is not None and self.copy.pid == os.getpid():
             self._hub.leave(self)

@@ -68,9 +68,9 @@ def _finish_before_exit(future: concurrent.futures.Future[Any], seconds: float) 
     future.add_done_callback(lambda _: _UNFINISHED.pop(future, None))
 
 
-def _join(thread: threading.Thread | None) -> None:
+def _join(thread: threading.Thread | None, by: float = math.inf) -> None:
     if thread is not None and thread is not threading.current_thread():
-        thread.join()
+        thread.join(None if by == math.inf else max(by - _now(), 0))
 
 
 def _report_exception() -> None:
@@ -146,9 +146,9 @@ class _Worker:
     def is_current(self) -> bool:
         return threading.current_thread() in self._threads
 
-    def join(self) -> None:
+    def join(self, by: float = math.inf) -> None:
         for thread in self._threads:
-            _join(thread)
+            _join(thread, by)
 
     def _ring(self) -> None:
         if bell := self._active.get("bell"):

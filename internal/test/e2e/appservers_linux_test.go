@@ -119,7 +119,7 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 	others := slices.DeleteFunc(strings.Split(c.connect(), ","), func(addr string) bool { return addr == victim.addr })
 	env := []string{"NODES=" + victim.addr + "," + strings.Join(others, ","), "SILENT=" + silent.Addr().String(), "SSL_CERT_FILE=" + cert}
 	if https {
-		login, _, _ := strings.Cut(c.syncsh("user", "add", "app", "call", "-c", c.connect()), "@")
+		login, _, _ := strings.Cut(c.syncsh("user", "add", "app", "call", "as:ann", "-c", c.connect()), "@")
 		env = append(env, "LOGIN="+login+"@")
 	}
 

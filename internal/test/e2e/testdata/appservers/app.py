@@ -28,6 +28,7 @@ cluster = Cluster(LOGIN + NODES, TIMEOUT)
 books, lock = Books(cluster, NAME), Lock(cluster)
 totals = cluster.mirror(NAME, "totals", max_staleness=TIMEOUT)
 stored = cluster.mirror(NAME, "stored", max_staleness=None)
+summary = Books(cluster.acting_as("ann"), NAME).live.summary(max_staleness=TIMEOUT)
 events, event_readers, last_event = cluster.events(NAME), [], None
 
 # No request uses this mirror or its client, so only the fork can restart it.
@@ -87,6 +88,7 @@ def check_mirrors(id, n):
     assert value["up"] + value["down"] == 0, f"half a call: {value}"
     assert value["up"] >= n and id in stored.value, f"the mirrors lack write {n}: {value}"
     assert totals.value["up"] >= value["up"], "the mirror went backwards"
+    assert summary.value["up"] >= n and summary.value["user"] == "ann", f"the live query lacks write {n}: {summary.value}"
     by = time.monotonic() + TIMEOUT
     while followed["up"] < n:
         assert time.monotonic() < by, f"on_change has reported {followed['up']}, not {n}"

@@ -20,3 +20,8 @@ function Books.replicated:guarded(token)
   self.token = math.max(self.token, token)
   return self.token == token
 end
+
+function Books.query:summary()
+  local _, user = caller()
+  return {user = user, up = self.totals.up}
+end

@@ -245,14 +245,36 @@ if os.fork() == 0:
 os.wait()
 """
 
+EXIT_AFTER_A_LATE_PATCH = """
+import atexit
+atexit.register(lambda: print(hub._reader._threads[0].is_alive()))  # it runs after the client's handlers
+import syncsh, time
+mirror = syncsh.Cluster(timeout=3600).mirror("counter", "value")
+from gevent import monkey; monkey.patch_all()
+hub = mirror._stream()._hub
+old = hub._shared
+old.link.stop()  # a real thread now reconnects with gevent's sockets
+while hub._shared is old or not any(item.running for item in hub._shared.items.copy().values()):
+    time.sleep(0.01)
+"""
 
-def check_inherited_greenlets_end_quietly(_):
+
+def run_with_gevent(program):
+    """Returns the program's output, or None if gevent is missing."""
     for python in sys.executable, "/usr/bin/python3":
         if os.path.exists(python) and subprocess.run([python, "-c", "import gevent"], capture_output=True, check=False).returncode == 0:
-            result = subprocess.run([python, "-c", FORK_UNDER_GEVENT], capture_output=True, text=True, check=True)
+            result = subprocess.run([python, "-c", program], capture_output=True, text=True, check=True)
             assert "Traceback" not in result.stderr, result.stderr
-            return
+            return result.stdout
     print("skipped: needs gevent", file=sys.stderr)
+
+
+def check_inherited_greenlets_end_quietly(_):
+    run_with_gevent(FORK_UNDER_GEVENT)
+
+
+def check_real_threads_end_before_a_patched_process_exits(_):
+    assert run_with_gevent(EXIT_AFTER_A_LATE_PATCH) in ("False\n", None)
 
 
 def check_submit_waits_for_room(cluster):
