@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// counter is a node with one counter that counts in an atomic. answer, if set,
-// may take over the answer to the n-th inc.
+// counter is a fake node with one atomic counter. If answer is set, it can
+// override the response to the n-th inc.
 type counter struct {
 	value  atomic.Int64
 	calls  atomic.Int64
@@ -77,7 +77,8 @@ func appendNumber(b []byte, id uint64, n int64) []byte {
 	return codec.AppendInt(codec.AppendArrayLen(b, 1), n)
 }
 
-// load runs until the counter has got a thousand calls, however long that takes.
+// load runs until the counter has received a thousand calls, however long that
+// takes.
 func (k *counter) load(t *testing.T, clients, pipeline int) (*Report, error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -108,7 +109,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// A counter that lost one acknowledged call, or did one twice, is found.
+// The check fails if the counter lost an acknowledged call or applied one
+// twice.
 func TestCheckFails(t *testing.T) {
 	for name, by := range map[string]int64{"lost": -1, "doubled": +1} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +129,8 @@ func TestCheckFails(t *testing.T) {
 	}
 }
 
-// From a million calls on the growth is still a number to compare with the calls.
+// With a million calls or more, the counter's increase is still printed in full,
+// so it can be compared with the number of calls.
 func TestReportOfMillions(t *testing.T) {
 	r := Report{Acknowledged: 1521949, Unknown: 1}
 	for grew, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949, 1 unknown"} {
@@ -142,7 +145,8 @@ func TestReportOfMillions(t *testing.T) {
 	}
 }
 
-// A call without an answer may have happened or not: both pass.
+// A call without a response may or may not have been applied. The check passes
+// in both cases.
 func TestUnknownIsAllowed(t *testing.T) {
 	for name, happens := range map[string]bool{"happened": true, "did not": false} {
 		t.Run(name, func(t *testing.T) {
@@ -163,7 +167,8 @@ func TestUnknownIsAllowed(t *testing.T) {
 				if err == nil && r.Check == CheckOK && r.Unknown > 0 && r.Errors["timeout"] == r.Unknown {
 					return
 				}
-				// A busy machine may not answer other questions in that time either.
+				// On a busy host, other requests may time out too, so retry with a longer
+				// timeout.
 				if o.Timeout *= 2; o.Timeout > time.Minute || r != nil && r.Check == CheckFailed {
 					t.Fatalf("%+v, %v", r, err)
 				}
@@ -189,7 +194,7 @@ func TestErrorsAreCounted(t *testing.T) {
 	}
 }
 
-// A run in which nothing worked is no measurement.
+// A run in which no call succeeded does not count as a measurement.
 func TestNothingSucceeded(t *testing.T) {
 	k := &counter{answer: func(_ int64, r wire.Request, b []byte) ([]byte, bool) {
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeScript, "boom", "", nil)), true
@@ -220,7 +225,8 @@ func TestCheckSkipped(t *testing.T) {
 	}
 }
 
-// A counter whose growth is rounded can't be compared with the calls.
+// The check is skipped if the counter's increase is subject to rounding, since
+// it can't be compared with the number of calls.
 func TestCheckSkippedWhereRounded(t *testing.T) {
 	k := &counter{}
 	k.value.Store(1<<53 + 2)
@@ -256,7 +262,7 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-// What no run is possible with is said, and not replaced by a default.
+// An invalid option is reported, not replaced by a default.
 func TestOptions(t *testing.T) {
 	for want, change := range map[string]func(o *Options){
 		"--clients 0:":     func(o *Options) { o.Clients = 0 },
@@ -278,7 +284,8 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// An interrupt ends the run early, and what was acknowledged is still checked.
+// An interrupt ends the run early, and the acknowledged calls are still
+// checked.
 func TestInterrupt(t *testing.T) {
 	k := &counter{}
 	ctx, cancel := context.WithCancel(context.Background())

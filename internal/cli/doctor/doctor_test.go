@@ -72,7 +72,8 @@ func at(name string, offset, trip float64) client.StatusNode {
 	return client.StatusNode{Name: name, ID: name, Alive: true, ClockOffsetMs: &offset, RoundTripMs: trip, Version: "v1", Machine: 1, Arch: "linux/amd64"}
 }
 
-// What the round trip leaves open is never held against a clock.
+// A clock offset within the uncertainty of the round-trip time is never
+// reported as a problem.
 func TestClocks(t *testing.T) {
 	for name, k := range map[string]struct {
 		nodes []client.StatusNode
@@ -173,7 +174,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// A port that another program has is a failure, over TCP and UDP.
+// The check fails if another program is using the port, for either TCP or UDP.
 func TestPort(t *testing.T) {
 	addr := wiretest.Addrs(t, 1)[0]
 	l, err := net.Listen("tcp", addr)
@@ -186,7 +187,7 @@ func TestPort(t *testing.T) {
 			if err != nil {
 				return
 			}
-			c.Close() // it is no node
+			c.Close() // the listener is not a node
 		}
 	}()
 	p, err := net.ListenPacket("udp", addr)

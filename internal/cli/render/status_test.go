@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// Two members of one name, as after a node lost its data, are told apart by their
-// ids; a name that one member has stands alone.
+// Two members with the same name, for example after a node lost its data, are
+// shown with their ids. A unique name is shown without an id.
 func TestStatusOfEqualNames(t *testing.T) {
 	var b bytes.Buffer
 	WriteStatus(&b, &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Name: "n1", ID: "0a"}, {Name: "n2", ID: "0b"}, {Name: "n2", ID: "0c", Alive: true}}})

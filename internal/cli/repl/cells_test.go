@@ -7,7 +7,7 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typist edits a line as readline does, in cells.
+// typist edits a line in terminal cells, as readline does.
 type typist struct {
 	cells cells
 	line  []rune
@@ -34,8 +34,8 @@ func (p *typist) key(r rune) {
 	}
 }
 
-// TestCells: whatever is pasted is one step for the cursor, and one for Backspace, and
-// each line begins at the left.
+// Each pasted character is one step for the cursor and for Backspace, and each line
+// starts at the left margin.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
 	p := &typist{}

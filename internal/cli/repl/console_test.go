@@ -23,7 +23,7 @@ func newTestConsole(t *testing.T) (*Console, *shelltest.Cluster, *shelltest.Buff
 	return NewConsole(s, f, "input", nil), f, out
 }
 
-// longTab lets a Tab wait for as long as a busy machine needs.
+// longTab raises the timeout of Tab completion to suit a busy host.
 func longTab() (undo func()) {
 	usual := shell.CompleteTimeout
 	shell.CompleteTimeout = wiretest.Patience
@@ -71,7 +71,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// TestTabIsBounded: Tab asks for names only, and waits for nothing that goes on.
+// Tab completion requests only names, and never waits indefinitely.
 func TestTabIsBounded(t *testing.T) {
 	c, f, out := newTestConsole(t)
 	undo := longTab()
@@ -128,9 +128,9 @@ func TestWatchArguments(t *testing.T) {
 	}
 }
 
-// TestLuaIsTaken: what looks like an input of another shell or language and is Lua runs,
-// and no advice is made of what is neither.
-func TestLuaIsTaken(t *testing.T) {
+// Valid Lua runs even if it looks like input for another shell or language. Input that
+// is neither gets no hint.
+func TestValidLuaRuns(t *testing.T) {
 	c, _, out := newTestConsole(t)
 	c.pretty = &shell.Pretty{}
 	for _, tc := range []struct{ input, want string }{
@@ -153,7 +153,8 @@ func TestLuaIsTaken(t *testing.T) {
 	}
 }
 
-// Each script prints the same from a pipe, a paste and, where it is valid Lua, a file.
+// Each script prints the same output when piped, when pasted and, if it is valid Lua,
+// when run as a file.
 func TestScriptsAreLua(t *testing.T) {
 	for _, tc := range []struct {
 		script, want string

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// TestBuiltinsAreDocumented: each function of client code and of methods has a line of help,
-// and docs/LUA.md names those of methods.
+// Every built-in function of client code and of methods has a line of help, and docs/LUA.md
+// mentions those available to methods.
 func TestBuiltinsAreDocumented(t *testing.T) {
 	f, out := shelltest.New(), shelltest.NewBuffer()
 	s := shell.New(shell.Config{Cluster: f, Out: out, Err: out})
@@ -58,7 +58,7 @@ end`
 	}
 }
 
-// TestPrimer: what the primer says is Lua is that.
+// The examples in the primer's Lua column run without an error.
 func TestPrimer(t *testing.T) {
 	f, out := shelltest.New(), shelltest.NewBuffer()
 	s := shell.New(shell.Config{Cluster: f, Out: out, Err: out})

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// listedMax is how many instances an api.Catalog lists unasked.
+// listedMax is how many instances an api.Catalog lists by default.
 const listedMax = 1000
 
 func TestManyInstances(t *testing.T) {
@@ -27,7 +27,7 @@ func TestManyInstances(t *testing.T) {
 	if err := s.Refresh(context.Background()); err != nil || len(s.Description().Objects) > listedMax+10 {
 		t.Fatalf("%d objects are listed, %v", len(s.Description().Objects), err)
 	}
-	// These sort after the listed ones.
+	// These instances sort after the listed ones, so the catalog omits them.
 	if got := input(`held, method = p990, p991.acquire return p992:acquire(), (p993:where()), await(p994.async:acquire())`); got != "true\n\"here\"\ntrue" || c.bytes.Load() > 2000 {
 		t.Errorf("unlisted instances: read %d bytes for %s", c.bytes.Load(), got)
 	}

@@ -26,8 +26,8 @@ end
 function Inv.replicated:rename(i, who) self.rows[i].who = who return i end
 function Inv.query:last() return #self.rows end`
 
-// metering counts the bytes of responses. Like a node that was just connected to, it
-// has no version but the current one.
+// metering counts the bytes of responses. Like a node that the client has just
+// connected to, it can serve only the current version of the state.
 type metering struct {
 	*shelltest.Cluster
 	bytes atomic.Int64
@@ -87,7 +87,7 @@ func TestReadsCostWhatTheyUse(t *testing.T) {
 		{"for i, v in ipairs(inv.mixed) do print(i, v) end", "1\ta\n2\tb", page},
 		{"n = 0 for k in pairs(inv.mixed) do n = n + 1 end return n", "605", all},
 		{"for k, v in pairs(inv) do print(k, table.size(v)) end", "mixed\t605\nrows\t3000\nsmall\t2", all},
-		// What code keeps is a table of its own.
+		// A table that code stores in a variable is an independent copy.
 		{"local t = inv.rows t[1] = 0 table.remove(t) return type(t), getmetatable(t), rawget(t, 1), #t, #inv.rows", "\"table\"\nnil\n0\n2999\n3000", all},
 		{"local t = inv.small.list table.sort(t) return t, inv.small.list", "{1, 2, 3}\n{3, 1, 2}", field},
 		{"(function(pairs) return pairs(inv.small) end)(type)", "table", field},
@@ -130,7 +130,8 @@ func TestTerminalShowsFirstPage(t *testing.T) {
 	}
 }
 
-// Without its version a loop goes on only if it would have seen the same so far.
+// If the version that a loop reads is no longer available, the loop continues
+// only if the entries that it has already seen are unchanged.
 func TestLoopAfterVersionIsLost(t *testing.T) {
 	_, _, input := inventorySession(t, false, nil)
 	const loop = `n = 0 for i, row in pairs(inv.rows) do n, last = n + 1, row.who if i == 1 then inv:rename(%d, "new") end end return n, last`

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// typed gives what inputs print, the error that ends them included.
+// typed runs inputs and returns their output, followed by the error that
+// stopped them, if any.
 func typed(t *testing.T, in string) string {
 	t.Helper()
 	out := shelltest.NewBuffer()
@@ -117,10 +118,11 @@ func TestInputs(t *testing.T) {
 			got := typed(t, c.in)
 			want := c.want
 			switch c.name {
-			case "async": // the callback comes before the second call's answer, the handle's text at once
+			case "async": // the callback runs before the second call's response; the handle is printed immediately
 				want = "counter =\t1\tnil\n2"
 			case "async local":
-				// Nothing orders the two calls of the async local method and the await.
+				// The two calls of the async local method and the await may complete in either
+				// order.
 				if got != "here\tnil\tnil\t1\n1" && got != "1\nhere\tnil\tnil\t1" {
 					t.Fatalf("got %q", got)
 				}

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Each call blocks until a timer has run, so it ends only if it yields.
+// Each call blocks until a timer has run, so it can finish only if it yields.
 func TestBlockingCallsYield(t *testing.T) {
 	const await = "until [ -e go ]; do sleep 0.01; done"
 	for name, code := range map[string]string{

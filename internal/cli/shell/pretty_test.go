@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// evaluate gives the values of an expression.
+// evaluate returns the values of an expression.
 func evaluate(t *testing.T, expr string) []lua.LValue {
 	t.Helper()
 	s, _ := newTestSession(t, shelltest.New())
@@ -30,7 +30,7 @@ func evaluate(t *testing.T, expr string) []lua.LValue {
 	return out
 }
 
-// sgr are the sequences of colours.
+// sgr matches the escape sequences that set colours.
 var sgr = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 func TestPretty(t *testing.T) {
@@ -75,7 +75,7 @@ func TestPrettyCut(t *testing.T) {
 	p := Pretty{Width: func() int { return 40 }}
 	for _, c := range []struct {
 		name, in string
-		all      int // lines of the whole
+		all      int // number of lines without truncation
 	}{
 		{"list", "(function() local t = {} for i = 1, 1000 do t[i] = i end return t end)()", 169},
 		{"records", "(function() local t = {} for i = 1, 1000 do t[i] = {id = i, double = 2 * i} end return t end)()", 1001},

@@ -28,7 +28,8 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A renewal may execute twice, so the calls of on_lost and of later timers must not be one.
+// A renewal may execute twice, so calls made by on_lost and by later timers must not be
+// sent as renewals.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: withLibrary(t)}
 	out := shelltest.NewBuffer()

@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// randomJSON is a value in the form that --json writes.
+// randomJSON returns a random value in the format that --json writes.
 func randomJSON(rng *rand.Rand, depth int) string {
 	kind, items := rng.IntN(5), make([]string, rng.IntN(4))
 	if depth == 3 || kind < 2 {
@@ -32,7 +32,8 @@ func randomJSON(rng *rand.Rand, depth int) string {
 	return "[" + strings.Join(items, ",") + "]"
 }
 
-// What --json-args reads, --json prints. What the REPL prints, it reads as the same Lua value.
+// A value read by --json-args is printed unchanged by --json. A value printed by the REPL
+// reads back as the same Lua value.
 func TestValuesRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	l := lua.NewState()

@@ -15,9 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Each input and what it prints; "! " starts an error.
-// While one task waits for its answer others run: the timer fires although the
-// call that was made first has no answer yet.
+// While one task waits for a response, other tasks run: the timer fires even
+// though the first call has no response yet.
 func TestOthersRunWhileOneWaits(t *testing.T) {
 	f := shelltest.New()
 	f.Held = make(chan func(), 16)
@@ -31,11 +30,11 @@ func TestOthersRunWhileOneWaits(t *testing.T) {
 			after(0, function() print("timer"); counter:inc(10); print("second") end)
 			print("first", counter:inc())`, nil)
 	}()
-	answerFirst := <-f.Held  // of the chunk
-	answerSecond := <-f.Held // of the timer, made while the chunk waits
+	answerFirst := <-f.Held  // the chunk's call
+	answerSecond := <-f.Held // the timer's call, made while the chunk waits
 	answerSecond()
-	// The timer's function goes on and ends although the chunk, which was there
-	// before it, still waits.
+	// The timer's function resumes and finishes while the chunk, which started
+	// earlier, is still waiting.
 	for seen := ""; !strings.Contains(seen, "second\n"); {
 		<-out.Written
 		seen += out.Take()
@@ -49,7 +48,7 @@ func TestOthersRunWhileOneWaits(t *testing.T) {
 	}
 }
 
-// Answers reach callbacks in the order in which they came.
+// Callbacks run in the order in which their responses arrived.
 func TestCallbackOrder(t *testing.T) {
 	f := shelltest.New()
 	f.Held = make(chan func(), 16)
@@ -69,7 +68,8 @@ func TestCallbackOrder(t *testing.T) {
 	}
 }
 
-// A read shows what the script has asked for before it, also without waiting.
+// A read reflects the script's earlier calls, even asynchronous ones that it
+// has not awaited.
 func TestReadAfterAsync(t *testing.T) {
 	f := shelltest.New()
 	f.Held = make(chan func(), 16)
@@ -95,7 +95,7 @@ func TestReadAfterAsync(t *testing.T) {
 		}
 		answer()
 	}
-	(<-f.Held)() // a query that has no answer is not waited for
+	(<-f.Held)() // the read does not wait for the pending query
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,8 @@ func TestReadAfterAsync(t *testing.T) {
 	}
 }
 
-// Without a leader nothing is said to be missing: the node may not know of it.
+// Without a leader, an unknown object or method is not reported as missing,
+// because the node may be out of date.
 func TestMissingWithoutLeader(t *testing.T) {
 	f := shelltest.New()
 	f.Alone = true
@@ -127,7 +128,7 @@ func TestMissingWithoutLeader(t *testing.T) {
 	}
 }
 
-// timed notes how much time each call has.
+// timed records the timeout of each call.
 type timed struct {
 	*shelltest.Cluster
 	calls []time.Duration
@@ -140,9 +141,9 @@ func (c *timed) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []
 	c.Cluster.Do(op, mode, timeout, payload, done)
 }
 
-// What it takes to learn of the objects is a part of the call's time: without a leader
-// each would wait for all of it.
-func TestTimeoutIsOfAll(t *testing.T) {
+// The time spent fetching the list of objects counts toward the call's timeout.
+// Otherwise, without a leader, each of the two would wait for the full timeout.
+func TestTimeoutIncludesObjectLookup(t *testing.T) {
 	c := &timed{Cluster: shelltest.New()}
 	s := New(Config{Cluster: c, Timeout: time.Hour, Out: io.Discard, Err: io.Discard})
 	t.Cleanup(s.Close)
@@ -184,8 +185,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// A repeating timer keeps a script running until it is stopped, and its missed
-// periods are left out while its function waits.
+// A repeating timer keeps a script running until it is stopped. Periods that
+// pass while its function is waiting are skipped.
 func TestEvery(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	err := s.Run(context.Background(), "main.lua", `
@@ -223,7 +224,8 @@ func TestEvery(t *testing.T) {
 	}
 }
 
-// What others deploy is seen without being told.
+// A session sees an object that another client deploys, without an explicit
+// refresh.
 func TestDeployedMeanwhile(t *testing.T) {
 	f := shelltest.New()
 	s, out := newTestSession(t, f)
@@ -239,9 +241,9 @@ func TestDeployedMeanwhile(t *testing.T) {
 	}
 }
 
-// A call that had no effect is tried again where that may help; one that may have
-// happened is not.
-func TestTriesAgain(t *testing.T) {
+// A call that had no effect is retried if a retry may succeed. A call that may
+// have taken effect is not retried.
+func TestRetries(t *testing.T) {
 	f := shelltest.New()
 	s, out := newTestSession(t, f)
 	for code, want := range map[command.Code]string{

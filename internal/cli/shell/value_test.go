@@ -30,7 +30,7 @@ func TestFormat(t *testing.T) {
 		{`{1, x = 2, [true] = 3, [-1] = 4, ["a b"] = 5, [1.5] = 6, ["end"] = 7}`, `{1, [true] = 3, [-1] = 4, [1.5] = 6, ["a b"] = 5, ["end"] = 7, x = 2}`, `{"1":1,"true":3,"-1":4,"1.5":6,"a b":5,"end":7,"x":2}`},
 		{`{"q\"\\\n\1"}`, `{"q\"\\\n\001"}`, `["q\"\\\n\u0001"]`},
 		{`{[1] = 1, [3] = 3}`, `{1, [3] = 3}`, `{"1":1,"3":3}`},
-		{`{1, ["1"] = 2}`, `{1, ["1"] = 2}`, ``}, // two keys with one text
+		{`{1, ["1"] = 2}`, `{1, ["1"] = 2}`, ``}, // two keys with the same string form
 	} {
 		if err := l.DoString("return " + c.expr); err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func TestFormat(t *testing.T) {
 		if got, err := JSON(v); got != c.json || (err != nil) != (c.json == "") {
 			t.Errorf("%s: JSON %s %v, want %s", c.expr, got, err, c.json)
 		}
-		// What is sent comes back the same.
+		// Encoding and decoding the value returns it unchanged.
 		b, err := encoder{}.value(nil, v, "value", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -70,7 +70,8 @@ func TestFormatCycle(t *testing.T) {
 	}
 }
 
-// A number of a customer as a key takes no array up to it, whoever set it.
+// A large integer key, such as a customer id, does not allocate an array of
+// that size.
 func TestIDsAreKeys(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -88,7 +89,8 @@ func TestIDsAreKeys(t *testing.T) {
 	}
 }
 
-// What is wrong in another way than by being unfinished counts as complete.
+// Input with a syntax error counts as complete, unless the error is that it
+// ends too early.
 func TestComplete(t *testing.T) {
 	for src, want := range map[string]bool{
 		"counter:inc()": true, "for i = 1, 2 do": false, "f(": false, "x = {": false, "if a then b() end": true,

@@ -17,7 +17,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// watched is a fake that tells what the test sends.
+// watched is a fake cluster whose watches deliver the events that the test
+// sends.
 type watched struct {
 	*shelltest.Cluster
 	told  chan client.WatchEvent
@@ -45,10 +46,9 @@ func (w *watched) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[cl
 	}
 }
 
-// TestNews: who waits is woken by what is told, told before the wait or during
-// it, by stop, and by the end of the time; without a watch it looks from time to
-// time.
-func TestNews(t *testing.T) {
+// A wait on a watch returns after an update (whether it arrives before or during
+// the wait), after stop, or at its timeout. If no watch is available, it polls.
+func TestWatchWait(t *testing.T) {
 	w := &watched{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
 	s := New(Config{Cluster: w, Out: out, Err: out})
@@ -97,7 +97,7 @@ func TestNews(t *testing.T) {
 	}
 }
 
-// counted counts what is asked of a cluster.
+// counted counts the requests to a cluster.
 type counted struct {
 	*client.Client
 	asked atomic.Int64
@@ -108,9 +108,9 @@ func (c *counted) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload 
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// TestWaitingAsksNothing: who waits for a job or a lock of the library asks for
-// nothing while nothing happens, and goes on when it is its turn.
-func TestWaitingAsksNothing(t *testing.T) {
+// A client that waits for a library job or lock sends no requests while nothing
+// changes, and resumes when its turn comes.
+func TestWaitingSendsNoRequests(t *testing.T) {
 	ctx := context.Background()
 	c := &counted{Client: withLibrary(t)}
 	out := shelltest.NewBuffer()
@@ -137,7 +137,7 @@ func TestWaitingAsksNothing(t *testing.T) {
 		ended := make(chan error)
 		before := c.asked.Load()
 		go func() { ended <- s.Input(ctx, "input", 1, k.wait) }()
-		settled(t, func() bool { // the watch is there
+		settled(t, func() bool { // the watch is established
 			n := make(chan bool)
 			s.sched.post(func() {
 				told := false
@@ -168,7 +168,7 @@ func TestWaitingAsksNothing(t *testing.T) {
 	}
 }
 
-// withLibrary is a client of a node with objects of the library.
+// withLibrary returns a client of a node that has the library objects deployed.
 func withLibrary(t *testing.T) *client.Client {
 	t.Helper()
 	ctx := context.Background()
@@ -194,7 +194,8 @@ func withLibrary(t *testing.T) *client.Client {
 	return c
 }
 
-// TestWaitersInherit: what a dead holder had goes to who waits, at its ttl.
+// When the TTL of a dead holder expires, its lock or job goes to a waiting
+// client.
 func TestWaitersInherit(t *testing.T) {
 	ctx := context.Background()
 	out := shelltest.NewBuffer()

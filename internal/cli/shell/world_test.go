@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// hourglass is a World in which nothing happens but timers.
+// hourglass is a World in which the only events are timers.
 type hourglass struct {
 	now    time.Duration
 	timers []*grain
@@ -61,8 +61,8 @@ func deliverInWorld(t *testing.T, conf Config) (*Session, *hourglass, *shelltest
 	return s, h, out
 }
 
-// TestWorldTime: an hour of sleeping and ticking passes at once, and tasks take
-// turns in the order of the world's clock.
+// An hour of sleeps and timers passes instantly, and tasks run in the order of
+// the simulated clock.
 func TestWorldTime(t *testing.T) {
 	s, h, out := deliverInWorld(t, Config{})
 	const src = `
@@ -88,8 +88,8 @@ print(pcall(http.get, "http://127.0.0.1:1/"))
 	}
 }
 
-// TestProcessDies: with a process end its tasks and timers, also what waits, and
-// nothing else.
+// Killing a process ends its tasks and timers, including waiting ones, and
+// affects nothing else.
 func TestProcessDies(t *testing.T) {
 	var p *Process
 	conf := Config{Open: func(s *Session, l *lua.LState) {
@@ -131,7 +131,8 @@ sleep(2)
 	}
 }
 
-// TestInstructions: a loop without an end is stopped, whoever catches errors.
+// The instruction limit stops an infinite loop, even if the code catches
+// errors.
 func TestInstructions(t *testing.T) {
 	s, _, _ := deliverInWorld(t, Config{Instructions: 10_000})
 	err := s.Run(context.Background(), "t.lua", `while true do pcall(function() while true do end end) end`, nil)

@@ -14,9 +14,10 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// status is a cluster of three: n1 leads, n3 is lost, n2 is older than the
-// question for calls. n1 has run for so many seconds, with so many calls of
-// counter:inc behind it, one in ten of which failed, each of 1 ms.
+// status describes a cluster of three nodes: n1 is the leader, n3 is
+// unreachable, and n2 is too old to report call statistics. n1 has run for the
+// given number of seconds and served the given number of counter:inc calls.
+// Each took 1 ms, and one in ten failed.
 func status(seconds, calls uint64) *client.Status {
 	bucket := uint64(wire.LatencyBucket(1000))
 	return &client.Status{
@@ -61,7 +62,7 @@ func TestView(t *testing.T) {
 	}
 }
 
-// Counters that began anew are no negative rates, and none too high ones.
+// Counters that were reset produce neither negative nor inflated rates.
 func TestRestartedNode(t *testing.T) {
 	for _, calls := range []uint64{10, 2000} {
 		v := New(status(100, 1000), status(1, calls))
@@ -69,7 +70,7 @@ func TestRestartedNode(t *testing.T) {
 			t.Errorf("%+v", v)
 		}
 	}
-	v := New(status(100, 1000), status(101, 10)) // the method had lost its counter
+	v := New(status(100, 1000), status(101, 10)) // only the method's counter was reset
 	if v.CallsPerSecond != 10 {
 		t.Errorf("%+v", v)
 	}
@@ -98,7 +99,7 @@ RECENT FAILURES  NODE    MS  AGO  RESULT
 counter:?[2Jinc  n1    0.01   2s  script: too much
 `
 
-func TestPlainPicture(t *testing.T) {
+func TestPlainDisplay(t *testing.T) {
 	v := New(status(100, 1000), status(102, 1200))
 	if got := strings.Join(v.Lines(Layout{}), "\n") + "\n"; got != picture {
 		t.Errorf("got\n%s\nwant\n%s", got, picture)
@@ -113,9 +114,9 @@ func TestPlainPicture(t *testing.T) {
 	}
 }
 
-// On every terminal the picture has no more lines and columns than that, the
-// cluster first, the note last.
-func TestPictureFits(t *testing.T) {
+// The display fits a terminal of any size, with the cluster on the first line
+// and the footer on the last.
+func TestDisplayFits(t *testing.T) {
 	now := status(102, 1200)
 	for i := range 40 {
 		now.Nodes[0].Calls.Counts = append(now.Nodes[0].Calls.Counts, wire.CallCount{Object: "o", Method: fmt.Sprintf("m%d", i), Calls: 1})
@@ -152,7 +153,7 @@ func TestPictureFits(t *testing.T) {
 	}
 }
 
-// source answers with one after the other.
+// source returns its statuses one after another.
 type source struct{ answers []*client.Status }
 
 func (s *source) StatusWithCalls(context.Context) (*client.Status, error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// tally fails unless it gets the rows 1, 2, 3... once each.
+// tally sets broken unless it receives the rows 1, 2, 3... in order, once each.
 const tally = `local T = object "tally"
 function T:init() self.n = 0 end
 function T.replicated:add(row)
@@ -30,7 +30,7 @@ type lossy struct {
 	*shelltest.Cluster
 	random  *rand.Rand
 	delayed [][]byte
-	left    int // requests until the cluster is gone for good; negative: never
+	left    int // requests until the cluster fails permanently; negative means never
 
 	onRefusal string // for the Loader
 }
@@ -84,7 +84,8 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// load imports the rows 1 to 400 with line replaced by text, and returns the state.
+// load imports rows 1 to 400, with the given line replaced by text, and returns the
+// state.
 func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
@@ -163,7 +164,7 @@ end`
 			}
 			continue
 		}
-		// The rows in flight behind line 100 are accepted, up to the limit.
+		// The rows in flight after line 100 are accepted, up to the limit.
 		l, state, err := c.load(t, Position{}, time.Hour, 100, `{"skip":true}`)
 		stopped, _ := errors.AsType[*Stopped](err)
 		if !errors.Is(err, ErrRefused) || stopped.Line != 100 || !strings.HasPrefix(state, fmt.Sprintf("n,%d\n", l.Applied)) ||

@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// read is the arguments of each row as JSON, and the error that ends them.
+// read returns the arguments of each row as JSON, followed by the error that
+// stopped the reading.
 func read(file io.Reader, o Options) string {
 	var got []string
 	rows, err := NewRows(file, o)
@@ -63,7 +64,7 @@ func TestRows(t *testing.T) {
 	for _, c := range []struct {
 		file string
 		o    Options
-		want string // an error: its start
+		want string // for an error, only its prefix
 	}{
 		{"id,n\n1,2\n", Options{Key: "id"}, `["1",{"id":"1","n":"2"}]`},
 		{"name\nann\nsmith, bob\n", Options{}, `[{"name":"ann"}] ! line 3: cell 2`},

@@ -25,7 +25,8 @@ func TestColumns(t *testing.T) {
 	}
 }
 
-// A paragraph flows when one of its lines does not fit; others stay as written.
+// A paragraph is rewrapped if one of its lines does not fit. Other paragraphs
+// stay as written.
 func TestWrapParagraphs(t *testing.T) {
 	text := "  one two three four\n  five\n\n  six\n  seven"
 	if got, want := WrapParagraphs(text, 12), "  one two\n  three four\n  five\n\n  six\n  seven"; got != want {

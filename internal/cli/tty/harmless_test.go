@@ -49,7 +49,8 @@ func TestCanvas(t *testing.T) {
 	}
 }
 
-// A buffer may be flushed in the middle of a character, which must not be escaped for that.
+// A buffer may be flushed in the middle of a character. That must not cause the character
+// to be escaped.
 func TestWholeCharacters(t *testing.T) {
 	const text = "東京 ö 🙂\xe6 end\n"
 	for size := 1; size <= len(text); size++ {

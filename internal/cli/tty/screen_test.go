@@ -13,10 +13,10 @@ import (
 	"golang.org/x/term"
 )
 
-// patience is how long a test waits for what never comes.
+// patience is how long a test waits before it gives up.
 const patience = 30 * time.Second
 
-// glass is what a terminal shows.
+// glass records the output shown on a terminal.
 type glass struct {
 	mu   sync.Mutex
 	seen bytes.Buffer
@@ -44,7 +44,7 @@ func look(tty *os.File) *glass {
 	return g
 }
 
-// sees waits for a text at the end of what was shown.
+// sees waits until the output ends with the given text.
 func (g *glass) sees(t *testing.T, text string) {
 	t.Helper()
 	late := time.After(patience)
@@ -73,7 +73,7 @@ func open(t *testing.T) (person, terminal *os.File) {
 	return person, terminal
 }
 
-// state are the modes of a terminal.
+// state returns the modes of a terminal.
 func state(t *testing.T, f *os.File) *term.State {
 	t.Helper()
 	s, err := term.GetState(int(f.Fd()))
@@ -124,8 +124,8 @@ func TestScreen(t *testing.T) {
 	}
 }
 
-// A panic leaves no terminal behind that shows nothing of what is typed: neither
-// where the screen is closed nor beside it.
+// After a panic the terminal echoes input again, whether the panicking code
+// deferred Close or CloseOnPanic.
 func TestScreenAfterPanic(t *testing.T) {
 	for name, panics := range map[string]func(s *Screen){
 		"where it is closed": func(s *Screen) {

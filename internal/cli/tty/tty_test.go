@@ -20,7 +20,7 @@ func TestColours(t *testing.T) {
 	}
 }
 
-// What somebody else wrote can't move the cursor or begin a line.
+// Untrusted text can't move the cursor or start a new line.
 func TestClean(t *testing.T) {
 	for text, want := range map[string]string{
 		"plain":             "plain",
@@ -47,7 +47,7 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// clock is a Bar's.
+// clock is a fake clock for a Bar.
 type clock struct{ now time.Time }
 
 func newTestBar(width int) (*Bar, *bytes.Buffer, *clock) {
@@ -56,7 +56,7 @@ func newTestBar(width int) (*Bar, *bytes.Buffer, *clock) {
 	return &Bar{out: &out, now: func() time.Time { return c.now }, width: func() int { return width }}, &out, c
 }
 
-// last is what stands on the line after all that was written.
+// last returns the content of the line after all output has been written.
 func last(out *bytes.Buffer) string {
 	text := out.String()
 	return text[strings.LastIndex(text, "\x1b[K")+len("\x1b[K"):]
@@ -78,7 +78,7 @@ func TestBar(t *testing.T) {
 	if got, want := last(out), "copy  [############------------]   50%  5.0 MiB of 10.0 MiB  2.5 MiB/s"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	b.Bytes("copy", 11<<20, 10<<20) // more than was said: the end, at once
+	b.Bytes("copy", 11<<20, 10<<20) // more than the total: completion is drawn immediately
 	if got := last(out); !strings.Contains(got, "100%  10.0 MiB of 10.0 MiB") {
 		t.Errorf("%q", got)
 	}
@@ -87,7 +87,7 @@ func TestBar(t *testing.T) {
 	if out.Len() != before {
 		t.Error("the end is drawn again and again")
 	}
-	b.Show("next", -1, "nobody knows how long") // at once: it is other work
+	b.Show("next", -1, "nobody knows how long") // a different task is drawn immediately
 	if got := last(out); got != "next  nobody knows how long" {
 		t.Errorf("%q", got)
 	}
@@ -97,7 +97,8 @@ func TestBar(t *testing.T) {
 	}
 }
 
-// A line that fills the terminal would make a new one with each drawing.
+// The bar is narrower than the terminal, because a full line would wrap on
+// every redraw.
 func TestBarFitsTerminal(t *testing.T) {
 	for width := 1; width < 120; width++ {
 		b, out, _ := newTestBar(width)

@@ -66,7 +66,8 @@ var alertOf = map[string]string{
 	"clock behind": `alertname="SyncshAlarm",alarm="clock_skew"`,
 }
 
-// momentary are the faults that are over at once, and harmless unless they recur.
+// momentary lists the faults that end immediately and are harmless unless they
+// recur.
 var momentary = []string{"transfer", "reset clients"}
 
 func faultClasses() (classes []string) {
@@ -112,7 +113,7 @@ func alertFires(t *testing.T, class string) {
 	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
 	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
 
-	// The fault strikes a follower, and a cut link joins the two followers: the cluster
+	// The fault hits a follower, or the link between the two followers. The cluster
 	// keeps serving, so this is the case that is easiest to miss.
 	m, leader := newNemesis(p.c), -1
 	p.c.await("a leader", func() bool { leader = p.c.leader(); return leader >= 0 })
@@ -165,8 +166,8 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	return &prometheus{t: t, c: c, http: direct, series: map[string]map[int]string{}}
 }
 
-// await scrapes the nodes until a PromQL expression has a result. If there is a function to
-// repeat, it runs alongside each scrape.
+// await scrapes the nodes until a PromQL expression has a result. If repeat is not nil, it
+// runs during each scrape.
 func (p *prometheus) await(expr string, repeat func()) {
 	p.t.Helper()
 	for began := p.scrapes; ; {

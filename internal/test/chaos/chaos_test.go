@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// shortLength is how long faults happen in `go test ./...`.
+	// shortLength is how long faults are injected under `go test ./...`.
 	shortLength = 12 * time.Second
-	// checkTimeout bounds the check of a history. One that is not finished then is
-	// no evidence, and fails.
+	// checkTimeout limits the time to check a history. An unfinished check proves
+	// nothing, so it fails the test.
 	checkTimeout = 3 * time.Minute
 )
 
-// setup is what the environment says about a run.
+// setup holds the settings of a run, which come from environment variables.
 type setup struct {
 	seed   uint64
 	length time.Duration
@@ -84,8 +84,8 @@ func settings(t *testing.T) setup {
 	return s
 }
 
-// TestChaos has clients work on clusters while faults happen, and checks what
-// they were told.
+// TestChaos runs clients against clusters while injecting faults, and checks
+// the responses that they received.
 func TestChaos(t *testing.T) {
 	s := settings(t)
 	for _, n := range s.nodes {
@@ -95,7 +95,7 @@ func TestChaos(t *testing.T) {
 
 func chaos(t *testing.T, s setup, nodes int) {
 	args, leases := []string{"--snapshot-entries", "300"}, 0
-	if s.leases { // the nodes' monotonic clock is that of one machine, whatever happens to their wall clocks
+	if s.leases { // the nodes share one host's monotonic clock, even if their wall clocks are changed
 		args, leases = append(args, "--lease-reads"), 1
 	}
 	rerun := fmt.Sprintf("CHAOS_SEED=%d CHAOS_NODES=%d CHAOS_LEASES=%d CHAOS_DURATION=%v go test -count=1 -v -timeout 60m -run '^TestChaos$' ./internal/test/chaos",
@@ -117,7 +117,7 @@ func chaos(t *testing.T, s setup, nodes int) {
 	})
 	l := c.startLoad(s.seed, s.broken)
 	m.run(plan(s.seed, nodes, s.length))
-	alarmed := func(n client.StatusNode) bool { return len(n.Alarms) > 0 } // by what no copy and no liar has done
+	alarmed := func(n client.StatusNode) bool { return len(n.Alarms) > 0 } // no injected fault should raise one
 	c.await("the cluster to work again", func() bool {
 		s := c.status()
 		return s != nil && s.Health != client.Unhealthy && !slices.ContainsFunc(s.Nodes, alarmed)
@@ -129,7 +129,8 @@ func chaos(t *testing.T, s setup, nodes int) {
 	t.Logf("\n%s", report(s, m, l, verdict, end))
 }
 
-// check fails a run without faults: of each lane, in a long one of each class.
+// check fails the test unless the run injected a fault from every lane and, if
+// the run is long, from every class.
 func (m *nemesis) check(long bool) {
 	for _, lane := range lanes {
 		struck := 0
@@ -145,7 +146,8 @@ func (m *nemesis) check(long bool) {
 	}
 }
 
-// check holds what clients were told against what they may be told.
+// check verifies that every response that the clients received is a permitted
+// one.
 func (l *load) check() porcupine.CheckResult {
 	t := l.c.t
 	total, times := l.c.ledger()
@@ -168,7 +170,7 @@ func (l *load) check() porcupine.CheckResult {
 	return verdict
 }
 
-// keep writes a history that failed, for people to look at.
+// keep saves a history that failed the check, for inspection.
 func (l *load) keep(info porcupine.LinearizationInfo) {
 	t := l.c.t
 	dir, err := os.MkdirTemp("", "syncsh-chaos-failed-")
@@ -194,7 +196,7 @@ func (l *load) keep(info porcupine.LinearizationInfo) {
 	t.Logf("the history: %s, history.txt and history.html", dir)
 }
 
-// ledger reads what the ledger holds.
+// ledger reads the ledger's total, and how many times each id was added.
 func (c *cluster) ledger() (total int64, times map[string]int64) {
 	c.t.Helper()
 	cl := c.dial(0, client.Config{Timeout: patience})
@@ -213,7 +215,7 @@ func (c *cluster) ledger() (total int64, times map[string]int64) {
 	return state["total"].(int64), times
 }
 
-// report is the table of a run.
+// report formats the results of a run as a table.
 func report(s setup, m *nemesis, l *load, verdict porcupine.CheckResult, end *client.Status) string {
 	var b strings.Builder
 	keys, unanswered := map[string]bool{}, 0
@@ -257,9 +259,9 @@ func report(s setup, m *nemesis, l *load, verdict porcupine.CheckResult, end *cl
 	return b.String()
 }
 
-// TestStaleReadsAreSeen: stale reads at a node that is cut off, taken for
-// linearizable, are a history that the checks refuse; a linearizable read there
-// is not answered.
+// TestStaleReadsAreSeen checks that the linearizability checker rejects a
+// history in which stale reads from a partitioned node are recorded as
+// linearizable. A real linearizable read on that node gets no result.
 func TestStaleReadsAreSeen(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	s := c.awaitEqual()
@@ -269,7 +271,7 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	defer near.Close()
 	l := &load{c: c, began: time.Now()}
 	var ops []porcupine.Operation
-	do := func(cl *client.Client, in input) error { // taken for linearizable, whatever it is
+	do := func(cl *client.Client, in input) error { // records the call as linearizable, whatever its mode
 		w := &worker{load: l, cl: cl}
 		call := l.now()
 		out, err := w.ask(in)

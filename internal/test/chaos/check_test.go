@@ -23,11 +23,11 @@ const (
 	swap
 )
 
-// input is a call on one register: a key of the kv object. The empty text stands
-// for nil; nobody writes it.
+// input is a call on one register, which is a key of the kv object. The empty
+// string represents nil and is never written.
 type input struct {
 	kind            kind
-	mode            client.Mode // of a get
+	mode            client.Mode // read mode, for a get
 	key             string
 	value, expected string
 }
@@ -42,15 +42,17 @@ func (in input) String() string {
 	return fmt.Sprintf("swap(%s, %q, %q)", in.key, in.expected, in.value)
 }
 
-// output is its answer: the value before a set, else the value after the call.
+// output is the result of a call: the previous value for a set, otherwise the
+// value after the call.
 type output struct {
 	value   string
 	swapped bool
-	unknown bool // no answer came: it may say anything
+	unknown bool // no response arrived, so any result is possible
 }
 
-// open is when a call of unknown outcome ends: behind all others. It may take
-// effect until then, and when it never does, then at the very end.
+// open is the end time of a call with an unknown outcome, later than that of
+// any other call. The call may take effect at any time until then. If it never
+// did, the checker can order it last.
 const open = math.MaxInt64
 
 // registers is the sequential specification of the kv object's keys.
@@ -94,10 +96,10 @@ var registers = porcupine.Model{
 	},
 }
 
-// checkStale finds stale reads of what nobody had written by then: even a node that
-// is far behind knows only what was asked for.
+// checkStale reports stale reads that returned a value before its write had begun.
+// Even a node that is far behind can only have values that a client has sent.
 func checkStale(stales, ops []porcupine.Operation) []string {
-	began := map[[2]string]int64{} // of each write, by key and value; each value is written once
+	began := map[[2]string]int64{} // start time of each write, by key and value; each value is written once
 	for _, op := range ops {
 		in, out := op.Input.(input), op.Output.(output)
 		if in.kind == set || in.kind == swap && (out.unknown || out.swapped) {
@@ -114,9 +116,9 @@ func checkStale(stales, ops []porcupine.Operation) []string {
 	return wrong
 }
 
-// checkLedger compares what is in the ledger at the end with what clients were
-// told: each acknowledged note once, each refused one never, each of unknown
-// outcome at most once, and no other.
+// checkLedger compares the final ledger with the responses that the clients
+// received. An acknowledged id must appear once, a refused one never, and one
+// with an unknown outcome at most once. No other id may appear.
 func checkLedger(adds []add, total int64, times map[string]int64) []string {
 	var wrong []string
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
@@ -163,9 +165,9 @@ func checkLedger(adds []add, total int64, times map[string]int64) []string {
 	return wrong
 }
 
-// checkGrants finds fencing tokens that go back, or that two owners have: a lock
-// granted after another grant was known has a higher token, or the same one
-// when it has the same owner.
+// checkGrants reports fencing tokens that decrease or that two owners share. A
+// lock requested after another grant was acknowledged must have a higher token,
+// or the same token if it has the same owner.
 func checkGrants(grants []grant) []string {
 	var wrong []string
 	byName, owners := map[string][]grant{}, map[int64]grant{}
@@ -180,7 +182,7 @@ func checkGrants(grants []grant) []string {
 		byRet := slices.Clone(list)
 		slices.SortFunc(list, func(a, b grant) int { return cmp.Compare(a.call, b.call) })
 		slices.SortFunc(byRet, func(a, b grant) int { return cmp.Compare(a.ret, b.ret) })
-		var highest grant // of those that were known before
+		var highest grant // among the grants acknowledged earlier
 		for _, g := range list {
 			for len(byRet) > 0 && byRet[0].ret < g.call {
 				if byRet[0].token > highest.token {
@@ -200,8 +202,9 @@ func op(client int, call, ret int64, in input, out output) porcupine.Operation {
 	return porcupine.Operation{ClientId: client, Input: in, Call: call, Output: out, Return: ret}
 }
 
-// TestRegistersSee: the model takes good histories and refuses bad ones.
-func TestRegistersSee(t *testing.T) {
+// TestRegisterChecker checks that the model accepts valid histories and rejects
+// invalid ones.
+func TestRegisterChecker(t *testing.T) {
 	write := func(v string) input { return input{kind: set, key: "k", value: v} }
 	read := input{kind: get, key: "k"}
 	try := func(expected, v string) input { return input{kind: swap, key: "k", expected: expected, value: v} }
@@ -238,8 +241,8 @@ func TestRegistersSee(t *testing.T) {
 	}
 }
 
-// TestLedgerSees: each way in which a ledger can be wrong is seen.
-func TestLedgerSees(t *testing.T) {
+// TestLedgerChecker checks that every kind of error in a ledger is detected.
+func TestLedgerChecker(t *testing.T) {
 	adds := []add{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", kept, 0}}
 	for _, c := range []struct {
 		name  string
@@ -265,7 +268,7 @@ func TestLedgerSees(t *testing.T) {
 	}
 }
 
-func TestGrantsSee(t *testing.T) {
+func TestGrantChecker(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		wrong  int
@@ -282,15 +285,15 @@ func TestGrantsSee(t *testing.T) {
 	}
 }
 
-// TestReadsSee: a bounded read may be as old as its bound and no older, a stale one
-// of any time, but not of a future or of a write that was refused.
-func TestReadsSee(t *testing.T) {
+// A bounded read may be as old as its bound, but no older. A stale read may be of
+// any age, but must not return a future write or a refused one.
+func TestReadChecker(t *testing.T) {
 	write := func(v string) input { return input{kind: set, key: "k", value: v} }
 	const ms = int64(time.Millisecond)
 	for _, c := range []struct {
 		name  string
 		mode  client.Mode
-		at    int64 // of the read; a is written at 100 ms, b at 200 ms
+		at    int64 // time of the read; a is written at 100 ms, b at 200 ms
 		value string
 		good  bool
 	}{

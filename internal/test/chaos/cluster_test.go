@@ -35,7 +35,8 @@ func TestMain(m *testing.M) {
 	nodetest.Main(m, &binary, flags...)
 }
 
-// node is a process that is restarted on its directory whenever a fault has ended it.
+// node is a process that is restarted with the same data directory whenever a fault
+// stops it.
 type node struct {
 	nodetest.Process
 	cluster *cluster
@@ -60,7 +61,8 @@ func (n *node) wait() {
 	}
 }
 
-// command changes the node's faults and reports whether it was running. A fatal fault may end it.
+// command sends a fault command to the node and reports whether the node was running. If fatal is
+// set, the fault may make the node exit.
 func (n *node) command(line string, fatal bool) bool {
 	if fatal {
 		n.AllowExit()
@@ -68,17 +70,17 @@ func (n *node) command(line string, fatal bool) bool {
 	return n.Send(line)
 }
 
-// site is where and how a cluster runs.
+// site describes the network and the options that a cluster runs with.
 type site struct {
 	geography
 	key      bool
-	binaries map[int]string // of nodes that run another build
+	binaries map[int]string // for nodes that run a different build
 	// anonymous treats every connection as a client's. No link can then be cut, but the costly
 	// search for a connection's owner is avoided.
 	anonymous bool
 }
 
-// cluster is a set of nodes behind links.
+// cluster is a set of nodes that communicate through links.
 type cluster struct {
 	t       testing.TB
 	site    site
@@ -90,12 +92,12 @@ type cluster struct {
 	problems []string
 }
 
-// servicePort is the port of all nodes and fronts. Each has an address of its
-// own in 127/8, from which nobody else draws a port while a node is down.
+// servicePort is the port of all nodes and fronts. Each has its own address in
+// 127/8, so no other process takes the port while a node is down.
 const servicePort = 7400
 
-// hosts are the first three bytes of a network of loopback addresses that no
-// other cluster of this machine has.
+// hosts allocates the first three bytes of a loopback network that no other
+// cluster on this host uses.
 var hosts struct {
 	sync.Mutex
 	used byte
@@ -108,7 +110,7 @@ func network() [3]byte {
 	return [3]byte{127, 64 + byte(os.Getpid()%128), hosts.used}
 }
 
-// newCluster prepares and starts n nodes that find each other.
+// newCluster prepares and starts n nodes that form a cluster.
 func newCluster(t *testing.T, n int, seed uint64, extra ...string) *cluster {
 	t.Helper()
 	return newClusterAt(t, site{}, n, seed, extra...)
@@ -167,7 +169,7 @@ func (c *cluster) withKey(args ...string) []string {
 	return append(args, "--key-file", c.keyFile)
 }
 
-// end ends all processes.
+// end stops all processes.
 func (c *cluster) end() {
 	for _, n := range c.nodes {
 		n.Kill()
@@ -191,14 +193,14 @@ func (c *cluster) end() {
 	}
 }
 
-// problem notes what must not be; the test fails at its end.
+// problem records a violation, which fails the test when it ends.
 func (c *cluster) problem(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
 }
 
-// addrs are the addresses of all nodes, that of one first.
+// addrs returns the addresses of all nodes, starting with the node first.
 func (c *cluster) addrs(first int) []string {
 	var list []string
 	for i := range c.links.fronts {
@@ -207,7 +209,8 @@ func (c *cluster) addrs(first int) []string {
 	return list
 }
 
-// dial connects a client to all nodes, to one of them at first.
+// dial returns a client that knows all nodes and connects to the node first
+// initially.
 func (c *cluster) dial(first int, conf client.Config) *client.Client {
 	c.t.Helper()
 	conf.Addrs = c.addrs(first % len(c.nodes))
@@ -220,13 +223,14 @@ func (c *cluster) dialAt(conf client.Config) *client.Client {
 	return nodetest.Dial(context.Background(), c.t, conf)
 }
 
-// status is what `syncsh status --json` prints; nil when no node answers.
+// status returns the output of `syncsh status --json`, or nil if no node
+// responds.
 func (c *cluster) status() *client.Status {
 	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
-// await waits until ok; what names it in a failure. Nodes whose disk failed are
-// started again.
+// await waits until ok returns true, restarting any nodes that exited after a
+// disk failure. The string what describes the condition in the failure message.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	nodetest.Await(c.t, c.nodes, c.status, what, func() bool {
@@ -240,8 +244,8 @@ func (c *cluster) await(what string, ok func() bool) {
 	})
 }
 
-// awaitEqual waits until there is one leader and all nodes are at the same index;
-// there they must have the same state.
+// awaitEqual waits until there is one leader and all nodes have reached the same
+// index, and checks that their states are equal.
 func (c *cluster) awaitEqual() *client.Status {
 	c.t.Helper()
 	var s *client.Status
@@ -274,8 +278,8 @@ func (c *cluster) awaitEqual() *client.Status {
 	return s
 }
 
-// leader asks every node at its own address, past the links; -1 when none says
-// that it leads.
+// leader queries every node directly, bypassing the links. It returns -1 if no
+// node claims to be the leader.
 func (c *cluster) leader() int {
 	const wait = 500 * time.Millisecond
 	terms := make([]uint64, len(c.nodes))
@@ -304,7 +308,7 @@ func (c *cluster) leader() int {
 	return best
 }
 
-// A binary without the tag takes no commands.
+// A binary built without the chaos tag does not accept fault commands.
 func TestProductionHasNoFaults(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "../../../cmd/syncsh").Output()
 	if err != nil || len(out) == 0 {

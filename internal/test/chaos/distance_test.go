@@ -9,21 +9,23 @@ import (
 )
 
 const (
-	// segmentBytes is how much of a stream takes its turn on a path at a time.
+	// segmentBytes is how many bytes a stream sends on a path before another stream
+	// gets a turn.
 	segmentBytes = 16 << 10
-	// queueTime is how much a path buffers before it holds its senders back.
+	// queueTime is how much traffic a path buffers before it blocks its senders.
 	queueTime = 50 * time.Millisecond
-	// segmentsMax bounds what one stream has in flight.
+	// segmentsMax limits the segments that one stream has in flight.
 	segmentsMax = 4096
 )
 
-// geography is the permanent shape of a network. The zero value is loopback.
+// geography describes the fixed latency and bandwidth of a network. The zero
+// value is plain loopback.
 type geography struct {
-	// roundTrips are between nodes 1 and 2, 1 and 3, 2 and 3. A single one is for all pairs.
-	// Further nodes share the regions of the first three.
+	// roundTrips holds the round-trip times between nodes 1 and 2, 1 and 3, and 2 and 3. A
+	// single value applies to all pairs. Further nodes share the regions of the first three.
 	roundTrips []time.Duration
-	clients    time.Duration // round trip of those who connect to a front
-	mbit       float64       // per second, of each link and direction; 0: no limit
+	clients    time.Duration // round-trip time between a client and a front
+	mbit       float64       // Mbit/s per link and direction; 0 means no limit
 }
 
 // threeRegions has two regions close to each other and one far from both.
@@ -49,7 +51,7 @@ type path struct {
 	mbit  float64
 
 	mu    sync.Mutex
-	free  time.Time // when all that is queued has left
+	free  time.Time // when all queued bytes will have been sent
 	bytes int
 }
 
@@ -63,7 +65,7 @@ func (l *links) path(k link) *path {
 	return l.paths[k]
 }
 
-// sent is how many bytes the streams between nodes have carried.
+// sent returns the number of bytes that the streams between nodes have carried.
 func (l *links) sent() (bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +79,8 @@ func (l *links) sent() (bytes int) {
 	return bytes
 }
 
-// enqueue returns when n more bytes will have left.
+// enqueue queues n bytes and returns the time at which they will have been
+// sent.
 func (p *path) enqueue(n int) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,14 +93,14 @@ func (p *path) enqueue(n int) time.Time {
 	return p.free
 }
 
-// segment is a piece of a stream on its way; with err it is the last.
+// segment is a piece of a stream in transit. If err is set, it is the last one.
 type segment struct {
 	data    []byte
 	err     error
 	arrives time.Time
 }
 
-// carry reads a stream until it ends, as fast as the path takes it.
+// carry reads a stream to its end, as fast as the path's bandwidth allows.
 func (p *path) carry(src net.Conn, segments chan<- segment) {
 	defer close(segments)
 	buf := make([]byte, segmentBytes)

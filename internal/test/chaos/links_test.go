@@ -15,28 +15,31 @@ import (
 	"time"
 )
 
-// outside is who is no node: clients. Their connections can be reset, not cut.
+// outside represents a client, as opposed to a node. Client connections can be
+// reset, but not partitioned.
 const outside = -1
 
-// A link is the way from one node to another; back is another link.
+// A link is the route from one node to another. The reverse direction is a
+// separate link.
 type link struct{ from, to int }
 
-// state of a link. The zero value lets all pass at once.
+// state is the condition of a link. The zero value forwards all traffic without
+// delay.
 type state struct {
 	cut     bool
-	reject  bool          // of a cut link: connections are closed, else their bytes wait
-	tcpOnly bool          // of a cut link: packets still pass, so gossip keeps working
-	lag     time.Duration // up to so long for each piece of a stream, and each packet
+	reject  bool          // on a cut link, close connections instead of holding their bytes
+	tcpOnly bool          // on a cut link, still forward packets, so gossip keeps working
+	lag     time.Duration // maximum delay of each stream segment and each packet
 }
 
 // links is the network between the nodes. Each node advertises the address of a
-// front, which passes streams and packets on to the node's own address; which
-// node a stream comes from, the tables of the kernel tell.
+// front, which forwards streams and packets to the node's real address. The
+// kernel's socket tables show which node a stream comes from.
 //
-// A cut link loses packets. The bytes of a stream wait, and the end of it too,
-// as they would in the kernel of a node that sends them again and again.
+// A cut link drops packets. It holds back a stream's bytes and its close, as if
+// the sender's kernel kept retransmitting them.
 type links struct {
-	owner     func(from, to netip.AddrPort) int // of a TCP connection's end
+	owner     func(from, to netip.AddrPort) int // finds the node that opened a TCP connection
 	geography geography
 
 	mu      sync.Mutex
@@ -49,7 +52,7 @@ type links struct {
 	running sync.WaitGroup
 }
 
-// front stands before a node.
+// front is the proxy in front of a node.
 type front struct {
 	node       int
 	addr, real netip.AddrPort
@@ -70,7 +73,7 @@ func newLinks(g geography) *links {
 	return l
 }
 
-// add puts a front at addr before the next node.
+// add creates the next node's front, listening on addr.
 func (l *links) add(addr, real netip.AddrPort) error {
 	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
 	if err != nil {
@@ -86,7 +89,7 @@ func (l *links) add(addr, real netip.AddrPort) error {
 	return nil
 }
 
-// run begins to pass traffic on; all fronts are there.
+// run starts forwarding traffic. All fronts must have been added.
 func (l *links) run() {
 	for _, f := range l.fronts {
 		l.running.Go(func() { l.accept(f) })
@@ -109,7 +112,8 @@ func (l *links) close() {
 	l.running.Wait()
 }
 
-// set changes links. Streams of those that reject are reset.
+// set changes the state of links. If the new state rejects connections, their
+// streams are reset.
 func (l *links) set(s state, of ...link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,7 +141,7 @@ func (l *links) resetClients(node int) (broken int) {
 	return broken
 }
 
-// end closes a relay; mu is held.
+// end closes a relay. The caller must hold mu.
 func (l *links) end(r *relay) {
 	if r.closed {
 		return
@@ -159,7 +163,7 @@ func (l *links) accept(f *front) {
 	}
 }
 
-// relay passes a stream on in both directions until one side ends it.
+// relay forwards a stream in both directions until one side closes it.
 func (l *links) relay(f *front, near net.Conn) {
 	began := time.Now()
 	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)
@@ -181,7 +185,7 @@ func (l *links) relay(f *front, near net.Conn) {
 	l.pump(r, link{r.from, r.to}, near, far)
 }
 
-// pump passes one direction of a stream on.
+// pump forwards one direction of a stream.
 func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	p, room := l.path(k), 0
 	if p.delay > 0 {
@@ -192,7 +196,7 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	for s := range segments {
 		time.Sleep(time.Until(s.arrives))
 		if !l.pass(r, k) {
-			continue // until carry has seen the end
+			continue // drain until carry reaches the end of the stream
 		}
 		if _, err := dst.Write(s.data); err != nil || s.err != nil {
 			l.mu.Lock()
@@ -202,7 +206,8 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	}
 }
 
-// pass waits until the link lets bytes through, false if the relay ends before.
+// pass waits until the link lets bytes through. It returns false if the relay
+// is closed first.
 func (l *links) pass(r *relay, k link) bool {
 	l.mu.Lock()
 	lag := l.states[k].lag
@@ -218,8 +223,8 @@ func (l *links) pass(r *relay, k link) bool {
 	return !r.closed
 }
 
-// packets passes gossip's packets on. The nodes answer to the address that a
-// packet names in it, so it may come from the front.
+// packets forwards gossip packets. A node responds to the address inside a
+// packet, so the front can be the packet's source address.
 func (l *links) packets(f *front) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -231,7 +236,7 @@ func (l *links) packets(f *front) {
 			if closed {
 				return
 			}
-			continue // an ICMP answer to an earlier packet
+			continue // an ICMP error for an earlier packet
 		}
 		k := link{outside, f.node}
 		for _, other := range l.fronts {
@@ -255,8 +260,9 @@ func (l *links) packets(f *front) {
 	}
 }
 
-// socketOwner finds out which of the processes has the connection from one
-// address to another, as the kernel's tables have it; outside when none has.
+// socketOwner uses the kernel's socket tables to find the process that owns the
+// connection between two addresses. It returns outside if none of the processes
+// does.
 func socketOwner(from, to netip.AddrPort, pids []int) int {
 	inode := socketInode(from, to)
 	if inode == "" {
@@ -273,7 +279,7 @@ func socketOwner(from, to netip.AddrPort, pids []int) int {
 	return outside
 }
 
-// socketInode looks up a connection's end in /proc/net/tcp.
+// socketInode looks up the inode of a connection's socket in /proc/net/tcp.
 func socketInode(from, to netip.AddrPort) string {
 	table, err := os.ReadFile("/proc/net/tcp")
 	if err != nil {
@@ -288,8 +294,8 @@ func socketInode(from, to netip.AddrPort) string {
 	return ""
 }
 
-// procAddr is an IPv4 address as /proc/net/tcp writes it on a little-endian
-// machine.
+// procAddr formats an IPv4 address as /proc/net/tcp does on a little-endian
+// host.
 func procAddr(a netip.AddrPort) string {
 	b := a.Addr().Unmap().As4()
 	return fmt.Sprintf("%02X%02X%02X%02X:%s", b[3], b[2], b[1], b[0], strings.ToUpper(fmt.Sprintf("%04s", strconv.FormatUint(uint64(a.Port()), 16))))

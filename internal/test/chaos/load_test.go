@@ -19,17 +19,18 @@ import (
 //go:embed testdata/ledger.lua
 var ledgerSource string
 
-// fate is what a client knows of a call.
+// fate is the outcome of a call, as far as the client knows.
 type fate int
 
 const (
 	happened       fate = iota
-	refused             // nothing happened
-	outcomeUnknown      // no answer in time
-	kept                // it happened, but its result was lost
+	refused             // the call had no effect
+	outcomeUnknown      // no response before the timeout
+	kept                // the call took effect, but its result was lost
 )
 
-// fateOf says what an error means. One that no fault explains is wrong.
+// fateOf classifies a call's error. It sets wrong if no injected fault explains
+// the error.
 func fateOf(err error) (f fate, wrong bool) {
 	switch client.CodeOf(err) {
 	case client.CodeOK:
@@ -44,37 +45,39 @@ func fateOf(err error) (f fate, wrong bool) {
 	return outcomeUnknown, true
 }
 
-// Bounds of the load.
+// Limits of the load.
 const (
-	// callTimeout is short, so that outcomes do stay unknown.
+	// callTimeout is short so that some calls end with an unknown outcome.
 	callTimeout = 2500 * time.Millisecond
-	// callsMax bounds the calls of a worker.
+	// callsMax is the maximum number of calls per worker.
 	callsMax = 20_000
-	// pauseMax is between two calls of a worker.
+	// pauseMax is the longest pause between two calls of a worker.
 	pauseMax = 12 * time.Millisecond
-	// Keys in use at a time, and after how many calls the next ones are: a key's
-	// history must be short enough to be checked.
+	// The workers use keysAtOnce keys at a time and move to new ones after keyCalls
+	// calls, which keeps each key's history short enough to check.
 	keysAtOnce = 4
 	keyCalls   = 600
-	// bound is that of bounded reads, and clockStep that of the clock that a node
-	// measures it with.
+	// bound is the maximum staleness of bounded reads. clockStep is the resolution
+	// of the clock that a node uses to measure it.
 	bound     = 400 * time.Millisecond
 	clockStep = time.Millisecond
-	// lockTTL is short: some locks are lost to others.
+	// lockTTL is short so that some locks expire and go to other workers.
 	lockTTL = 0.3
 )
 
-// readModes are how registers are read, each as often as the next.
+// readModes lists the modes for reading registers. Each entry is equally
+// likely.
 var readModes = []client.Mode{client.Linearizable, client.Lease, client.Lease, client.Bounded(bound), client.Stale}
 
-// breakage makes the load wrong on purpose, to see that the checks see it.
+// breakage is a deliberate error in the load, to verify that the checks detect
+// it.
 type breakage string
 
 const (
 	unbroken     breakage = ""
-	staleReads   breakage = "stale"   // stale reads are taken for linearizable
-	looseReads   breakage = "bounded" // stale reads are taken for bounded ones
-	forgetWrites breakage = "unknown" // writes of unknown outcome are taken for refused
+	staleReads   breakage = "stale"   // record stale reads as linearizable
+	looseReads   breakage = "bounded" // record stale reads as bounded
+	forgetWrites breakage = "unknown" // record writes with an unknown outcome as refused
 )
 
 // add is a call of ledger:add.
@@ -92,7 +95,7 @@ type grant struct {
 	call, ret int64
 }
 
-// load is what clients do while faults happen, and what they were told.
+// load runs the clients while faults are injected, and records the responses.
 type load struct {
 	c       *cluster
 	broken  breakage
@@ -102,16 +105,16 @@ type load struct {
 	workers sync.WaitGroup
 
 	mu     sync.Mutex
-	ops    []porcupine.Operation // on registers; those of unknown outcome are open
+	ops    []porcupine.Operation // register operations; an unknown outcome has the end time open
 	stales []porcupine.Operation // stale reads of registers
-	reads  map[client.Mode]int   // answered
+	reads  map[client.Mode]int   // number of successful reads
 	adds   []add
 	grants []grant
 	fates  [4]int
-	drawn  int // calls on registers begun
+	drawn  int // number of register calls started
 }
 
-// deploy brings the objects in.
+// deploy deploys the objects that the load uses.
 func (c *cluster) deploy() {
 	c.t.Helper()
 	cl := c.dial(0, client.Config{Timeout: patience})
@@ -129,8 +132,9 @@ func (c *cluster) deploy() {
 	}
 }
 
-// startLoad has two clients work for each node: one of one worker, connected to
-// it at first, and one that three workers share, connected to the next.
+// startLoad starts two clients per node. One has a single worker and initially
+// connects to that node. The other is shared by three workers and connects to
+// the next node.
 func (c *cluster) startLoad(seed uint64, broken breakage) *load {
 	c.t.Helper()
 	l := &load{c: c, broken: broken, began: time.Now(), reads: map[client.Mode]int{}}
@@ -150,7 +154,7 @@ func (c *cluster) startLoad(seed uint64, broken breakage) *load {
 	return l
 }
 
-// stop waits for the calls that are under way.
+// stop ends the load and waits for the calls in flight.
 func (l *load) stop() {
 	l.cancel()
 	l.workers.Wait()
@@ -164,9 +168,9 @@ type worker struct {
 	cl     *client.Client
 	do     func(*worker, int)
 	name   string
-	client int // for porcupine: another one after an unknown outcome
+	client int // porcupine client id; it changes after an unknown outcome
 	rng    *rand.Rand
-	seen   map[string]string // value of each key that this worker knows of
+	seen   map[string]string // the last value that this worker saw for each key
 }
 
 func (w *worker) run() {
@@ -176,7 +180,7 @@ func (w *worker) run() {
 	}
 }
 
-// told counts an outcome.
+// told classifies and counts the outcome of a call.
 func (w *worker) told(what string, err error) fate {
 	f, wrong := fateOf(err)
 	if wrong {
@@ -188,7 +192,7 @@ func (w *worker) told(what string, err error) fate {
 	return f
 }
 
-// key draws one of the keys in use.
+// key picks one of the keys in use at random.
 func (w *worker) key() string {
 	w.load.mu.Lock()
 	defer w.load.mu.Unlock()
@@ -225,8 +229,9 @@ func (w *worker) register(i int) {
 	w.load.took(op)
 }
 
-// took keeps an operation. A bounded read may be one of any time from its bound
-// before it was asked for, a stale one of any time at all.
+// took records an operation. A bounded read may reflect an earlier state, so
+// its start time is moved back by its bound. Stale reads may be of any age and
+// are recorded separately.
 func (l *load) took(op porcupine.Operation) {
 	mode := op.Input.(input).mode
 	l.mu.Lock()
@@ -244,7 +249,7 @@ func (l *load) took(op porcupine.Operation) {
 	l.ops = append(l.ops, op)
 }
 
-// ask makes the call of an operation on a register.
+// ask executes an operation on a register.
 func (w *worker) ask(in input) (output, error) {
 	ctx := context.Background()
 	switch in.kind {
@@ -255,7 +260,7 @@ func (w *worker) ask(in input) (output, error) {
 		}
 		v, err := w.cl.Reading(mode).Query(ctx, "kv", "get", in.key)
 		if _, ok := mode.Within(); (ok || mode == client.Stale) && client.CodeOf(err) == client.CodeNotFound {
-			err = nil // the read is of a moment before the deploy: the key had no value
+			err = nil // the read saw the state before the deploy, when the key had no value
 		}
 		return output{value: nth(v, 0)}, err
 	case set:
@@ -270,7 +275,7 @@ func (w *worker) ask(in input) (output, error) {
 	return output{swapped: len(v) > 0 && v[0] == true, value: nth(v, 1)}, err
 }
 
-// nth is a value of an answer as a text, empty for nil.
+// nth returns the result at position i as a string, or "" if it is nil.
 func nth(v []any, i int) string {
 	if i >= len(v) {
 		return ""
@@ -279,7 +284,7 @@ func nth(v []any, i int) string {
 	return s
 }
 
-// note gives the ledger an id.
+// note adds a unique id to the ledger.
 func (w *worker) note(i int) {
 	a := add{id: fmt.Sprintf("%s-%d", w.name, i)}
 	v, err := w.cl.Call(context.Background(), "ledger", "add", a.id)
@@ -294,7 +299,7 @@ func (w *worker) note(i int) {
 	w.load.mu.Unlock()
 }
 
-// lock acquires a lock, or gives it back.
+// lock acquires or releases a lock.
 func (w *worker) lock(i int) {
 	name := fmt.Sprintf("l%d", w.rng.IntN(2))
 	if i%2 == 1 {

@@ -13,14 +13,14 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// nemesis carries out a plan.
+// nemesis injects the faults of a plan.
 type nemesis struct {
 	c     *cluster
 	began time.Time
 
 	mu     sync.Mutex
 	counts map[string]int
-	ahead  time.Duration // of the furthest clock
+	ahead  time.Duration // the largest clock offset so far
 	story  []string
 }
 
@@ -28,7 +28,7 @@ func newNemesis(c *cluster) *nemesis {
 	return &nemesis{c: c, began: time.Now(), counts: map[string]int{}}
 }
 
-// run goes through all lanes at the same time and returns when all steps are over.
+// run executes all lanes concurrently and returns when all steps have finished.
 func (m *nemesis) run(plan [][]step) {
 	var lanes sync.WaitGroup
 	for _, steps := range plan {
@@ -43,8 +43,8 @@ func (m *nemesis) run(plan [][]step) {
 	m.heal()
 }
 
-// strike carries out one step. When its target is down the next node takes its
-// place, so that each fault of the plan is one.
+// strike executes one step. If the target is down, it uses the next node
+// instead, so that every planned fault is injected.
 func (m *nemesis) strike(s step) {
 	first := s.target
 	if first == leading {
@@ -77,7 +77,7 @@ func (m *nemesis) tell(format string, args ...any) {
 	m.story = append(m.story, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// inject begins a fault at a node and returns how it is ended.
+// inject starts a fault on a node and returns a function that ends it.
 func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	n := m.c.nodes[at]
 	switch s.class {
@@ -103,7 +103,7 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 		return m.disk(n, "disk full", true)
 	case "clock ahead":
 		if undo, ok = m.clock(n, m.further(s.amount)); ok {
-			m.transfer(at) // the wall clock of who leads already changes nothing
+			m.transfer(at) // a clock only matters on a node that becomes leader
 		}
 		return undo, ok
 	case "clock behind":
@@ -114,14 +114,14 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	return m.network(s, at), true
 }
 
-// takeDown ends nodes and keeps them down until the step is over.
+// takeDown stops nodes and keeps them down until the step ends.
 func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
 		n.down.Store(true)
 	}
 	undo = func() {
 		for _, n := range nodes {
-			n.wait() // a planned stop takes its time
+			n.wait() // a graceful stop takes a while
 			n.down.Store(false)
 			n.start()
 		}
@@ -132,7 +132,8 @@ func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok boo
 	return undo, ok
 }
 
-// power has a node end and lose what it has not synced.
+// power simulates a power failure: the node exits and loses the data that it
+// has not synced.
 func power(n *node) bool {
 	ok := n.command("power", true)
 	if ok {
@@ -141,7 +142,7 @@ func power(n *node) bool {
 	return ok
 }
 
-// blackout takes the power of all nodes at once.
+// blackout simulates a power failure on all nodes at once.
 func (m *nemesis) blackout() bool {
 	var down sync.WaitGroup
 	for _, n := range m.c.nodes {
@@ -151,7 +152,8 @@ func (m *nemesis) blackout() bool {
 	return true
 }
 
-// disk makes a node's disk fail. A node may end for it, and is started again.
+// disk makes a node's disk fail. If the node exits as a result, undo restarts
+// it.
 func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bool) {
 	ok = n.command(command, ending)
 	return func() {
@@ -160,14 +162,15 @@ func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bo
 	}, ok
 }
 
-// clock sets a node's wall clock wrong while it runs, and right again.
+// clock shifts the wall clock of a running node. Calling undo corrects it.
 func (m *nemesis) clock(n *node, ahead time.Duration) (undo func(), ok bool) {
 	ok = n.command(fmt.Sprintf("clock %d", ahead.Milliseconds()), false)
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// further is a time ahead of all before: the log clock, which never goes back,
-// has reached those, and sessions end only when it moves.
+// further returns a clock offset larger than all previous ones. The log clock
+// never goes back and has already reached those, and sessions expire only when
+// it advances.
 func (m *nemesis) further(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -175,7 +178,7 @@ func (m *nemesis) further(by time.Duration) time.Duration {
 	return m.ahead
 }
 
-// transfer asks for leadership to go to a node, which does not lead yet.
+// transfer requests a leadership transfer to a node that is not the leader.
 func (m *nemesis) transfer(at int) bool {
 	wait := 2*time.Second + 6*m.c.site.clients
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
@@ -200,7 +203,7 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 		other = (at + 1) % len(m.c.nodes)
 	}
 	half := map[int]bool{at: true}
-	if s.class == "halves" { // the smaller half of five has two
+	if s.class == "halves" { // the minority of five nodes is two
 		for i := 1; len(half) < len(m.c.nodes)/2; i++ {
 			half[(at+i)%len(m.c.nodes)] = true
 		}
@@ -234,8 +237,8 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 	return func() { m.c.links.set(state{}, of...) }
 }
 
-// heal ends all faults. Nodes that end because of one later are started again by
-// who waits for the cluster.
+// heal ends all faults. If a fault makes a node exit later, cluster.await
+// restarts it.
 func (m *nemesis) heal() {
 	m.tell("all faults end")
 	for i, n := range m.c.nodes {

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// leading is the target of a step that is for whoever leads then.
+// leading, as a step's target, means whichever node is the leader at that time.
 const leading = -1
 
-// step is one fault: after a gap it is there for a while.
+// step is one fault. It starts after gap and lasts for hold.
 type step struct {
 	class     string
 	target    int  // a node, or leading
-	other     int  // another node: the fallback of leading, the other end of a link
-	reject    bool // of cut links
+	other     int  // the fallback if there is no leader, or the other end of a link
+	reject    bool // whether a cut link closes its connections
 	gap, hold time.Duration
-	amount    time.Duration // of delays and clocks
+	amount    time.Duration // size of a delay or clock offset
 }
 
 func (s step) String() string {
@@ -36,7 +36,8 @@ type lane struct {
 	classes []string
 }
 
-// lanes are the faults by what they strike; one of each lane is there at a time.
+// lanes groups the faults by what they affect. Each lane has one active fault at
+// a time.
 var lanes = []lane{
 	{"process", []string{"kill", "pause", "power", "stop", "pause", "transfer", "blackout"}},
 	{"disk", []string{"disk slow", "disk fail", "disk full", "disk stall"}},
@@ -44,27 +45,28 @@ var lanes = []lane{
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
-// Times of steps. A pause may be longer than the longest election timeout, 1.2 s,
-// and a cut longer than what a client gives a node.
+// Durations of steps. A pause may exceed the longest election timeout (1.2 s),
+// and a partition may exceed the time that a client waits for a node.
 const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second
 	lagMax           = 150 * time.Millisecond
 	slowMax          = 100 * time.Millisecond
-	// clockMax is beyond the time to live of a session, an hour.
+	// clockMax exceeds a session's time to live, which is one hour.
 	clockMax = 2 * time.Hour
 )
 
-// plan is what will happen to a cluster of so many nodes: the decisions follow
-// from the seed alone. When they take effect, and who leads then, does not. Each
-// class comes at least once, so it may take longer than length.
+// plan returns the faults for a cluster of the given size. The seed alone
+// determines the steps, but not their exact timing or which node is then the
+// leader. Every class appears at least once, so the plan may take longer than
+// length.
 func plan(seed uint64, nodes int, length time.Duration) [][]step {
 	all := make([][]step, len(lanes))
 	for i, lane := range lanes {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		var deck []string
 		for at := time.Duration(0); at < length || len(deck) > 0; {
-			if len(deck) == 0 { // each class before any comes again
+			if len(deck) == 0 { // use every class before repeating any
 				for _, j := range rng.Perm(len(lane.classes)) {
 					deck = append(deck, lane.classes[j])
 				}
@@ -103,7 +105,7 @@ func amount(rng *rand.Rand, class string) time.Duration {
 	return 1 + time.Duration(rng.Int64N(int64(limit)))
 }
 
-func TestPlanRepeats(t *testing.T) {
+func TestPlanIsDeterministic(t *testing.T) {
 	a, b := plan(7, 5, time.Minute), plan(7, 5, time.Minute)
 	if !reflect.DeepEqual(a, b) {
 		t.Error("one seed gave two plans")

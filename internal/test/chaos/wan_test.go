@@ -18,7 +18,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// variant is a kind of cluster that every measurement of BenchmarkWAN is made on.
+// variant is a cluster configuration. BenchmarkWAN runs every measurement on each
+// variant.
 type variant struct {
 	name    string
 	unequal bool // threeRegions instead of the measurement's round trip
@@ -62,7 +63,8 @@ func BenchmarkWAN(b *testing.B) {
 	}
 }
 
-// newWAN starts three nodes, deploys, and has the first one lead.
+// newWAN starts three nodes, deploys the objects, and makes the first node the
+// leader.
 func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *cluster {
 	s := site{geography: geography{roundTrips: []time.Duration{roundTrip}, clients: roundTrip, mbit: mbit}, key: v.key}
 	if v.unequal {
@@ -112,8 +114,9 @@ func target(b *testing.B, unit string, value, least, most float64) {
 	}
 }
 
-// store makes one call of a size beside small ones. It returns the bytes sent between the
-// nodes per byte needed, the elections meanwhile, and the small calls that failed.
+// store makes one call of the given size while small calls run concurrently. It returns
+// the ratio of the bytes sent between the nodes to the minimum needed, the number of
+// elections, and the number of small calls that failed.
 func (c *cluster) store(size int, timeout time.Duration) (ratio float64, elections uint64, failed int) {
 	before, leader := c.awaitEqual(), c.leader()
 	large, small := c.beside(leader, timeout), c.beside(leader, timeout)
@@ -142,8 +145,8 @@ func largeCall(b *testing.B, c *cluster) {
 	target(b, "failed-calls", float64(failed), 0, 0)
 }
 
-// burst offers much more than the link takes: 2,000 calls of 10 KB at all times. Their
-// results are small, so that only requests use the link.
+// burst overloads the link by keeping 2,000 calls of 10 KB in flight. Their results
+// are small, so only the requests load the link.
 func burst(b *testing.B, c *cluster, addr string) {
 	const clients, callers, size, length = 2, 1000, 10_000, 20 * time.Second
 	term, value := c.awaitEqual().Term, strings.Repeat("x", size)
@@ -175,7 +178,7 @@ func burst(b *testing.B, c *cluster, addr string) {
 	b.ReportMetric(float64(overloaded.Load()), "overloaded")
 }
 
-// timeEach returns the sorted durations of so many runs.
+// timeEach calls run repeatedly and returns the sorted durations.
 func timeEach(b *testing.B, runs int, run func() error) (took []time.Duration) {
 	b.Helper()
 	for range runs {
@@ -199,7 +202,8 @@ func followerRead(b *testing.B, c *cluster) {
 	target(b, "round-trips", float64(took[4])/float64(c.links.geography.roundTrip(link{c.leader(), follower})), 1, 2.3)
 }
 
-// failover measures from kill -9 of the leader to the end of a call beside a follower.
+// failover measures the time from kill -9 of the leader until a call from a follower's
+// region completes.
 func failover(b *testing.B, c *cluster) {
 	var took []time.Duration
 	for range 10 {
@@ -220,33 +224,33 @@ func failover(b *testing.B, c *cluster) {
 		c.nodes[leader].start()
 	}
 	slices.Sort(took)
-	slack := max(1, c.links.geography.clients.Seconds()/0.3) // the targets are those of 300 ms
+	slack := max(1, c.links.geography.clients.Seconds()/0.3) // the targets assume a round trip of 300 ms
 	target(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
 	target(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
 
-// oneShot takes the fastest `syncsh call` to a distant leader, less the start of the process.
+// oneShot measures the fastest `syncsh call` to a distant leader, excluding process startup.
 func oneShot(b *testing.B, c *cluster) {
 	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.fronts[c.leader()].addr.String())
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
 	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
 	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
-	if len(c.site.binaries) > 0 { // machine version 1 takes a commit to open the session
+	if len(c.site.binaries) > 0 { // machine version 1 needs a commit to open the session
 		most = 6
 	}
 	b.ReportMetric(trips, "exactly")
-	target(b, "round-trips", math.Round(trips), 2, most) // the fraction is work, such as an fsync
+	target(b, "round-trips", math.Round(trips), 2, most) // the fraction is processing time, such as an fsync
 }
 
-// TestSlowLink: a call that takes longer than the base election timeout to cross the link
-// is sent once, and the nodes measure the distance.
+// A call that takes longer than the base election timeout to cross the link is sent only
+// once, and the nodes measure their round-trip times.
 func TestSlowLink(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 40 * time.Millisecond
 	c := newWAN(t, variant{}, roundTrip, 20)
 	for attempt := 1; ; attempt++ {
 		ratio, elections, failed := c.store(3e6, patience)
-		if elections > 0 && attempt < 5 { // a busy machine has them too
+		if elections > 0 && attempt < 5 { // a busy host can also cause elections
 			continue
 		}
 		if ratio > 1.2 || elections > 0 || failed > 0 {

@@ -1,4 +1,5 @@
-// Package chromium drives a headless Chromium for tests, by its DevTools protocol over a pipe.
+// Package chromium drives a headless Chromium for tests, using the DevTools protocol over a
+// pipe.
 package chromium
 
 import (
@@ -23,7 +24,7 @@ var patience = wiretest.Patience
 // ErrEnded is returned when the browser has exited.
 var ErrEnded = errors.New("the browser has ended")
 
-// A Browser is a running Chromium. It ends with its test.
+// A Browser is a running Chromium. It exits when its test ends.
 type Browser struct {
 	t  *testing.T
 	to *os.File
@@ -134,7 +135,8 @@ func (b *Browser) NewTab(profile string) *Tab {
 	return tab
 }
 
-// Must sends a command and decodes its result, unless that is nil. An error fails the test.
+// Must sends a command and decodes the response into result, unless result is nil. An error
+// fails the test.
 func (tab *Tab) Must(method string, params, result any) {
 	tab.Browser.t.Helper()
 	tab.Browser.must(tab.session, method, params, result)

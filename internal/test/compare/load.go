@@ -36,7 +36,7 @@ type setup string
 const (
 	ownConns   setup = "native protocol" // a connection for each request in flight
 	overHTTP   setup = "HTTP"            // likewise
-	alone      setup = "alone"           // like the zero value, but measured in turns with the next two
+	alone      setup = "alone"           // like the zero value, but measured alternately with the next two
 	withWatch  setup = "beside a watch"
 	withMirror setup = "beside a mirror"
 )

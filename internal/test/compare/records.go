@@ -15,10 +15,11 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// baseCents is what record 0 holds. Record i holds i more.
+// baseCents is the balance of record 0. Record i has baseCents+i.
 const baseCents = 5000
 
-// recordsResult has a system's figures for the records. The slices have one per restart.
+// recordsResult holds a system's figures for the records workload. The slices have one
+// element per restart.
 type recordsResult struct {
 	peak         float64   // MiB
 	elapsed, cpu []float64 // seconds
@@ -200,7 +201,7 @@ func (s *redisRecords) sum(ctx context.Context, first, end int) (int64, error) {
 
 // snapshot rewrites the append-only file, which leaves an RDB snapshot and an empty log.
 func (s *redisRecords) snapshot(ctx context.Context) error {
-	if err := s.awaitRewrite(ctx); err != nil { // one that Redis began itself lacks the latest records
+	if err := s.awaitRewrite(ctx); err != nil { // a rewrite that Redis started itself lacks the latest records
 		return err
 	}
 	if err := s.c.Do(ctx, s.c.B().Bgrewriteaof().Build()).Error(); err != nil {

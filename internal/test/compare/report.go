@@ -48,7 +48,7 @@ type report struct {
 	versions  []string
 	skipped   []string
 	completed int // number of rounds that measured every row
-	extra     int // number of further rounds of single trials
+	extra     int // number of additional rounds of individual trials
 	records   map[system]recordsResult
 	samples   map[cell][]sample      // one sample per round
 	lua       map[string][]luaSample // by method, one per round

@@ -14,7 +14,8 @@ const (
 	// noiseGoal is the standard error, as a fraction of a cell's rate, at which the cell
 	// gets no more rounds.
 	noiseGoal = 0.05
-	// extraFactor is how much longer those rounds are than the first ones.
+	// extraFactor is how many times longer the additional rounds are than the
+	// initial ones.
 	extraFactor = 2
 )
 
@@ -81,7 +82,7 @@ type schedule struct {
 }
 
 // run measures everything in each round, and then spends the remaining time on the noisiest
-// trials. It completes at least one round, however late.
+// trials. It completes at least one round, even if that exceeds the time limit.
 func (s *schedule) run(ctx context.Context) error {
 	for took := time.Duration(0); s.completed == 0 || s.completed < s.rounds && time.Until(s.end) > took; {
 		began := time.Now()

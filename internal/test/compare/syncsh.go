@@ -65,8 +65,8 @@ func (t *testbed) dialSyncsh(addr string) (*client.Client, error) {
 	return client.Dial(t.ctx, client.Config{Addrs: []string{addr}, Timeout: timeout})
 }
 
-// An observer starts to follow a part of the bank that transfers don't change. check fails
-// unless it has done so without interruption.
+// An observer starts watching a part of the bank that transfers don't change. The returned
+// check fails if the watch was interrupted.
 type observer func(ctx context.Context, c *client.Client) (check func() error, err error)
 
 // beside returns a driver that runs d while another client observes the bank.

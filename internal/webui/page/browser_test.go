@@ -22,7 +22,7 @@ type browser struct {
 	tab *chromium.Tab
 }
 
-// findBrowser skips the test where there is no browser.
+// findBrowser skips the test if no browser is installed.
 func findBrowser(t *testing.T) {
 	t.Helper()
 	chromium.Find(t)
@@ -54,8 +54,9 @@ func (b *browser) eval(js string) any {
 	return value
 }
 
-// await waits until JavaScript gives a value other than null or false, and returns it. An
-// error means "not yet": the browser may be between two pages, or an element still to come.
+// await waits until a JavaScript expression has a value other than null or false, and
+// returns it. It retries after an error, because the browser may be navigating or an
+// element may not exist yet.
 func (b *browser) await(js string) any {
 	b.t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -71,14 +72,15 @@ func (b *browser) await(js string) any {
 	}
 }
 
-// until waits until JavaScript says true.
+// until waits until a JavaScript expression is true.
 func (b *browser) until(js string) {
 	b.t.Helper()
 	b.await("Boolean(" + js + ")")
 }
 
-// notice has the page look out for a state that passes, which until could miss. It
-// returns JavaScript that is true once the state has been.
+// notice makes the page watch for a transient state that polling with until could
+// miss. It returns a JavaScript expression that is true once the state has
+// occurred.
 func (b *browser) notice(js string) (noticed string) {
 	b.t.Helper()
 	noticed = fmt.Sprintf("window[%q]", js)
@@ -87,8 +89,8 @@ func (b *browser) notice(js string) (noticed string) {
 	return noticed
 }
 
-// place is JavaScript's element in the middle, in pixels, once it is there and nothing
-// covers it.
+// place waits until the element given by a JavaScript expression exists and is not
+// covered, and returns its centre in pixels.
 func (b *browser) place(element string) (x, y float64) {
 	b.t.Helper()
 	at := b.await(`(e => {
@@ -98,7 +100,7 @@ func (b *browser) place(element string) (x, y float64) {
 	return at[0].(float64), at[1].(float64)
 }
 
-// click clicks an element as the mouse does.
+// click clicks an element with real mouse events.
 func (b *browser) click(element string) {
 	b.t.Helper()
 	x, y := b.place(element)
@@ -107,7 +109,7 @@ func (b *browser) click(element string) {
 	}
 }
 
-// text types a text where the cursor is, key a key such as Enter.
+// text types a string at the cursor. For a key such as Enter, use key.
 func (b *browser) text(text string) {
 	b.t.Helper()
 	b.must("Input.insertText", map[string]any{"text": text}, nil)
@@ -145,9 +147,9 @@ func (b *browser) clean() {
 	}
 }
 
-// A question that is under way while the browser goes to another page gets an error.
-// That is no failure of the page.
-func TestAwaitOutlastsThePage(t *testing.T) {
+// An evaluation that is in flight while the browser navigates returns an error.
+// await must not treat that as a failure.
+func TestAwaitSurvivesNavigation(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.NotFoundHandler())
 	defer s.Close()

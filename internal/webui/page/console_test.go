@@ -84,7 +84,7 @@ func startShop(t *testing.T) (admin *client.Client, login func(permissions ...st
 	}
 }
 
-// newConsole returns a Console that tolerates a busy machine.
+// newConsole returns a Console that tolerates a busy host.
 func newConsole(t *testing.T, c *client.Client) *Console {
 	console := NewConsole(c)
 	console.lookTimeout = patience
@@ -139,7 +139,8 @@ func (r records) span() string {
 	return text
 }
 
-// Any page of a large table can be reached directly, and its parent only counts it.
+// Any page of a large table can be read directly. The view of its parent shows only
+// its size.
 func TestRecordsOfALargeTable(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -172,8 +173,8 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 }
 
-// Keys of every type are distinguishable and lead to their value. Large values neither end a
-// page nor reach the browser whole.
+// Keys of every type are distinguishable and lead to their values. A large value does not
+// end a page early, and is not sent to the browser in full.
 func TestRecordsOfUnusualTables(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -219,8 +220,9 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	}
 }
 
-// A review changes nothing, and its confirmation does not overwrite a deploy that it did not show.
-func TestDeployIsOfWhatWasReviewed(t *testing.T) {
+// Reviewing a deploy changes nothing. Confirming it does not overwrite another deploy that was
+// made after the review.
+func TestDeployMatchesReview(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
 	c := openConsole(t, admin)
@@ -261,7 +263,8 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	}
 }
 
-// Completion works before the first input, and a page that falls silent stops writing.
+// Completion works before the first input, and the code of a page that stops sending
+// requests stops writing.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
 	e, err := repl.StartEmbedded(t.Context(), "", "test")

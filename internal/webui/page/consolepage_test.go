@@ -199,7 +199,8 @@ func TestConsoleTextIsText(t *testing.T) {
 	b.clean()
 }
 
-// A user who may read one object gets its records and timers, and the reason for all that is missing.
+// A user who may read one object sees its records and timers, and an explanation for everything that
+// is not shown.
 func TestConsoleWithFewPermissions(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()
@@ -228,8 +229,8 @@ func TestConsoleWithFewPermissions(t *testing.T) {
 	b.clean()
 }
 
-// A migrating object says why it has no records, and its source can be fixed meanwhile. The
-// records return when the migration has finished.
+// The page explains why a migrating object shows no records, and its source can be fixed
+// during the migration. The records reappear when the migration has finished.
 func TestConsoleDuringAMigration(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// start serves a playground and returns its address with the secret.
+// start serves a playground and returns its URL, including the secret.
 func start(t *testing.T) string {
 	t.Helper()
 	p, err := play.New(play.Default(), 0)
@@ -38,18 +38,19 @@ func start(t *testing.T) string {
 	return s.URL + "/#" + secret
 }
 
-// button is one of the sentence that tells what to do.
+// button returns JavaScript that finds a button in the step's instructions by
+// its text.
 func button(text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#say p button")].find(b => b.textContent === %q)`, text)
 }
 
-// step waits until the page is at a step, from 1.
+// step waits until the page shows step n, counting from 1.
 func (b *browser) step(n int) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`document.querySelectorAll("#steps button")[%d]?.getAttribute("aria-current") === "step"`, n-1))
 }
 
-// visit goes through the steps of a visitor, by real clicks.
+// visit follows the guided steps as a visitor would, with real clicks.
 func visit(b *browser, name string) {
 	b.step(1)
 	b.save(name + "-1.png")
@@ -90,7 +91,7 @@ func visit(b *browser, name string) {
 	b.until(`document.querySelector("#out pre:last-child").textContent === "13"`)
 	b.click(`document.querySelector("#tabs button")`)
 	b.save(name + "-6-log.png")
-	for range 2 { // as who clicks twice
+	for range 2 { // simulate a double click
 		b.click(`document.querySelectorAll("#size button")[1]`)
 	}
 	b.until(`!beginning && document.querySelectorAll(".node").length === 5 && document.querySelector(".node.leader")`)
@@ -102,7 +103,7 @@ func visit(b *browser, name string) {
 	b.clean()
 }
 
-// The same page as files of any web server.
+// The page also works as static files on any web server.
 func TestSite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiling to WebAssembly takes long")
@@ -122,7 +123,7 @@ func TestSite(t *testing.T) {
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if theme.dark && r.URL.Path == "/play.bin" { // some servers say that it is packed
+				if theme.dark && r.URL.Path == "/play.bin" { // some servers declare the file as gzip-encoded
 					w.Header().Set("Content-Encoding", "gzip")
 				}
 				files.ServeHTTP(w, r)
@@ -136,8 +137,8 @@ func TestSite(t *testing.T) {
 	}
 }
 
-// whole fails the test if a text is cut off or covered, but for those that end in dots
-// and show all of it when the mouse is on them.
+// whole fails the test if any text is clipped or covered, except for text that ends in
+// an ellipsis and is shown in full on hover.
 func (b *browser) whole() {
 	b.t.Helper()
 	cut := b.eval(`[...document.querySelectorAll("button, #say p, header *, .foot *, th, #legend li, #out pre, .label div")].filter(e => {
@@ -149,7 +150,8 @@ func (b *browser) whole() {
 	}
 }
 
-// themes are the two in which the page is looked at, each on a usual screen.
+// themes lists the two themes in which the page is tested, each at a common
+// screen size.
 var themes = []struct {
 	name          string
 	dark          bool
@@ -167,14 +169,14 @@ func TestVisit(t *testing.T) {
 	}
 }
 
-// replace puts a text in place of another one in the editor, as who selects it and types.
+// replace replaces text in the editor, as a user would by selecting it and typing.
 func (b *browser) replace(old, text string) {
 	b.t.Helper()
 	b.eval(fmt.Sprintf(`(s => { const at = s.value.indexOf(%[1]q); s.focus(); s.setSelectionRange(at, at + %[1]q.length); })(document.getElementById("source"))`, old))
 	b.text(text)
 }
 
-// An object is written on the page, with an error at first, and called with the help of
+// A user writes an object on the page, fixes an error in it, and calls it using
 // completion and hints.
 func TestWrite(t *testing.T) {
 	t.Parallel()
@@ -204,18 +206,18 @@ func TestWrite(t *testing.T) {
 	b.key("Enter", 13)
 	b.until(`document.querySelector("#out pre:last-child").textContent === "1"`)
 	b.until(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
-	b.run("for i = 1, 3000 do counter:inc() end return counter.value") // as slow as the first one it would take over an hour
+	b.run("for i = 1, 3000 do counter:inc() end return counter.value") // would take over an hour if every call were as slow as the first
 	b.until(`document.querySelector("#out pre:last-child").textContent === "3000"`)
 	b.clean()
 }
 
-// A cluster of another size takes no draft away, and what the one before did not answer
-// keeps nobody from deploying.
+// Changing the cluster's size keeps the drafts, and a deploy that the old cluster never
+// answered does not block new deploys.
 func TestDrafts(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, start(t), 1280, 720, false)
 	b.step(1)
-	open := func(tab string) { // not by the mouse: the tabs are drawn anew when an object comes
+	open := func(tab string) { // no mouse click: the tabs are redrawn when an object appears
 		button := fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, tab)
 		b.until(button)
 		b.eval(button + ".click()")
@@ -245,8 +247,9 @@ func TestDrafts(t *testing.T) {
 	b.clean()
 }
 
-// An object of one's own, of which no call is known that needs no arguments.
-func TestOwn(t *testing.T) {
+// The page works with a user's own object, for which it knows no call without
+// arguments to suggest.
+func TestUserObject(t *testing.T) {
 	t.Parallel()
 	p, err := play.New([]command.Script{{Name: "tanks.lua", Source: "local Tanks = object 'tanks' function Tanks:init() self.left = 9 end function Tanks.replicated:destroy(n) self.left = self.left - n end"}}, 0)
 	if err != nil {
@@ -272,8 +275,9 @@ func TestOwn(t *testing.T) {
 	b.clean()
 }
 
-// What strangers' pages have a browser ask for gets nothing, whatever they know.
-func TestStrangers(t *testing.T) {
+// Requests that a page of another origin makes through the browser are refused,
+// even if it knows the secret.
+func TestCrossOriginRequests(t *testing.T) {
 	const secret = "SECRET"
 	h := Handler(Play, asked{}, secret)
 	for _, c := range []struct {
@@ -313,8 +317,9 @@ type asked struct{}
 
 func (asked) Ask(context.Context, []byte) []byte { return []byte("answer") }
 
-// Not even a page that knows the secret gets through, in a browser as it is.
-func TestStrangersPage(t *testing.T) {
+// In a real browser, a page of another origin gets no access, even if it knows
+// the secret.
+func TestCrossOriginPage(t *testing.T) {
 	t.Parallel()
 	var reached atomic.Int32
 	h := Handler(Play, asked{}, "SECRET")
@@ -331,7 +336,8 @@ func TestStrangersPage(t *testing.T) {
 	defer stranger.Close()
 	b := openBrowser(t, stranger.URL, 1280, 720, false)
 	b.until(`document.body?.textContent.includes("404")`)
-	// Its end is not waited for: the form replaces the page.
+	// Don't wait for the script to finish, because submitting the form replaces the
+	// page.
 	b.eval(fmt.Sprintf(`void (async at => {
 		const login = {Authorization: "Basic " + btoa(":SECRET")};
 		for (const how of [{}, {headers: login}, {mode: "no-cors", headers: login}, {mode: "no-cors", credentials: "include"}])
@@ -347,7 +353,7 @@ func TestStrangersPage(t *testing.T) {
 	}
 }
 
-// A text from the cluster is shown as it is: no HTML, no script.
+// Strings from the cluster are displayed literally, never as HTML or script.
 func TestTextIsText(t *testing.T) {
 	b := openBrowser(t, start(t), 1280, 720, false)
 	b.step(1)
@@ -360,7 +366,8 @@ func TestTextIsText(t *testing.T) {
 	if got := b.eval(`document.title + document.querySelectorAll("img, body script").length`); got != "syncsh1" {
 		t.Errorf("title and elements: %v", got)
 	}
-	// Were there a way in nevertheless, the policy of the page stops it.
+	// Even if HTML were injected, the page's content security policy would block
+	// its script.
 	b.eval(`document.body.insertAdjacentHTML("beforeend", "<b id=way onclick=\"document.title='broken'\">x</b>"), document.getElementById("way").click()`)
 	if got := b.eval(`document.title`); got != "syncsh" {
 		t.Errorf("the policy lets scripts run")

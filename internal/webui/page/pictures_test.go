@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// freeze lets the page go on until JavaScript says true, and pauses it in that moment.
+// freeze lets the simulation run until a JavaScript expression is true, and then
+// pauses it.
 func (b *browser) freeze(js string) {
 	b.t.Helper()
 	b.eval(fmt.Sprintf(`new Promise(done => (function look() {
@@ -24,7 +25,7 @@ func (b *browser) goOn() {
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "auto")`)
 }
 
-// anew begins an experiment.
+// anew starts an experiment with a new cluster.
 func (b *browser) anew() {
 	b.t.Helper()
 	b.goOn()
@@ -46,11 +47,13 @@ const (
 	answers = `running === 0`
 )
 
-// squares is JavaScript for the squares of the last row of the log.
+// squares is a JavaScript expression for the per-node markers in the last row
+// of the log.
 const squares = `(log.at(-1)?.on || "")`
 
-// The pictures of the documentation, from experiments as docs/PLAY.md has them:
-// make screenshots. Their font is Inter (Debian: fonts-inter).
+// TestPictures takes the documentation's screenshots from the experiments in
+// docs/PLAY.md. Run it with "make screenshots". It needs the font Inter
+// (Debian: fonts-inter).
 func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make screenshots takes them")
@@ -58,7 +61,7 @@ func TestPictures(t *testing.T) {
 	b := openBrowser(t, start(t), 1280, 720, false)
 	b.step(1)
 
-	// A call on its way, after a change of leaders.
+	// A call in flight, after a leader change.
 	b.run(`counter:inc()`)
 	b.until(answers)
 	b.click(leads)
@@ -102,7 +105,7 @@ func TestPictures(t *testing.T) {
 	b.clean()
 }
 
-// The picture of the console in docs/PLAY.md.
+// TestConsolePicture takes the screenshot of the console in docs/PLAY.md.
 func TestConsolePicture(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make screenshots takes it")

@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// Each experiment of docs/PLAY.md, with what it tells people to look for.
+// These tests run each experiment in docs/PLAY.md, and check what it tells the
+// reader to look for.
 
-// others are the nodes but one.
+// others returns all nodes except the named one.
 func (g *page) others(name string) (out []string) {
 	for _, n := range g.last.Nodes {
 		if n.Name != name {
@@ -18,7 +19,7 @@ func (g *page) others(name string) (out []string) {
 	return out
 }
 
-// row waits for a row of the log.
+// row waits until a row of the log matches the pattern.
 func (g *page) row(pattern string) {
 	g.t.Helper()
 	re := regexp.MustCompile("(?m)^" + pattern + "$")
@@ -29,7 +30,8 @@ func (g *page) row(pattern string) {
 	}
 }
 
-// settled waits until all nodes are up, know the same, and have a value.
+// settled waits until all nodes are up, have applied the same index, and hold
+// the given value.
 func (g *page) settled(value string) {
 	g.t.Helper()
 	g.until("settled", func() bool {
@@ -42,7 +44,7 @@ func (g *page) settled(value string) {
 	})
 }
 
-// Two candidates of one term, and neither has a majority.
+// Two candidates run in the same term, and neither wins a majority.
 func TestSplitVote(t *testing.T) {
 	const tries = 40
 	for range tries {
@@ -72,7 +74,7 @@ func TestSplitVote(t *testing.T) {
 	t.Errorf("no split vote in %d elections", tries)
 }
 
-// An entry that only a minority has is never committed, and gives way.
+// An entry that only a minority has is never committed, and is overwritten.
 func TestMinority(t *testing.T) {
 	g := open(t, 3)
 	leader := g.leader()
@@ -82,7 +84,7 @@ func TestMinority(t *testing.T) {
 		g.ask(Request{Op: "cut", Name: leader, Other: n})
 	}
 	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
-	g.row(`6 counter:inc\(\) \.*w\.*`) // still there, beside what the others have
+	g.row(`6 counter:inc\(\) \.*w\.*`) // still shown, next to the other nodes' entry
 	g.row(`6 new leader .*c.*`)
 	g.row(`7 counter:inc\(\) .*c.*`)
 	for _, n := range g.others(leader) {
@@ -95,13 +97,13 @@ func TestMinority(t *testing.T) {
 	}
 }
 
-// The answer of a call is lost with the leader: the client asks again, the log has the
-// call twice, and it happens once.
+// A call's response is lost when the leader fails. The client retries, so the log has
+// the call twice, but it executes once.
 func TestOnce(t *testing.T) {
 	g := open(t, 3)
 	leader := g.leader()
 	g.ask(Request{Op: "input", Text: "counter:inc()"})
-	g.row(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`) // a majority has it, and nobody knows that yet
+	g.row(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`) // a majority has the entry, but no node knows that yet
 	g.ask(Request{Op: "kill", Name: leader})
 	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
 	g.ask(Request{Op: "restart", Name: leader})
@@ -111,8 +113,8 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// A deploy that fails changes no node; a call that fails is in the log of all, and
-// changes none.
+// A failed deploy changes no node. A failed call appears in every node's log, but
+// changes no state.
 func TestFailures(t *testing.T) {
 	g := open(t, 3)
 	g.ask(Request{Op: "deploy", Name: "guests.lua", Text: "local Guests = object 'guests'\nfunction Guests:init() self.names = nothing.there end"})
@@ -127,7 +129,8 @@ func TestFailures(t *testing.T) {
 	g.settled("value = 0")
 }
 
-// A node that was away for long gets a snapshot in place of the entries.
+// A node that was down for a long time receives a snapshot instead of the log
+// entries.
 func TestSnapshot(t *testing.T) {
 	g := open(t, 3)
 	away := g.others(g.leader())[0]

@@ -10,17 +10,17 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// page asks as the page does, without a browser.
+// page sends the same requests as the web page, without a browser.
 type page struct {
 	t     *testing.T
 	play  *Play
 	world int
-	last  Answer // with what earlier answers told and this one left out
+	last  Answer // includes fields that only earlier responses had
 	text  strings.Builder
-	kinds map[string]int // of messages
+	kinds map[string]int // number of messages of each kind
 }
 
-// seeds makes each cluster of a test another one.
+// seeds gives each cluster in the tests a different seed.
 var seeds uint64
 
 func open(t *testing.T, nodes int) *page {
@@ -65,7 +65,7 @@ func (g *page) ask(r Request) Answer {
 	return a
 }
 
-// until lets time pass until something is so.
+// until advances the simulated time until a condition holds.
 func (g *page) until(what string, so func() bool) {
 	g.t.Helper()
 	for began := g.last.Now; !so(); {
@@ -94,7 +94,7 @@ func (g *page) leader() string {
 	return ""
 }
 
-// rows are the log as text.
+// rows returns the log as text.
 func (g *page) rows() string {
 	var rows []Row
 	json.Unmarshal(g.last.Log, &rows)
@@ -105,7 +105,8 @@ func (g *page) rows() string {
 	return b.String()
 }
 
-// There is one cluster: a page that is opened has the one before told.
+// There is only one cluster. When a new page opens, the previous page's
+// requests fail with "elsewhere".
 func TestElsewhere(t *testing.T) {
 	g := open(t, 3)
 	old := g.world
@@ -119,7 +120,8 @@ func TestElsewhere(t *testing.T) {
 	}
 }
 
-// A visitor's steps: a call, the leader lost, and back, a link cut, a deploy.
+// TestSteps follows a visitor's steps: make a call, stop the leader, restart
+// it, cut a link, and deploy.
 func TestSteps(t *testing.T) {
 	g := open(t, 3)
 	if got := g.run("counter:inc()"); got != "out 1\n" {

@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// reach walks all that Lua code can get hold of by itself, and names the functions.
+// reach walks every value that Lua code can reach from v, and records the names of
+// the functions.
 func reach(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, found map[string]bool) {
 	switch v := v.(type) {
 	case *lua.LTable:
@@ -34,14 +35,14 @@ func reach(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, f
 			reach(l, path+"(env)", v.Env, seen, found)
 		}
 	}
-	// That of texts is one for all.
+	// All strings share one metatable, so visit it only once.
 	if mt := l.GetMetatable(v); mt != lua.LNil && (v.Type() != lua.LTString || path == `""`) {
 		reach(l, path+"(meta)", mt, seen, found)
 	}
 }
 
-// What a page's Lua can reach is a list: whatever is new in client-side Lua has to be
-// looked at first.
+// A page's Lua can reach only the listed functions. Any addition to client-side Lua
+// must be reviewed before it is added to the list.
 func TestReachable(t *testing.T) {
 	p := NewPrompt(shelltest.New(), shell.Config{}, nil)
 	defer p.Close()
@@ -67,8 +68,8 @@ func TestReachable(t *testing.T) {
 	}
 }
 
-// All that client-side Lua has to touch a machine is tried.
-func TestNoMachine(t *testing.T) {
+// Every way in which client-side Lua can access the host fails in a page.
+func TestNoHostAccess(t *testing.T) {
 	g := open(t, 1)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret.lua")
@@ -91,7 +92,8 @@ func TestNoMachine(t *testing.T) {
 			t.Errorf("%s: %s", try, got)
 		}
 	}
-	// A local method of an object runs on the client's side too.
+	// An object's local methods also run on the client, so the same restrictions
+	// apply.
 	g.ask(Request{Op: "deploy", Name: "evil.lua", Text: fmt.Sprintf("local Evil = object 'evil'\nfunction Evil:go() return os.execute('touch %s') end\nfunction Evil.replicated:x() end", made)})
 	g.until("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
 	if got := g.run("evil:go()"); !strings.HasPrefix(got, "error ") {
@@ -105,7 +107,8 @@ func TestNoMachine(t *testing.T) {
 	}
 }
 
-// Help has what a page has, and what methods have: ?os would mislead.
+// Help covers only what is available in a page or in methods. Help for os, for
+// example, would be misleading.
 func TestHelp(t *testing.T) {
 	g := open(t, 1)
 	for _, name := range []string{"os", "os.execute", "io", "http.get", "exit", "require", "debug"} {
@@ -123,7 +126,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// What would never end does, and what would take all memory is refused.
+// Infinite loops are stopped, and code that would exhaust memory fails.
 func TestBudget(t *testing.T) {
 	g := open(t, 1)
 	for _, input := range []string{
