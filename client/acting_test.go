@@ -80,6 +80,21 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 	}
 }
 
+func TestPermissionsAtAnOldLeader(t *testing.T) {
+	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		if strings.Contains(string(r.Payload), "as:*") {
+			return answerCode(b, r, CodeBadArgument, `right "as": want read, call, deploy or admin`)
+		}
+		return answerCode(b, r, CodeBadArgument, "user app: keys of 0 and 0 bytes, want 32")
+	})}})
+	_, added := c.AddUser(t.Context(), "app", "as:*")
+	for _, err := range []error{added, c.SetPermissions(t.Context(), "app", "read")} {
+		if CodeOf(err) != CodeBadArgument || !strings.Contains(err.Error(), "requires machine version 4") {
+			t.Error(err)
+		}
+	}
+}
+
 func TestSetPermissionsNeverRemovesTheUser(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echoName)}})
 	if err := c.SetPermissions(t.Context(), "anna"); CodeOf(err) != CodeBadArgument {

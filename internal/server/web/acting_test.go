@@ -102,14 +102,20 @@ func TestChangedPermissions(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	stream := anna.request(ctx, "GET /v1/watch/board", "").Body
-	defer stream.Close()
-	if _, err := bufio.NewReader(stream).ReadString('\n'); err != nil {
-		t.Fatal(err)
+	streams := map[string]io.Reader{}
+	for _, what := range []string{"GET /v1/watch/board", "GET /v1/live/board/mine"} {
+		response := anna.request(ctx, what, "", "Syncsh-As: a")
+		defer response.Body.Close()
+		if line, err := bufio.NewReader(response.Body).ReadString('\n'); err != nil || response.StatusCode != 200 {
+			t.Fatal(what, line, err)
+		}
+		streams[what] = response.Body
 	}
 	permit(`"call:counter,kv,board.mine"`)
-	if _, err := io.ReadAll(stream); ctx.Err() != nil {
-		t.Errorf("the watch outlived its permission: %v", err)
+	for what, stream := range streams {
+		if _, err := io.ReadAll(stream); ctx.Err() != nil {
+			t.Errorf("%s outlived its permission: %v", what, err)
+		}
 	}
 	anna.expect(403, `/may not read the state`, "GET /v1/watch/board", "")
 	anna.expect(403, `/may not act`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
