@@ -126,7 +126,7 @@ func TestScriptsAndRestart(t *testing.T) {
 			"app/lua/price_spec.lua", `describe("price")`,
 			"app/lua/types/syncsh.lua", "---@meta\nfunction now() end")
 		n := start(t, cfg)
-		clientOf(t, n).Close() // harmless
+		clientOf(t, n).Close() // closing it does not affect the next client
 		want(t, step.want)(clientOf(t, n).Query(t.Context(), "price", "get"))
 		if err := n.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
@@ -138,7 +138,7 @@ func TestScriptsAndRestart(t *testing.T) {
 	}
 }
 
-// awaitStatus polls a node's status until it is accepted.
+// awaitStatus polls a node's status until accept returns true.
 func awaitStatus(t *testing.T, c *client.Client, accept func(*client.NodeStatus) bool) *client.NodeStatus {
 	t.Helper()
 	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
@@ -230,7 +230,8 @@ func TestErrorsNameFields(t *testing.T) {
 	}
 }
 
-// Start waits for the addresses to join to respond, but not beyond its context.
+// Start waits for a response from the addresses that it joins, but only until
+// its context ends.
 func TestStartHonoursItsContext(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -253,7 +254,7 @@ func TestStartHonoursItsContext(t *testing.T) {
 	clientOf(t, start(t, cfg)) // the port and the directory are free again
 }
 
-// A stale read in process sees each call that its node has acknowledged.
+// An in-process stale read sees every call that its node has acknowledged.
 func TestStaleReadsInProcess(t *testing.T) {
 	c := clientOf(t, start(t, syncsh.Config{Library: []string{"counter"}}))
 	for i := range 200 {
@@ -268,7 +269,7 @@ func TestStaleReadsInProcess(t *testing.T) {
 	}
 }
 
-// BenchmarkStaleRead compares a stale read in process with one over loopback.
+// BenchmarkStaleRead compares an in-process stale read with one over loopback.
 func BenchmarkStaleRead(b *testing.B) {
 	n := start(b, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}})
 	embedded := clientOf(b, n)

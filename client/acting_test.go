@@ -34,7 +34,8 @@ func TestViewsShareTheConnection(t *testing.T) {
 	}
 }
 
-// A request that can't act for its user fails, and never reaches the node without the name.
+// If a request can't act for its user, it fails. It is never sent to the node without the
+// user's name.
 func TestViewNeverRunsAsTheLogin(t *testing.T) {
 	for _, tc := range []struct {
 		version    int
@@ -58,7 +59,8 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 				t.Errorf("as %q: %v", tc.name, err)
 			}
 		}
-		// These calls wait for the session, and more of them than it admits at once.
+		// These calls wait for the session, and there are more of them than its window
+		// holds.
 		var calls sync.WaitGroup
 		for range 2 * command.SessionWindow {
 			calls.Add(1)

@@ -23,8 +23,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// inTime tries a test of what happens when a time is over, with more of it as long as
-// the machine does not get through what comes before in that time.
+// inTime runs a test of what happens when a timeout expires. It retries with a longer
+// timeout if the host was too slow to finish the preceding steps.
 func inTime(t *testing.T, try func(timeout time.Duration) bool) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; !try(timeout); timeout *= 2 {
@@ -36,7 +36,7 @@ func inTime(t *testing.T, try func(timeout time.Duration) bool) {
 
 type handler = func(c *wiretest.Conn, r wire.Request, b []byte) []byte
 
-// start runs a fake node that answers status questions itself.
+// start runs a fake node that handles status requests itself.
 func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
 	t.Helper()
 	if n.Welcome.Cluster == "" {
@@ -51,7 +51,7 @@ func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string
 		}
 		return h(c, r, b)
 	}
-	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0]) // nobody else is there after n.Stop
+	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0]) // no other process takes this address after n.Stop
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string
 	return addr
 }
 
-// opens tells whether a request asks for a session.
+// opens reports whether a request opens a session.
 func opens(r wire.Request) bool { return bytes.Equal(r.Payload, command.AppendOpen(nil)) }
 
 func answerStatus(b []byte, r wire.Request, s *NodeStatus) []byte {
@@ -95,8 +95,8 @@ func dial(t *testing.T, cfg Config) *Client {
 	return c
 }
 
-// dialFirst returns a client that is connected to the first address. On a busy machine the
-// second may answer sooner.
+// dialFirst returns a client that is connected to the first address. On a busy host, the
+// second one might otherwise respond sooner.
 func dialFirst(t *testing.T, cfg Config) *Client {
 	t.Helper()
 	for range 10 {
@@ -117,7 +117,7 @@ func wantCode(t *testing.T, err error, code Code, text string) {
 	}
 }
 
-// echo answers a call with its object, method and arguments.
+// echo responds to a call with its object, method and arguments.
 func echo(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 	d := codec.NewDecoder(r.Payload)
 	if _, err := command.DecodeHead(&d); err != nil {
@@ -153,9 +153,9 @@ func TestScriptError(t *testing.T) {
 	}
 }
 
-// Many goroutines share a connection, and a node may answer in any order.
+// Many goroutines share a connection, and a node may respond in any order.
 func TestAnswersOutOfOrder(t *testing.T) {
-	var held []wire.Request // by the one connection's goroutine
+	var held []wire.Request // used only by the connection's goroutine
 	n := &wiretest.Node{}
 	addr := start(t, n, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		held = append(held, r)
@@ -186,12 +186,13 @@ func TestAnswersOutOfOrder(t *testing.T) {
 	}
 }
 
-// The asynchronous form keeps many calls in flight; callbacks issue the next.
+// The asynchronous API keeps many calls in flight. Each callback issues the
+// next call.
 func TestPipelining(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echo)}})
 	const total, inFlight = 5000, 64
 	payload := command.AppendCall(nil, 0, 0, "o", "m", nil)
-	issued, answered := 0, 0 // touched by the reader goroutine, after the start
+	issued, answered := 0, 0 // after the start, only the reader goroutine uses them
 	end := make(chan struct{})
 	var next func(command.Result, error)
 	issue := func() {
@@ -220,7 +221,7 @@ func TestPipelining(t *testing.T) {
 	<-end
 }
 
-// What was sent in no session and not answered is not sent again.
+// A request that was sent outside a session and got no response is not retried.
 func TestConnectionLostIsUnknown(t *testing.T) {
 	var calls atomic.Int32
 	addr := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -237,7 +238,7 @@ func TestConnectionLostIsUnknown(t *testing.T) {
 	}
 }
 
-// A query is asked again, at another node.
+// A query is retried on another node.
 func TestQueryMovesOn(t *testing.T) {
 	a := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		c.Close()
@@ -257,7 +258,7 @@ func TestQueryMovesOn(t *testing.T) {
 // blocked is a connection whose writes can be made to fail after some bytes.
 type blocked struct {
 	net.Conn
-	left *atomic.Int64 // bytes that may still be written
+	left *atomic.Int64 // number of bytes until writes fail
 }
 
 func (b blocked) Write(p []byte) (int, error) {
@@ -270,8 +271,8 @@ func (b blocked) Write(p []byte) (int, error) {
 	return b.Conn.Write(p)
 }
 
-// A call of which the socket took only a part can't have happened: it is sent
-// again on the next connection.
+// A call that was only partly written to the socket can't have executed, so it
+// is resent on the next connection.
 func TestUnwrittenCallIsSentAgain(t *testing.T) {
 	var calls atomic.Int32
 	addr := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -340,7 +341,7 @@ func TestCancel(t *testing.T) {
 	wantCode(t, err, CodeTimeout, "context canceled; outcome unknown")
 }
 
-// The answer to a call that was given up does not reach the next call.
+// The late response to an abandoned call is not delivered to the next call.
 func TestLateAnswer(t *testing.T) {
 	var first *wire.Request
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -365,7 +366,8 @@ func TestLateAnswer(t *testing.T) {
 	}
 }
 
-// no_leader says that nothing happened: the call goes to another node.
+// no_leader means that the call had no effect, so it is retried on another
+// node.
 func TestNoLeaderMovesOn(t *testing.T) {
 	a := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return answerCode(b, r, CodeNoLeader, "no leader")
@@ -393,7 +395,8 @@ func TestRetriesEnd(t *testing.T) {
 	}
 }
 
-// An address learned from a node's status serves when the given one is gone.
+// When the configured address is unreachable, the client uses one that it
+// learned from a node's status.
 func TestLearnedAddress(t *testing.T) {
 	one := func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, 1) }
 	b := start(t, &wiretest.Node{}, nil, one)
@@ -412,7 +415,7 @@ func TestLearnedAddress(t *testing.T) {
 	}
 }
 
-// hanging is a connection to a node that says nothing.
+// hanging is a connection to a node that never responds.
 type hanging struct {
 	net.Conn
 	closed func()
@@ -423,8 +426,8 @@ func (h hanging) Close() error {
 	return h.Conn.Close()
 }
 
-// A node that hangs keeps nobody from the next one: that is asked before the first is
-// given up.
+// A node that hangs does not block the client, which tries the next address before
+// the first one times out.
 func TestFirstAddressHangs(t *testing.T) {
 	good := start(t, &wiretest.Node{}, nil, echo)
 	var mu sync.Mutex
@@ -456,7 +459,7 @@ func TestFirstAddressHangs(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	free := wiretest.Addrs(t, 2)
 	_, err := Dial(context.Background(), Config{Addrs: free})
-	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) { // they stand in the order in which they failed
+	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) { // they are listed in the order in which they failed
 		free[0], free[1] = free[1], free[0]
 	}
 	wantCode(t, err, CodeNoLeader, fmt.Sprintf("no node reachable: %s: connection refused; %s: connection refused", free[0], free[1]))
@@ -464,8 +467,8 @@ func TestUnreachable(t *testing.T) {
 	wantCode(t, err, CodeBadArgument, "0 addresses")
 }
 
-// A call that waits for a connection had no effect when its time is over.
-// A client that is closed while it goes on to the next address stops looking for one.
+// A call that times out while waiting for a connection had no effect. A client that
+// is closed while moving on to the next address stops trying to connect.
 func TestClosedWhileConnecting(t *testing.T) {
 	for range 1000 {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -491,7 +494,7 @@ func TestNodeGone(t *testing.T) {
 	n.Stop()
 	for {
 		_, err := c.Call(context.Background(), "o", "m")
-		if CodeOf(err) == CodeTimeout { // it was sent before the loss was seen
+		if CodeOf(err) == CodeTimeout { // it was sent before the client noticed the lost connection
 			continue
 		}
 		wantCode(t, err, CodeNoLeader, "no node reachable: "+addr+": connection refused")
@@ -499,7 +502,7 @@ func TestNodeGone(t *testing.T) {
 	}
 }
 
-// A node that restarts is found again.
+// The client reconnects to a node that has restarted.
 func TestReconnect(t *testing.T) {
 	n := &wiretest.Node{}
 	addr := start(t, n, nil, echo)
@@ -628,7 +631,7 @@ func TestCommands(t *testing.T) {
 			return answerOK(b, r, "counter: new", "kv: unchanged")
 		case r.Op == wire.OpSnapshot:
 			return answerOK(b, r, 120)
-		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Catalog): // as an old node
+		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Catalog): // respond as an old node would
 			return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, CodeBadArgument, "query kind 11 with 5 fields", "", nil))
 		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Describe):
 			v := command.AppendDescription(codec.AppendArrayLen(nil, 1), command.Description{Objects: []command.Object{{Name: "counter"}}})
@@ -703,7 +706,7 @@ func TestStatus(t *testing.T) {
 	}
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Alive != (n.RoundTripMs > 0) || n.ClockOffsetMs != nil {
-			t.Errorf("%+v", n) // who answered took time, and nobody told a clock
+			t.Errorf("%+v", n) // a live node has a round-trip time, and none reported its clock
 		}
 		s.Nodes[i].RoundTripMs = 0
 	}
@@ -721,7 +724,7 @@ func TestStatus(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	n2.Stop() // the leader is gone: nobody's word counts for it
+	n2.Stop() // the leader is gone, even though the others still name it
 	if s, err = c.Status(context.Background()); err != nil || s.Healthy || s.Leader != "" || s.Voters != 3 {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -740,7 +743,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// BenchmarkCall is one goroutine that waits for each call.
+// BenchmarkCall measures one goroutine that waits for each call.
 func BenchmarkCall(b *testing.B) {
 	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
@@ -766,8 +769,8 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// A connection on which nothing comes any more is replaced once a call is
-// overdue: a cable that was pulled gives no error.
+// A connection that has gone silent is replaced once a call is overdue, because
+// an unplugged cable causes no error.
 func TestSilentConnection(t *testing.T) {
 	n := &wiretest.Node{}
 	var calls atomic.Int32
@@ -777,10 +780,10 @@ func TestSilentConnection(t *testing.T) {
 		}
 		return answerOK(b, r)
 	})}})
-	if _, err := c.NodeStatus(context.Background()); err != nil { // the client's own question is answered
+	if _, err := c.NodeStatus(context.Background()); err != nil { // wait for the client's own status request to complete
 		t.Fatal(err)
 	}
-	if _, err := c.Call(context.Background(), "o", "m"); err != nil { // there is a session
+	if _, err := c.Call(context.Background(), "o", "m"); err != nil { // opens the session
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
@@ -792,21 +795,22 @@ func TestSilentConnection(t *testing.T) {
 	if _, err := c.Call(context.Background(), "o", "m"); err != nil {
 		t.Fatal(err)
 	}
-	if n.Accepted() < 2 { // a busy machine may take more than one try
+	if n.Accepted() < 2 { // a busy host may need more than one attempt
 		t.Error("the connection was not replaced")
 	}
 }
 
-// A question that was answered, and has no time for another try, ends with the answer.
+// If a retry times out, the request fails with the error from the previous attempt's
+// response.
 func TestLastAnswerCounts(t *testing.T) {
 	var err error
-	for range 10 { // a busy machine may not get the first answer in time
+	for range 10 { // on a busy host, the first response may arrive too late
 		asked := 0
 		addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			if asked++; asked == 1 {
 				return answerCode(b, r, CodeNoLeader, "the first answer")
 			}
-			return nil // says nothing more
+			return nil // no further responses
 		})
 		c := dial(t, Config{Addrs: []string{addr}, Timeout: 300 * time.Millisecond})
 		if _, err = c.Query(context.Background(), "o", "m"); strings.Contains(fmt.Sprint(err), "the first answer") {

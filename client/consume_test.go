@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A trap runs a function instead of passing on the first bytes that a client receives after it
-// has sent a request that contains a marker. They are passed on if it returns nil.
+// A trap intercepts the first bytes that a client receives after sending a request that
+// contains a marker. It runs a function, and forwards the bytes only if that returns nil.
 type trap struct {
 	marker string
 	spring func() error
@@ -71,8 +71,8 @@ func call(t *testing.T, c *client.Client, object, method string, args ...any) []
 	return values
 }
 
-// eachQueue runs a test with the bundled queue, and with one that lacks the methods which
-// earlier releases lack.
+// eachQueue runs a test twice: with the bundled queue, and with one that has only the
+// methods of earlier releases.
 func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprint("old=", old), func(t *testing.T) {
@@ -93,7 +93,7 @@ func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
 		marker, ttl, tries := "reserve_once", time.Hour, 1
-		if old { // the job returns when its reservation expires
+		if old { // the job becomes available again when its reservation expires
 			marker, ttl, tries = "\xa7reserve", time.Second, 2
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -25,7 +25,7 @@ func (c overtakenConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Another deploy gets in between DeployOver's own check and its deploy, so the cluster detects
+// Another deploy happens between DeployOver's own check and its deploy, so the cluster detects
 // the conflict. An invalid script has the same error code, but is not a conflict.
 func TestDeployOverDetectsLateConflict(t *testing.T) {
 	c, stop := connect()

@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// delayed dials after the delay that a function gives for the address.
+// delayed returns a dialer that first waits for the delay of the given address.
 func delayed(delay func(addr string) time.Duration) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		select {
@@ -29,11 +29,11 @@ func delayed(delay func(addr string) time.Duration) func(context.Context, string
 
 func TestNearNodeIsPreferred(t *testing.T) {
 	var addrs []string
-	for range 12 { // tried one by one, the last would come too late
+	for range 12 { // if they were tried one by one, the last would be reached too late
 		addrs = append(addrs, start(t, &wiretest.Node{}, nil, echo))
 	}
 	near := addrs[len(addrs)-1]
-	for range 10 { // a busy machine may be slower than the distant nodes
+	for range 10 { // a busy host may add more delay than the distant nodes have
 		c := dial(t, Config{Addrs: addrs, Dial: delayed(func(addr string) time.Duration {
 			if addr == near {
 				return 0
@@ -70,7 +70,7 @@ func TestReturnToNearNode(t *testing.T) {
 				return addr
 			}
 			c.mu.Lock()
-			c.nearerAt = min(c.nearerAt, 1) // if one is planned
+			c.nearerAt = min(c.nearerAt, 1) // run the next search now, if one is scheduled
 			c.kick()
 			c.mu.Unlock()
 		}
@@ -86,8 +86,8 @@ func TestReturnToNearNode(t *testing.T) {
 	}
 }
 
-// A one-shot client sends its call without waiting for the session, and opens the session
-// again with each attempt until that has succeeded.
+// A one-shot client sends its call without waiting for the session. Each attempt also
+// opens the session, until that has succeeded.
 func TestOneShot(t *testing.T) {
 	for machine, want := range map[int]string{
 		1: "describe open(0) call",
@@ -140,8 +140,8 @@ func TestOneShot(t *testing.T) {
 	}
 }
 
-// An attempt has the time that distance and size need, and more while it is queued behind
-// requests that are being answered.
+// An attempt's timeout allows for the round-trip time and the request's size. It is
+// extended while the request is queued behind others that are getting responses.
 func TestAttemptsAllowForTheNetwork(t *testing.T) {
 	c := &Client{core: &core{started: time.Now(), kicked: make(chan struct{}, 1)}}
 	call := func(bytes int) *request {

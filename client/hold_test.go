@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// TTL: 10 compiles, and means 10 ns: the work would start with the lock already expired.
+// TTL: 10 compiles but means 10 ns, so the work would start with the lock already
+// expired. Hold rejects it.
 func TestHoldRejectsTTLWithoutUnit(t *testing.T) {
 	c, stop := connect("lock")
 	defer stop()
@@ -36,7 +37,7 @@ func TestLostLockIsReportedOnce(t *testing.T) {
 func TestHoldNeverStartsWithExpiredLock(t *testing.T) {
 	c, stop := connect("lock")
 	defer stop()
-	slow := trapped(t, c, "try_acquire", func() error { // the response waits until another owner has the lock
+	slow := trapped(t, c, "try_acquire", func() error { // delay the response until another owner has the lock
 		for {
 			if values, err := c.Call(t.Context(), "lock", "try_acquire", "a", "bob", 3600); err != nil || values[0] != nil {
 				return err
@@ -65,7 +66,8 @@ func TestCancelledHoldLeavesLockFree(t *testing.T) {
 	}
 }
 
-// More calls than a session's window complete while one waits for a migration.
+// While one call waits for a migration, more calls than fit in a session's
+// window can complete.
 func TestCallToMigratingObjectDelaysNoOther(t *testing.T) {
 	c, stop := connect("counter")
 	defer stop()

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// The session's window is full of calls that get no response, and neither does the renewal's
-// first attempt.
+// A renewal succeeds even if the session's window is full of calls that get no response, and
+// its own first attempt gets none either.
 func TestRenewalWaitsForNothing(t *testing.T) {
 	var m machine
 	var attempts atomic.Int32

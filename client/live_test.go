@@ -193,7 +193,7 @@ func TestLiveResults(t *testing.T) {
 	wantCode(t, err, CodeNotFound, "dropped")
 }
 
-// A result from before the last one is ignored, and the query is started again.
+// A result older than the last one is ignored, and the query is restarted.
 func TestLiveNeverGoesBack(t *testing.T) {
 	n := startLiveNode(t, 0)
 	l := openLive(t, dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience}), "o")
@@ -238,7 +238,8 @@ func TestWatchesShareAConnection(t *testing.T) {
 	}
 }
 
-// A watch that its node ends moves to the next node, and the others stay.
+// A watch that its node ends moves to the next node. The other watches stay
+// where they are.
 func TestWatchMovesAlone(t *testing.T) {
 	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
 	c := dialFirst(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience})
@@ -257,8 +258,8 @@ func TestWatchMovesAlone(t *testing.T) {
 	first.await(t, liveCounts{starts: 2})
 }
 
-// After a write, one sync request serves all of a few watches. Among many, reading one does not
-// make all report, and reading all does not cost a request each.
+// After a write, a few watches share a single sync request. With many watches, reading one does
+// not sync them all, and reading all of them does not cost one request each.
 func TestSyncsAreShared(t *testing.T) {
 	n := startLiveNode(t, 0)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
@@ -286,8 +287,8 @@ func TestSyncsAreShared(t *testing.T) {
 	n.await(t, liveCounts{starts: many, syncs: 2, singleSyncs: 2})
 }
 
-// A node of release 0.3 can't stop one watch of several, so each mirror has its own connection
-// there. A live query fails at once, unless another node is newer.
+// A node of release 0.3 can't stop just one of a connection's watches, so each mirror gets its
+// own connection. A live query fails immediately, unless another node is newer.
 func TestLiveAtOlderNode(t *testing.T) {
 	old := startLiveNode(t, wire.LiveSince-1)
 	c := dial(t, Config{Addrs: []string{old.addr}, Timeout: wiretest.Patience})

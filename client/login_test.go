@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A connection string that is written wrongly is refused without showing its secret: the
-// error goes to logs.
+// A malformed connection string is rejected without showing its secret, because the
+// error may be logged.
 func TestParseTarget(t *testing.T) {
 	secret := secure.NewSecret().String()
 	for text, want := range map[string]string{

@@ -18,17 +18,17 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A machine is what the fake nodes of a test have in common: it opens sessions
-// and carries out each serial once.
+// A machine is the state machine that a test's fake nodes share. It opens
+// sessions and executes each sequence number once.
 type machine struct {
 	mu       sync.Mutex
-	sessions map[uint64]map[uint64]int64 // results by serial
+	sessions map[uint64]map[uint64]int64 // results by sequence number
 	opened   uint64
 	value    int64
 	tries    []string // "session/serial/acked" of every command
 }
 
-// run carries out a command and gives its encoded result.
+// run executes a command and returns its encoded result.
 func (m *machine) run(payload []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,8 +76,8 @@ func (m *machine) log() string {
 	return fmt.Sprint(m.tries)
 }
 
-// node is a fake node before the machine. spoil may keep an answer back or give
-// another one; it is not asked about the opening of sessions.
+// node starts a fake node in front of the machine. spoil may withhold or
+// replace a response. It is not called for requests that open a session.
 func (m *machine) node(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
@@ -101,9 +101,9 @@ func (m *machine) node(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request
 
 func failing(code Code) []byte { return command.AppendError(nil, 0, code, "not now", "", nil) }
 
-// The first answer is lost or says nothing: the call is asked again, through
-// the other node where that may help, and has happened once.
-func TestLostAnswerIsAskedFor(t *testing.T) {
+// The first response is lost or leaves the outcome unknown. The call is
+// retried, on the other node if that may help, and executes exactly once.
+func TestLostResponseIsRetried(t *testing.T) {
 	for name, spoil := range map[string]func(c *wiretest.Conn) []byte{
 		"connection lost": func(c *wiretest.Conn) []byte { c.Close(); return nil },
 		"timeout":         func(*wiretest.Conn) []byte { return failing(CodeTimeout) },
@@ -115,7 +115,7 @@ func TestLostAnswerIsAskedFor(t *testing.T) {
 				switch calls.Add(1) {
 				case 2:
 					return spoil(c)
-				case 3: // what is no_leader for the second try is not for the first
+				case 3: // no_leader on the second attempt says nothing about the first
 					return failing(CodeNoLeader)
 				}
 				return result
@@ -134,7 +134,8 @@ func TestLostAnswerIsAskedFor(t *testing.T) {
 	}
 }
 
-// Who loses the right between two tries is not told that nothing happened.
+// If a user loses the permission between two attempts, the outcome is reported
+// as unknown, not as denied.
 func TestDeniedAfterALostAnswer(t *testing.T) {
 	m := new(machine)
 	var calls atomic.Int32
@@ -152,8 +153,9 @@ func TestDeniedAfterALostAnswer(t *testing.T) {
 	}
 }
 
-// A node that keeps a call for too long is not the only one that is asked.
-func TestSilentTry(t *testing.T) {
+// If a node takes too long to respond to a call, the call is retried on another
+// node.
+func TestSilentAttempt(t *testing.T) {
 	m := new(machine)
 	arrived := make(chan struct{})
 	var calls atomic.Int32
@@ -196,11 +198,11 @@ func TestSessionExpired(t *testing.T) {
 	if _, err := c.Call(ctx, "o", "m"); err != nil {
 		t.Fatal(err)
 	}
-	m.expire() // a call that was not tried goes into a new session
+	m.expire() // a call that has not been attempted yet moves to a new session
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(2) {
 		t.Fatalf("%v, %v", v, err)
 	}
-	lose.Store(true) // of one that was, nobody knows
+	lose.Store(true) // a call that has been attempted has an unknown outcome
 	_, err := c.Call(ctx, "o", "m")
 	wantCode(t, err, CodeTimeout, "the session expired before the call's result arrived; outcome unknown")
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(4) {
@@ -211,7 +213,8 @@ func TestSessionExpired(t *testing.T) {
 	}
 }
 
-// A cluster that knows no session at all is not asked for ever.
+// The client does not retry forever if the cluster rejects every session as
+// unknown.
 func TestSessionNeverAccepted(t *testing.T) {
 	m := new(machine)
 	c := dial(t, Config{Addrs: []string{m.node(t, func(*wiretest.Conn, wire.Request, []byte) []byte { return failing(command.CodeSession) })}})
@@ -219,7 +222,7 @@ func TestSessionNeverAccepted(t *testing.T) {
 	wantCode(t, err, CodeSession, "not now")
 }
 
-// The opening of a session is tried again like a call that had no effect.
+// Opening a session is retried like a call that had no effect.
 func TestSessionOpening(t *testing.T) {
 	m := new(machine)
 	var asked atomic.Int32
@@ -249,13 +252,13 @@ func TestSessionOpening(t *testing.T) {
 	}
 }
 
-// More calls than the window takes wait in the client, in order; answers may
-// come in any order.
+// Calls that don't fit in the window wait in the client, in order. Responses
+// may arrive in any order.
 func TestSessionWindow(t *testing.T) {
 	const total = 3000
 	var mu sync.Mutex
 	var held []wire.Request
-	var open []uint64 // their serials
+	var open []uint64 // their sequence numbers
 	full := make(chan struct{}, 1)
 	h := func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		d := codec.NewDecoder(r.Payload)
@@ -316,7 +319,8 @@ func TestSessionWindow(t *testing.T) {
 	}
 }
 
-// The floor is what is below the first serial that has not ended.
+// The floor is always one below the lowest sequence number that is still in
+// flight.
 func TestSessionFloor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	var s session
@@ -343,7 +347,8 @@ func TestSessionFloor(t *testing.T) {
 	}
 }
 
-// A closed client answers all that waits for a session or between two tries.
+// Closing a client fails every call that is waiting for a session or for a
+// retry.
 func TestCloseInSession(t *testing.T) {
 	m := new(machine)
 	tried := make(chan struct{}, 100)
@@ -371,8 +376,8 @@ func TestCloseInSession(t *testing.T) {
 	}
 }
 
-// A read whose node says nothing any more goes on at another one. At a node that works on
-// it, or sends a large answer, it stays: it is begun once.
+// A read moves to another node if its node goes silent. If the node is still working on
+// it or is sending a large response, the read stays there and is not restarted.
 func TestLongRead(t *testing.T) {
 	for _, what := range []string{"silent", "works", "sends"} {
 		t.Run(what, func(t *testing.T) {
@@ -390,7 +395,7 @@ func TestLongRead(t *testing.T) {
 				frame = wire.EndFrame(answerOK(frame, r, "here"), mark)
 				asked <- func(n int) { // sends the next n bytes
 					n = min(n, len(frame))
-					c.Write(frame[:n]) // the test sees it
+					c.Write(frame[:n]) // an error would fail the test later
 					frame = frame[n:]
 				}
 				return b
@@ -402,7 +407,7 @@ func TestLongRead(t *testing.T) {
 			defer first.Stop()
 			other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
 			c := dialFirst(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
-			if _, err := c.NodeStatus(context.Background()); err != nil { // what Dial has asked is answered before it
+			if _, err := c.NodeStatus(context.Background()); err != nil { // wait for Dial's own request, which is handled first
 				t.Fatal(err)
 			}
 			end := make(chan string, 1)
@@ -422,14 +427,14 @@ func TestLongRead(t *testing.T) {
 				}
 				c.expireOn(k, at)
 			}
-			look(now) // the node is asked for its status
+			look(now) // makes the client request the node's status
 			c.mu.Unlock()
 			want := "[here] <nil>"
 			switch what {
 			case "silent":
 				want = "[elsewhere] <nil>"
 			case "works":
-				if _, err := c.NodeStatus(context.Background()); err != nil { // that is answered behind it
+				if _, err := c.NodeStatus(context.Background()); err != nil { // completes after the client's own status request
 					t.Fatal(err)
 				}
 			case "sends":

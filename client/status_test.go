@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A voter counts only if it could help to commit: one that is cut off from the
-// others still answers whoever asks it.
+// A voter counts only if it can help to commit. One that is partitioned from
+// the others does not, although it still responds to status requests.
 func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 	node := func(name, role string, term uint64, leader string) *NodeStatus {
 		return &NodeStatus{Name: name, Role: role, Term: term, Leader: leader}
@@ -71,7 +71,8 @@ func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 	}
 }
 
-// A node that is joining knows no members, and one that was removed knows those of that time.
+// Status works through a joining node, which knows no members, and through a removed node,
+// whose list of members is out of date.
 func TestStatusThroughANonMember(t *testing.T) {
 	serve := func(name, role, leader string) (*NodeStatus, Member) {
 		s := &NodeStatus{Cluster: "c1", Name: name, ID: "id-" + name, Role: role, Term: 7, Leader: leader}

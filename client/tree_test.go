@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// model is a table without forms.
+// model is a table that does not distinguish between lists and maps.
 type model map[any]any
 
 func (m model) decoded() any {
@@ -32,7 +32,7 @@ func (m model) decoded() any {
 	return all
 }
 
-// sameTables is DeepEqual, but for the form of empty tables.
+// sameTables is like DeepEqual, but treats all empty tables as equal.
 func sameTables(a, b any) bool {
 	if _, scalar := a.(int64); scalar || a == nil || b == nil {
 		return a == b
@@ -46,8 +46,8 @@ func sameTables(a, b any) bool {
 	return len(x) == len(y) && (len(x) == 0 || reflect.TypeOf(a) == reflect.TypeOf(b))
 }
 
-// After any changes a tree has the forms that decoding would give, and what it has returned
-// is unchanged.
+// After any sequence of changes, a tree's tables have the Go types that decoding would
+// produce, and the values that it returned earlier are unchanged.
 func TestTree(t *testing.T) {
 	keys := []any{int64(1), int64(2), int64(3), int64(1), int64(2), "a", true}
 	for seed := range uint64(200) {

@@ -45,7 +45,8 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// What the comments of OpPropose and OpQuery tell a program to send is a call.
+// EncodeCall and EncodeQuery, which the docs of OpPropose and OpQuery
+// recommend, produce valid requests.
 func TestRequestsOfDo(t *testing.T) {
 	args, _ := EncodeArgs(5, "a")
 	call, err1 := EncodeCall("counter", "inc", 5, "a")
@@ -58,7 +59,8 @@ func TestRequestsOfDo(t *testing.T) {
 	}
 }
 
-// Equal maps give equal bytes, in the order of the scripts' pairs.
+// Equal maps encode to equal bytes, with the keys in the order that pairs uses
+// in scripts.
 func TestMapOrder(t *testing.T) {
 	m := map[any]any{"b": 1, "a": 2, 10: 3, -1: 4, 2.5: 5, true: 6, false: 7, "aa": 8}
 	first, err := appendValue(nil, reflect.ValueOf(m), 0)

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A node of release 0.3 lets a user with permissions for methods only watch nothing. A waiter
-// then polls, however long its usual interval.
+// A node of release 0.3 allows no watches for a user who only has method permissions. A
+// waiter then polls, however long its usual interval is.
 func TestWaiterPollsAtOlderNode(t *testing.T) {
 	old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.LiveSince - 1}}
 	c := dial(t, Config{Addrs: []string{start(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -30,8 +30,8 @@ func TestWaiterPollsAtOlderNode(t *testing.T) {
 	}
 }
 
-// A waiter that may not watch the lock asks for signals. A signal costs it a query, and a call
-// only once the lock is its own.
+// A waiter without permission to watch the lock subscribes to signals. Each signal costs it
+// one query, and it makes a call only once the lock is its own.
 func TestHoldWakesOnSignals(t *testing.T) {
 	type subscriber struct {
 		conn *wiretest.Conn

@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A node that takes the connection and says nothing does not keep a watch from the others.
+// If a node accepts the connection but never responds, the watch moves to another node.
 func TestWatchAtSilentNode(t *testing.T) {
 	silent := start(t, &wiretest.Node{}, nil, func(*wiretest.Conn, wire.Request, []byte) []byte { return nil })
 	other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") })
@@ -24,8 +24,8 @@ func TestWatchAtSilentNode(t *testing.T) {
 	})
 }
 
-// A node that refuses a watch speaks for itself only; one that says that there is
-// no such object speaks for all.
+// A watch that a node refuses is retried. A not_found error applies to the whole
+// cluster, and ends the watch.
 func TestWatchRefused(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -51,13 +51,13 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
-// The node's clock starts when the request arrives, so a slow request makes all progress look old.
-// The watch sends another, but less and less often, and never because of a backlog.
+// The node's clock starts when the request arrives, so a slow request makes all progress reports
+// look old. The watch repeats the request, with increasing pauses, but never because of a backlog.
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name           string
-		took, lag, run time.Duration // of the request; of its progress; on the node's clock
-		repeats        int           // before it
+		took, lag, run time.Duration // the request's duration; its progress's delay; time on the node's clock
+		repeats        int           // number of earlier repeats
 		want           bool
 	}{
 		{"a slow request", time.Hour, time.Hour, 0, 0, true},
@@ -83,7 +83,8 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 	}
 }
 
-// A watch that no node takes pauses between its tries. A slow machine makes fewer.
+// A watch that no node accepts backs off between attempts. A slow host only makes
+// fewer attempts.
 func TestWatchBacksOff(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -93,7 +94,7 @@ func TestWatchBacksOff(t *testing.T) {
 	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
 		wantCode(t, err, CodeNoLeader, "no node could serve the watch")
 	}
-	if n := asked.Load(); n > 8 { // two at once, and the six shortest pauses add up to the timeout
+	if n := asked.Load(); n > 8 { // two immediate attempts; the six shortest pauses add up to the timeout
 		t.Errorf("asked %d times", n)
 	}
 }
@@ -114,8 +115,8 @@ func beforeSuspension(t *testing.T, d time.Duration) time.Time {
 	return then
 }
 
-// A mirror's age includes the time for which the host was suspended, and a report that waited
-// in a buffer meanwhile does not make it current.
+// A mirror's age includes the time for which the host was suspended. A progress report that
+// was buffered during that time does not make the mirror current.
 func TestMirrorAfterSuspension(t *testing.T) {
 	m := &Mirror{c: &Client{core: &core{}}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
 	if _, err := m.Get(t.Context()); CodeOf(err) != CodeStale || m.Age() < time.Hour {
@@ -128,7 +129,8 @@ func TestMirrorAfterSuspension(t *testing.T) {
 	}
 }
 
-// A node without a cluster may join any, so a watch can't trust its events.
+// A node without a cluster may later join any cluster, so a watch can't trust
+// its events.
 func TestWatchAtNodeWithoutCluster(t *testing.T) {
 	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") }}
 	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0])

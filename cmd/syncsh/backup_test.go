@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A backup gets its name also where the file system has no links, and never takes that of
-// another file.
+// A backup gets its final name even if the file system has no hard links, and never
+// replaces another file.
 func TestNameNew(t *testing.T) {
 	for name, link := range map[string]func(string, string) error{
 		"links":    os.Link,

@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A faultyCounter is a fake node with one counter. It misbehaves as its fault says.
+// A faultyCounter is a fake node with one counter. Its fault determines how it
+// misbehaves.
 type faultyCounter struct {
 	fault        string
 	calls, value atomic.Int64
@@ -52,7 +53,7 @@ func (c *faultyCounter) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byt
 	return reply(c.value.Add(step))
 }
 
-// Planted faults: bench must fail for each, and still print its report.
+// bench must fail for each injected fault, and still print its report.
 func TestBenchFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -72,8 +73,9 @@ func TestBenchFaults(t *testing.T) {
 		for _, format := range []string{"--json=false", "--json"} {
 			t.Run(c.fault+","+c.method+format, func(t *testing.T) {
 				t.Parallel()
-				// A short timeout ends the wait for a dead node. A busy host may miss it before
-				// the fault begins, so a wrong result counts only with a long timeout.
+				// A short timeout ends the wait for a dead node. On a busy host it may expire
+				// before the fault begins, so a wrong result fails the test only with a long
+				// timeout.
 				for timeout := 200 * time.Millisecond; ; timeout *= 4 {
 					code, out := benchWithFault(t, c.fault, timeout, "--method", c.method, format)
 					if code == exitTimeout && c.code == exitNoLeader { // the last request was sent before the node died

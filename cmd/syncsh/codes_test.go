@@ -19,19 +19,19 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// codeCmds are the commands of scripts that bring about the exit codes which a
-// good cluster gives no cause for. All but until set SYNCSH_CONNECT:
+// codeCmds returns the script commands that provoke exit codes which a healthy
+// cluster never causes. All except until set SYNCSH_CONNECT:
 //
-//	mute      starts a node that takes requests and answers none, but opens sessions
+//	mute      starts a node that opens sessions but responds to no other request
 //	refusing  starts a node that refuses every client
 //
-//	signals SIGNAL CODE N COMMAND...     starts a mute node and the command, and sends it
-//	                                     INT, TERM or HUP as soon as the node has got N
-//	                                     requests; it must end with this exit code
-//	until TEXT SIGNAL CODE COMMAND...    the same as soon as its output has the text,
-//	                                     without a node
+//	signals SIGNAL CODE N COMMAND...     starts a mute node and the command, and sends the
+//	                                     command INT, TERM or HUP once the node has received
+//	                                     N requests; it must exit with CODE
+//	until TEXT SIGNAL CODE COMMAND...    likewise, but starts no node and sends the signal
+//	                                     once the output contains TEXT
 //
-// Standard input of the commands is the variable INPUT.
+// The variable INPUT is the commands' standard input.
 func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	return map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"mute": func(ts *testscript.TestScript, _ bool, _ []string) { mute(ts) },
@@ -43,20 +43,22 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 	}
 }
 
-// requestsMax is more than a command makes before it is ended.
+// requestsMax exceeds the number of requests that a command sends before it is
+// stopped.
 const requestsMax = 1 << 12
 
-// sessionID is that of the sessions which a mute node opens.
+// sessionID is the id of every session that a mute node opens.
 const sessionID = 2
 
-// mute starts a node that opens sessions and answers nothing else, and returns
-// where each request is told of.
+// mute starts a node that opens sessions but responds to nothing else. The
+// returned channel receives a value for each request.
 func mute(ts *testscript.TestScript) <-chan struct{} {
 	asked := make(chan struct{}, requestsMax)
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: strings.Repeat("c", 32), NodeName: "mute", NodeID: 1, Build: "test"}}
 	n.Handle = func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		asked <- struct{}{}
-		// A call that waits for a session was not sent: nothing is unknown then.
+		// Sessions must open: a call that is still waiting for one has not been sent,
+		// so its outcome would not be unknown.
 		if !bytes.Equal(r.Payload, command.AppendOpen(nil)) {
 			return b
 		}
@@ -67,7 +69,7 @@ func mute(ts *testscript.TestScript) <-chan struct{} {
 	return asked
 }
 
-// listen starts a node that commands reach without -c.
+// listen starts a node that commands connect to without -c.
 func listen(ts *testscript.TestScript, n *wiretest.Node) {
 	addr, err := n.Start()
 	ts.Check(err)
@@ -81,7 +83,8 @@ func signals(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	requests, err := strconv.Atoi(args[2])
 	ts.Check(err)
-	// A node of its own: what a command before has sent may not have been read yet.
+	// Use a new node, because the previous one may still have unread requests from
+	// an earlier command.
 	asked := mute(ts)
 	signalled(ts, args[0], args[1], args[3:], func(*output) bool {
 		for range requests {
@@ -114,7 +117,7 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// signalled starts a command, sends it the signal once it is busy, and compares
+// signalled starts a command, sends it the signal once it is busy, and checks
 // its exit code.
 func signalled(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
 	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
@@ -129,10 +132,10 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 	cmd.Stdin = strings.NewReader(ts.Getenv("INPUT"))
 	cmd.Stdout, cmd.Stderr = out, out
 	ts.Check(cmd.Start())
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
 	if !busy(out) {
-		cmd.Process.Kill() // Wait tells
-		cmd.Wait()         // killed
+		cmd.Process.Kill() // Wait reports the kill
+		cmd.Wait()         // fails because it was killed
 		ts.Fatalf("%v is not busy within %v: %s", command, patience, out)
 	}
 	ts.Check(cmd.Process.Signal(s))
@@ -155,7 +158,7 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 type output struct {
 	mu    sync.Mutex
 	all   []byte
-	wrote chan struct{} // closed and replaced with each piece
+	wrote chan struct{} // closed and replaced on each write
 }
 
 func (o *output) Write(b []byte) (int, error) {
@@ -167,7 +170,8 @@ func (o *output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// has is nil when the output has the text, else closed when there is more of it.
+// has returns nil if the output contains the text. Otherwise it returns a
+// channel that is closed on the next write.
 func (o *output) has(text string) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// What the files in contrib set is a flag of the node, with a value that it takes.
+// Every option that the files in contrib set is a flag of the node, and has a
+// valid value.
 func TestContrib(t *testing.T) {
 	set := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s,"}]*)`)
 	for _, file := range []string{"systemd/syncsh.service", "docker/Dockerfile", "docker/compose.yaml", "kubernetes/syncsh.yaml", "README.md"} {

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Whether the reader of its log has gone away or has stalled, a node serves and stops cleanly.
+// A node keeps serving and stops cleanly even if the reader of its log has exited or stalled.
 func TestNodeOutlivesItsLogReader(t *testing.T) {
 	for _, reader := range []string{"closed", "stalled"} {
 		t.Run(reader, func(t *testing.T) {
@@ -34,14 +34,14 @@ func TestNodeOutlivesItsLogReader(t *testing.T) {
 			if err := node.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer node.Process.Kill() // it should have ended
+			defer node.Process.Kill() // normally it has already exited
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--wait", wiretest.Patience.String()).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--ready").CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " is ready\n") {
 				t.Errorf("%v: %s", err, out)
 			}
-			node.Process.Signal(syscall.SIGTERM) // Wait reports it
+			node.Process.Signal(syscall.SIGTERM) // Wait reports any failure
 			if err := node.Wait(); err != nil {
 				t.Error(err)
 			}
@@ -49,7 +49,8 @@ func TestNodeOutlivesItsLogReader(t *testing.T) {
 	}
 }
 
-// Without --name a node keeps its stored name, whatever the host is called now.
+// Without --name, a node keeps its stored name even if the host name has
+// changed.
 func TestStoredNameIsTheDefault(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()

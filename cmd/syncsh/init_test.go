@@ -22,7 +22,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// listing tells all names that a script can reach, and those of handles.
+// listing is Lua code that reports every name that a script can reach,
+// including the fields of handles.
 const listing = `
 local function list(say, prefix, t)
   for name, v in pairs(t) do
@@ -37,8 +38,8 @@ local function known(say, prefix, handle, names)
 end
 `
 
-// The definitions for editors have what the machine, client code and specs have beside
-// Lua's own libraries, and nothing else.
+// The editor definitions cover exactly what methods, client code and specs can use
+// beyond the standard Lua libraries.
 func TestDefinitionsAreComplete(t *testing.T) {
 	source, err := project.ReadFile("project/types/syncsh.lua")
 	if err != nil {
@@ -58,7 +59,7 @@ func TestDefinitionsAreComplete(t *testing.T) {
 			defined[strings.NewReplacer("t:", "syncsh.Test.", "client:", "syncsh.Client.").Replace(m[1]+m[2])] = true
 		}
 	}
-	maps.DeleteFunc(defined, func(name string, _ bool) bool { return strings.HasPrefix(name, "syncsh.Response.") }) // TestHTTP of the shell
+	maps.DeleteFunc(defined, func(name string, _ bool) bool { return strings.HasPrefix(name, "syncsh.Response.") }) // covered by the shell's TestHTTP
 
 	offered := map[string]bool{}
 	for name := range strings.FieldsSeq(machineNames(t) + clientNames(t) + specNames(t)) {
@@ -66,7 +67,7 @@ func TestDefinitionsAreComplete(t *testing.T) {
 	}
 	l := lua.NewState()
 	defer l.Close()
-	l.SetGlobal("arg", l.NewTable()) // Lua's own program has it
+	l.SetGlobal("arg", l.NewTable()) // the standalone Lua interpreter defines it
 	l.G.Global.ForEach(func(k, v lua.LValue) {
 		delete(offered, k.String())
 		if lib, ok := v.(*lua.LTable); ok {
@@ -88,7 +89,8 @@ func TestDefinitionsAreComplete(t *testing.T) {
 	}
 }
 
-// machineNames is what methods reach, by the list that luafsm's tests keep.
+// machineNames returns the names available to methods, from the list that
+// luafsm's tests maintain.
 func machineNames(t *testing.T) string {
 	list, err := os.ReadFile("../../luafsm/testdata/reachable.txt")
 	if err != nil {
@@ -97,7 +99,7 @@ func machineNames(t *testing.T) string {
 	return regexp.MustCompile(`(?m)^\(string\).*$| \w+$`).ReplaceAllString(string(list), "")
 }
 
-// clientNames is what syncsh run has.
+// clientNames returns the names available in syncsh run.
 func clientNames(t *testing.T) string {
 	var b bytes.Buffer
 	s := shell.New(shell.Config{Cluster: shelltest.New(), Out: &b, Err: io.Discard})
@@ -115,7 +117,7 @@ timer:stop()
 	return b.String()
 }
 
-// specNames is what syncsh test has.
+// specNames returns the names available in syncsh test.
 func specNames(t *testing.T) string {
 	file := filepath.Join(t.TempDir(), "names_spec.lua")
 	if err := os.WriteFile(file, []byte(listing+`
@@ -144,8 +146,8 @@ end)`), 0o600); err != nil {
 	return r.Tests[0].Output
 }
 
-// The language server of Lua's editors has nothing to say about what syncsh init writes,
-// and about the library with the same definitions.
+// The Lua language server reports no problems in the files that syncsh init writes, or
+// in the library when checked with the same definitions.
 func TestLanguageServer(t *testing.T) {
 	program, err := exec.LookPath("lua-language-server")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The log tells who sent a command, and no key of a user.
-func TestLogTellsUsers(t *testing.T) {
+// The log shows who sent a command, but never a user's key.
+func TestLogShowsUsers(t *testing.T) {
 	key := []byte(strings.Repeat("K", 32))
 	call := command.AppendCall(nil, 0, 0, "counter", "inc", nil)
 	data := command.AppendBatchHead(nil, command.BatchHead{Clock: 0, Seed: 1, Count: 4})

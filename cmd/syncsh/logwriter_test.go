@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A reader that stalls costs lines, never time, and is told how many it missed.
+// If the reader stalls, the writer drops lines instead of blocking, and later
+// reports how many it dropped.
 func TestLogWriterDropsForStalledReader(t *testing.T) {
 	t.Parallel()
 	const written = 3 * logLinesMax

@@ -37,30 +37,30 @@ func TestMain(m *testing.M) {
 	}})
 }
 
-// tests are run by the process that is not itself a command.
+// tests runs the tests, unless testscript has started this binary as a command.
 type tests struct{ *testing.M }
 
 func (m tests) Run() int {
 	wiretest.ForgetEnv()
 	wiretest.Waiting()
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the commands would ignore it
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // otherwise, under nohup, the commands would ignore SIGHUP
 	return m.M.Run()
 }
 
-// TestScripts runs testdata/script. Beside testscript's own commands there are
+// TestScripts runs testdata/script. In addition to testscript's own commands, there are
 //
-//	exits CODE COMMAND...  runs a command that must end with this exit code
+//	exits CODE COMMAND...  runs a command that must exit with CODE
 //	late CODE TEXT COMMAND...
-//	                       the same for one whose time, the word TIME, is over; its
-//	                       standard error must match. It is given more of it as long
-//	                       as it does not: a busy machine may not get as far in it
-//	cluster [FILE...]      starts a node, its data in $WORK/n1, deploys counter, kv and
-//	                       lock or the files, and sets SYNCSH_CONNECT
-//	lie                    sends the node what no correct member sends
-//	off                    ends the node as a crash would
-//	on                     starts it again with its data
-//	secured                starts a node at $SECURED that wants the key in cluster.key or a
-//	                       login, in front of the cluster
+//	                       likewise, for a command that times out; its standard error
+//	                       must match TEXT. The word TIME is replaced by a timeout, which
+//	                       is raised until it matches, since a busy host may be too slow
+//	cluster [FILE...]      starts a node with its data in $WORK/n1, deploys the files (by
+//	                       default counter, kv and lock), and sets SYNCSH_CONNECT
+//	lie                    sends the node a message that no correct member would send
+//	off                    stops the node as a crash would
+//	on                     restarts it with its data
+//	secured                starts a node at $SECURED that requires the key in cluster.key
+//	                       or a login
 //	cutoff FILE            removes the last byte of a file
 //
 // and those of storageCmds, codeCmds and reportCmds. Nothing listens at $NOBODY.
@@ -149,7 +149,7 @@ func cutoff(ts *testscript.TestScript, _ bool, args []string) {
 
 type clusterKey struct{}
 
-// testCluster is a node of a script.
+// testCluster is the node that a script runs against.
 type testCluster struct {
 	dir  string
 	addr string
@@ -210,7 +210,7 @@ func (c *testCluster) lie(*testscript.TestScript, []string) error {
 		return err
 	}
 	defer cl.Close()
-	for { // until the node has seen it
+	for { // wait until the node raises an alarm
 		if s, err := cl.NodeStatus(ctx); err != nil || len(s.Alarms) > 0 {
 			return err
 		}
@@ -220,8 +220,8 @@ func (c *testCluster) lie(*testscript.TestScript, []string) error {
 func (c *testCluster) start() error {
 	conf := node.Config{Name: "n1", Addr: c.addr, Data: c.dir, Single: true, Build: "test"}
 	n, err := node.Start(conf)
-	// A command that another script starts at this moment has, until it runs, a
-	// copy of all that this process has open, the lock and the port of a killed node too.
+	// A command that another script is just starting holds a copy of all this process's
+	// descriptors until it calls exec, including the lock and the port of a killed node.
 	held := func() bool { return errors.Is(err, persist.ErrLocked) || errors.Is(err, syscall.EADDRINUSE) }
 	for deadline := time.Now().Add(patience); held() && time.Now().Before(deadline); {
 		runtime.Gosched()

@@ -48,14 +48,14 @@ var indentedBlock = regexp.MustCompile(`(?m)(^  .*\n?)+`)
 func prepareManText(cmd *cobra.Command) {
 	cmd.Long = indentedBlock.ReplaceAllString(cmd.Long, "```\n$0\n```\n")
 	if f := cmd.Flags().Lookup("name"); f != nil && f.DefValue != "" {
-		f.DefValue = "HOSTNAME" // not that of the machine that writes the page
+		f.DefValue = "HOSTNAME" // not the name of the host that generates the page
 	}
 	for _, c := range cmd.Commands() {
 		prepareManText(c)
 	}
 }
 
-// Every command that prints something for programs has --json.
+// Every command whose output a program might read has --json.
 func TestJSONEverywhere(t *testing.T) {
 	without := map[string]string{
 		"syncsh node":       "logs, with --log-format json",

@@ -8,7 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Raft spells an id as status does, so memberError finds it.
+// Raft formats an id the same way as status, so memberError can find it in the
+// message.
 func TestMemberErrorNamesTheMember(t *testing.T) {
 	twice := raft.Member{ID: 0xabc, Role: raft.Voter}
 	_, err := raft.New(raft.Config{ID: twice.ID}, raft.Initial{

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// The service manager is told when the node serves, and when it ends.
+// The node notifies the service manager when it is ready and when it stops.
 func TestNotify(t *testing.T) {
 	names := []string{filepath.Join(t.TempDir(), "notify")}
 	if runtime.GOOS == "linux" {
@@ -30,7 +30,7 @@ func TestNotify(t *testing.T) {
 		told := func(want string) {
 			t.Helper()
 			b := make([]byte, 100)
-			l.SetReadDeadline(time.Now().Add(patience)) // reading reports it
+			l.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
 			if n, err := l.Read(b); err != nil || string(b[:n]) != want {
 				t.Fatalf("%s: %q, %v; want %s", name, b[:n], err, want)
 			}
@@ -45,7 +45,8 @@ func TestNotify(t *testing.T) {
 	}
 }
 
-// The log says what is possible and probably not wanted.
+// The node logs a warning about settings that are valid but probably
+// unintended.
 func TestNodeAdvises(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)

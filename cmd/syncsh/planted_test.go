@@ -29,8 +29,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// These tests plant the faults that verify, restore, status and doctor exist to catch. Each
-// command must report each fault, in its output and its exit code, with and without --json.
+// These tests inject the faults that verify, restore, status and doctor exist to catch.
+// Each command must report each fault, in its output and its exit code, with and without
+// --json.
 
 // reports runs a command with and without --json. It returns an error unless both runs exit
 // with the given code and print something that matches the pattern.
@@ -314,7 +315,8 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	}
 }
 
-// status warns about a setup that is healthy, but not what its operator thinks it is.
+// status warns about a setup that is healthy but differs from what its operator
+// probably expects.
 func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	t.Parallel()
 	c, other := newPlantedCluster(t, 2, node.Config{}), newPlantedCluster(t, 1, node.Config{})
@@ -337,8 +339,8 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	warns(`durability: async on n2, fsync on n1`, c.addrs[0])
 }
 
-// A node without a data directory is a new cluster after a restart. That is no matter of
-// permissions.
+// A node without a data directory restarts as a new cluster. A watch must not report
+// that as a permission error.
 func TestWatchOfReplacedCluster(t *testing.T) {
 	t.Parallel()
 	c := newPlantedCluster(t, 1, node.Config{})

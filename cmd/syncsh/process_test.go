@@ -39,14 +39,15 @@ func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process
 	return p
 }
 
-// The lock of a killed node is free only after a moment.
+// A node waits for the directory's lock, because a killed node takes a moment
+// to release it.
 func TestStartWaitsForTheLock(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "d")
 	held, err := persist.Open(data, persist.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer held.Close() // only a lock
+	defer held.Close() // only a lock, so an error doesn't matter
 	p := startProcess(t, "--data", data, "--log-level", "debug")
 	p.AwaitLine(t, "waiting for the data directory")
 	if err := held.Close(); err != nil {
@@ -57,7 +58,7 @@ func TestStartWaitsForTheLock(t *testing.T) {
 
 func TestStartUnlocked(t *testing.T) {
 	for name, k := range map[string]struct {
-		fails    int // with ErrLocked
+		fails    int // number of attempts that fail with ErrLocked
 		then     error
 		patience time.Duration
 		want     error
@@ -89,7 +90,7 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump:   exitUsage,
 		syscall.ENOSPC:      exitFailed,
 		persist.ErrDead:     exitFailed,
-		os.ErrPermission:    exitFailed, // while it runs; startError knows of the start
+		os.ErrPermission:    exitFailed, // at run time; startError handles it at startup
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
 		if got := exitCode(damageError(err)); got != want {
@@ -106,7 +107,8 @@ func TestDamageError(t *testing.T) {
 	}
 }
 
-// A name that two members have is not guessed: the ids are listed.
+// If two members have the same name, the error lists their ids instead of
+// picking one.
 func TestPickMember(t *testing.T) {
 	members := []client.Member{
 		{Name: "n1", ID: "0a", Role: "voter", Alive: true},
@@ -127,7 +129,7 @@ func TestPickMember(t *testing.T) {
 	}
 }
 
-// Nobody waits for the answer of a timer's call, so its error is in the log.
+// No client receives the result of a timer's call, so its error is logged.
 func TestFailedTimerIsLogged(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "bell.lua")
 	source := "local Bell = object 'bell'\nfunction Bell:init() after(0, 'ring') end\nfunction Bell.replicated:ring() error('cracked') end"
@@ -137,11 +139,12 @@ func TestFailedTimerIsLogged(t *testing.T) {
 	startProcess(t, "--log-level", "warn", script).AwaitLine(t, `level=WARN msg="timer failed" node=n1 object=bell method=ring err="bell.lua:3: cracked" times=1`)
 }
 
-// A node that holds still leaves the outcome of a call unknown.
+// A call to a paused node times out with an unknown outcome.
 func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
 
-// inTime runs a test of what happens when a timeout is over. The test says false when the
-// machine did not get through what comes before within it, and is given more.
+// inTime runs a test of what happens when a timeout expires. The test returns false if
+// the host was too slow to finish the preceding steps within the timeout, and is then
+// retried with a longer one.
 func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {
@@ -156,8 +159,8 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	_, addr, _ := strings.Cut(ready, "addr=")
 	addr, _, _ = strings.Cut(addr, " ")
 	p.AwaitLine(t, "msg=deployed")
-	// The first call connects and opens the session, while the node still answers:
-	// without a connection nothing would have happened.
+	// The first call connects and opens the session while the node still responds.
+	// Without a connection, the next call would fail as not sent.
 	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", timeout, "-")
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -182,14 +185,15 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	if !p.Signal(syscall.SIGSTOP) {
 		t.Fatal(p.Crash())
 	}
-	// Sent is not stopped: on another processor the node may still answer.
+	// Wait until the signal has taken effect: the node may still be responding on
+	// another CPU.
 	if _, err := syscall.Wait4(p.Pid(), nil, syscall.WUNTRACED, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(in, "counter:inc()\n"); err != nil {
 		t.Fatal(err)
 	}
-	in.Close() // the process ends by itself
+	in.Close() // the process then exits by itself
 	err = cmd.Wait()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != exitTimeout || !strings.Contains(stderr.String(), "timeout: ") {

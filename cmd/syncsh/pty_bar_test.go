@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// Long work shows how far it is, on a terminal and not to programs.
+// Long operations show a progress bar on a terminal, but not in output for
+// programs.
 func TestBars(t *testing.T) {
 	data := t.TempDir()
 	nodes := nodesIn(t, 1, func(c *node.Config) { c.Data = filepath.Join(data, "n1") })

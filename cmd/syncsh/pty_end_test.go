@@ -17,12 +17,12 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// endsWith waits for the process of a terminal to end, and compares its exit code
-// and how it leaves the terminal.
+// endsWith waits for the terminal's process to exit, and checks its exit code and
+// the state in which it leaves the terminal.
 func (p *person) endsWith(cmd *exec.Cmd, code int) {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
-	cmd.Wait()                                                           // the code tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
+	cmd.Wait()                                                           // the exit code is checked below
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		p.t.Fatalf("exit code %d, want %d", got, code)
 	}
@@ -45,9 +45,9 @@ func (p *person) endsWith(cmd *exec.Cmd, code int) {
 	}
 }
 
-// A REPL that is told to end, at its prompt or while code runs, gives the terminal
-// back and leaves no directory behind.
-func TestTerminalIsTold(t *testing.T) {
+// When the REPL receives a termination signal, at its prompt or while running
+// code, it restores the terminal and leaves no directory behind.
+func TestTerminalOnSignal(t *testing.T) {
 	for _, k := range []struct {
 		name, keys, seen string
 		signal           syscall.Signal
@@ -75,7 +75,7 @@ func TestTerminalIsTold(t *testing.T) {
 	}
 }
 
-// At a terminal a secret is not shown, and Ctrl-C gives the terminal back.
+// A secret typed at a terminal is not echoed, and Ctrl-C restores the terminal.
 func TestLoginAtTerminal(t *testing.T) {
 	secret := secure.NewSecret().String()
 	p, cmd := sit(t, "login")

@@ -102,7 +102,7 @@ func TestPromptRemembers(t *testing.T) {
 	p.enters(".history 2", "\n_ * 2\n_ + 5\n")
 	p.enters(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
 
-	// Rows beyond those displayed are too wide for the terminal.
+	// Rows after the displayed ones are too wide for the terminal.
 	p.enters("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
 	p.enters(".page", "\n99  "+strings.Repeat("x", 90))
 	p.leave(cmd)
@@ -131,7 +131,8 @@ func TestPromptEditsBlocks(t *testing.T) {
 	p.leave(cmd)
 }
 
-// A watch outlasts an outage, and .edit does not undo a deploy made while it was open.
+// A watch survives an outage, and .edit does not undo a deploy made while the editor
+// was open.
 func TestPromptOnCluster(t *testing.T) {
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	price := func(n string) {
@@ -183,10 +184,11 @@ func TestPromptInterrupts(t *testing.T) {
 	p.sees("begun\n")
 	p.types("\x03")
 	p.sees("interrupted\n" + prompt)
-	p.enters("6 * 7", "\n42\n") // not taken by the abandoned read
+	p.enters("6 * 7", "\n42\n") // the interrupted io.read must not consume this line
 	p.enters(`io.write("\27]0;title\27[8m\n")`, `\027]0;title\027[8m`)
 
-	// A command that ignores signals and has changed the terminal.
+	// Interrupt a command that ignores signals and has changed the terminal's
+	// modes.
 	p.types(`os.execute("trap '' TERM HUP; stty raw; echo be''gun; while kill -0 $PPID; do sleep 0.05; done 2>/dev/null")` + "\r")
 	p.sees("begun")
 	for _, signal := range []os.Signal{syscall.SIGHUP, syscall.SIGTERM} {

@@ -25,7 +25,7 @@ func inShell(t *testing.T, args ...string) (*person, *exec.Cmd) {
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
-		cmd.Process.Kill() // it has ended when the test passed
+		cmd.Process.Kill() // it has already exited if the test passed
 	})
 	go p.look()
 	return p, cmd

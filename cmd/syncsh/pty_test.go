@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// person is somebody at a terminal.
+// person simulates a user at a terminal.
 type person struct {
 	t    *testing.T
 	tty  *os.File
@@ -26,13 +26,14 @@ type person struct {
 	cond *sync.Cond
 	seen []byte
 	gone bool
-	all  []byte // that have come
+	all  []byte // all bytes received so far
 }
 
 // escapes are the control sequences with which readline redraws its line.
 var escapes = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
 
-// sit opens a REPL in a terminal of 80 columns; without args on an embedded node.
+// sit opens a REPL in an 80-column terminal. Without args, the REPL uses an
+// embedded node.
 func sit(t *testing.T, args ...string) (*person, *exec.Cmd) {
 	t.Helper()
 	return sitAt(t, 80, args...)
@@ -40,7 +41,7 @@ func sit(t *testing.T, args ...string) (*person, *exec.Cmd) {
 
 func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	t.Helper()
-	exe, err := os.Executable() // testscript makes the test binary the command
+	exe, err := os.Executable() // testscript makes the test binary act as the command
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
-		cmd.Process.Kill() // it has ended when the test passed
+		cmd.Process.Kill() // it has already exited if the test passed
 	})
 	go p.look()
 	return p, cmd
@@ -80,7 +81,7 @@ func (p *person) look() {
 	}
 }
 
-// count is how much has come to the terminal.
+// count returns how much output the terminal has received.
 func (p *person) count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +90,8 @@ func (p *person) count() int {
 
 var patience = wiretest.Patience
 
-// until waits for what was seen to be as wanted; ok is asked with the lock held.
+// until waits until ok accepts the output so far. It calls ok with the lock
+// held.
 func (p *person) until(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
@@ -109,7 +111,7 @@ func (p *person) until(ok func() bool, complaint func() string) {
 	}
 }
 
-// sees waits until text appears after what was seen before.
+// sees waits until text appears after the previous match.
 func (p *person) sees(text string) {
 	p.t.Helper()
 	p.seesOne(text)
@@ -128,7 +130,7 @@ func (p *person) seesOne(texts ...string) string {
 				return true
 			}
 		}
-		p.seen = p.seen[max(len(p.seen)-8<<10, 0):] // or long output takes quadratic time
+		p.seen = p.seen[max(len(p.seen)-8<<10, 0):] // otherwise long output takes quadratic time
 		return false
 	}, func() string { return fmt.Sprintf("did not see %q but %q", texts, plain) })
 	return seen
@@ -137,7 +139,7 @@ func (p *person) seesOne(texts ...string) string {
 func (p *person) types(keys string) {
 	p.t.Helper()
 	written := make(chan error, 1)
-	go func() { // a terminal that nobody reads takes some pages, and then waits
+	go func() { // writes block after a few pages if nobody reads the terminal
 		_, err := p.tty.WriteString(keys)
 		written <- err
 	}()
@@ -170,7 +172,7 @@ func TestTerminal(t *testing.T) {
 	p.types("5)\r")
 	p.sees("6\n")
 
-	// A further line until the chunk is complete.
+	// The REPL prompts for more lines until the chunk is complete.
 	p.types("for i = 1, 2 do\r")
 	p.sees("... ")
 	p.types("\r")
@@ -181,7 +183,8 @@ func TestTerminal(t *testing.T) {
 	p.types("counter.value\r")
 	p.sees("9\n" + prompt)
 
-	// Ctrl-C clears a line, an unfinished chunk, and ends what runs.
+	// Ctrl-C clears the line, discards an unfinished chunk, and interrupts running
+	// code.
 	p.types("nonsense\x03")
 	p.sees("^C")
 	p.sees(prompt)
@@ -191,20 +194,20 @@ func TestTerminal(t *testing.T) {
 	p.sees(prompt)
 	for _, endless := range []string{"sleep(1000)", "while true do end"} {
 		p.types("print('be' .. 'gun') " + endless + "\r")
-		p.sees("begun\n") // readline has left the terminal: Ctrl-C is a signal now
+		p.sees("begun\n") // readline has released the terminal, so Ctrl-C now sends a signal
 		p.types("\x03")
 		p.sees("interrupted\n")
 		p.sees(prompt)
 	}
 
-	// An interrupt while nothing runs, as of a Ctrl-C before the prompt is there,
-	// does not end it.
+	// An interrupt while no code is running, such as a Ctrl-C before the prompt
+	// appears, does not end the REPL.
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 
-	// An error does not end it; a timer prints above the line that is typed. On a busy
-	// machine the interrupt may be there as late as when the input runs.
+	// An error does not end the REPL, and a timer prints above the line being typed.
+	// On a busy host, the earlier interrupt may arrive only when this input runs.
 	const wrong, late = "no object or variable 'countr'; did you mean 'counter'?\n", "interrupted\n"
 	for p.types("countr\r"); p.seesOne(wrong, late) == late; p.types("countr\r") {
 		p.sees(prompt)
@@ -216,7 +219,7 @@ func TestTerminal(t *testing.T) {
 
 	p.sees(prompt)
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("Ctrl-D: %v", err)
 	}
@@ -226,11 +229,11 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
-// leave ends the REPL, which is at its prompt, and returns its history.
+// leave exits the REPL, which must be at its prompt, and returns its history.
 func (p *person) leave(cmd *exec.Cmd) string {
 	p.t.Helper()
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("Ctrl-D: %v", err)
 	}
@@ -246,20 +249,22 @@ func TestTerminalShows(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 
-	// A hint while the arguments are typed; Tab types no name that is only a hint.
+	// A hint appears while the arguments are typed. Tab does not insert a name that
+	// is only a hint.
 	p.types("counter:inc(")
 	p.sees("counter:inc(by?: number) -> number  Adds `by` (default 1) and returns the new v")
 	p.types("\t")
 	p.types("2)\r")
 	p.sees("counter:inc(2)\n2\n")
 
-	// The prompt names the user of .as.
+	// The prompt shows the user selected with .as.
 	p.types(".as shop:zoë\r")
 	p.sees(" as shop:zoë> ")
 	p.types(".as\r")
 	p.sees(prompt)
 
-	// Records as columns, long values cut, all of them with .all.
+	// Records are shown in columns. Long values are truncated, and .all shows them
+	// in full.
 	p.types("{{id = 1, owner = 'ann'}, {id = 20, owner = 'bob'}}\r")
 	p.sees("}}\nid  owner\n 1  ann\n20  bob\n")
 	p.types("(function() local t = {} for i = 1, 500 do t[i] = 'tea' end return t end)()\r")
@@ -273,7 +278,7 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("387\n")
 	p.sees(prompt)
 
-	// Where an error is; what a method is made of.
+	// The REPL shows the position of an error, and the source of a method.
 	p.types("x = = 3\r")
 	p.sees("syntax error near '='\n    1 | x = = 3\n      |     ^\n")
 	p.types("kv:set('id', 1234567890123456789)\r")
@@ -284,7 +289,7 @@ func TestTerminalShows(t *testing.T) {
 	p.types(".stale\r")
 	p.sees(".stale is off\n")
 
-	// One Ctrl-C clears the line, a list of completions or not.
+	// One Ctrl-C clears the line, even if a list of completions is open.
 	p.types("counter:\t")
 	p.sees("get( inc( set(")
 	p.types("\x03")
@@ -292,11 +297,11 @@ func TestTerminalShows(t *testing.T) {
 	p.types("counter.value\r")
 	p.sees("> counter.value\n2\n" + prompt)
 
-	// A recalled line is the line that was typed.
+	// A recalled line is identical to the line that was typed.
 	p.types("kv:set('key1', 'hello')\r")
 	p.sees("\nnil\n" + prompt)
 	p.types("\x1b[A\r")
-	p.sees("\n\"hello\"\n" + prompt) // what was there before
+	p.sees("\n\"hello\"\n" + prompt) // set returns the previous value
 	p.types("kv:get('ke\t")
 	p.sees("kv:get('key1'")
 	p.types(")\r")
@@ -305,8 +310,9 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("kv: ")
 	p.sees(prompt)
 
-	// The history is searched. Its file has no secret, recalled and changed or not,
-	// but the session has.
+	// The history can be searched. Lines with a secret stay in the session's
+	// history but never reach the history file, even if they are recalled and
+	// edited.
 	p.types("\x12inc(2\r")
 	p.sees("counter:inc(2)\n4\n")
 	p.types("db_password = 'hunter2'\r")
@@ -320,10 +326,10 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("... ")
 	p.types("'hunter4'}\r")
 	p.sees(prompt)
-	p.types("\x1b[A; t.n = 1\r") // recalled as one, and changed
+	p.types("\x1b[A; t.n = 1\r") // recall both lines as one entry, and edit it
 	p.sees(prompt)
 
-	// A narrower terminal: the hint is cut, the line is not.
+	// In a narrower terminal the hint is truncated, but the input line is not.
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 24, Cols: 40}); err != nil {
 		t.Fatal(err)
 	}
@@ -339,8 +345,9 @@ func TestTerminalShows(t *testing.T) {
 	}
 }
 
-// What is typed as other shells take it: no Lua, but told what to type; an error
-// that was caught is text, and help is as wide as the terminal.
+// Input in the syntax of other shells is not valid Lua, so the REPL suggests
+// what to type. A caught error prints as text, and help fits the terminal's
+// width.
 func TestTerminalAdvises(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -398,8 +405,9 @@ func TestTerminalAdvises(t *testing.T) {
 	p.leaves(cmd)
 }
 
-// What .explain and .time say; .watch with a period draws in one place until
-// Ctrl-C; a Ctrl-D that is typed while something runs leaves afterwards.
+// TestTerminalTools checks the output of .explain and .time, that .watch with a
+// period redraws in place until Ctrl-C, and that a Ctrl-D typed while code is
+// running exits afterwards.
 func TestTerminalTools(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -425,7 +433,8 @@ func TestTerminalTools(t *testing.T) {
 	p.types(".stop\r")
 	p.sees(prompt)
 
-	// The line of the file that was to be deployed, not of the one that is.
+	// The error quotes the line from the file being deployed, not from the deployed
+	// version.
 	file := strings.TrimSuffix(cmd.Path, "/syncsh") + "/counter.lua"
 	source := "local Counter = object \"counter\"\nfunction Counter.replicated:inc(by)\n  self.n = = by\nend\n"
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
@@ -435,7 +444,7 @@ func TestTerminalTools(t *testing.T) {
 	p.sees("    3 |   self.n = = by\n      |            ^\n")
 	p.sees(prompt)
 
-	// A traceback of what was typed before.
+	// A traceback includes functions from earlier inputs.
 	p.types("function inner() error('boom') end function outer() inner() end\r")
 	p.sees(prompt)
 	p.types("outer() print('no')\r")
@@ -448,7 +457,7 @@ func TestTerminalTools(t *testing.T) {
 	p.leave(cmd)
 }
 
-// A script that is pasted, or typed line by line, is deployed as one.
+// A script that is pasted or typed line by line is deployed as a single script.
 func TestTerminalDefines(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -467,7 +476,7 @@ func TestTerminalDefines(t *testing.T) {
 	p.leave(cmd)
 }
 
-// The oldest input stays there however often Up is pressed, in the first session too.
+// Pressing Up repeatedly stops at the oldest input, even in the first session.
 func TestTerminalRecallsFirst(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -488,8 +497,8 @@ func TestTerminalRecallsFirst(t *testing.T) {
 	p.leave(cmd)
 }
 
-// .edit deploys what the editor leaves, and what could not be deployed is not lost:
-// the editor here makes a mistake first and mends it when it sees it again.
+// .edit deploys what the editor saves, and keeps the text if the deploy fails. This
+// editor first makes a mistake, and fixes it when it is given the text again.
 func TestTerminalEdits(t *testing.T) {
 	editor := t.TempDir() + "/editor"
 	script := "#!/bin/sh\nif grep -q 'x = = 1' \"$1\"; then sed -e '/x = = 1/d' -e 's/by or 1/by or 10/' \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n" +
@@ -512,8 +521,8 @@ func TestTerminalEdits(t *testing.T) {
 	p.sees("\n11\n" + prompt)
 	p.leave(cmd)
 
-	// A new object, and a script that came from a file: that is written too, unless it was
-	// changed meanwhile.
+	// .edit also works on a new object and on a script that was loaded from a file. That
+	// file is updated too, unless it has changed in the meantime.
 	dir := t.TempDir()
 	editor, file := dir+"/editor", dir+"/tins.lua"
 	script = "#!/bin/sh\nsed -e 's/ \"stock/ \"goods/' -e 's/or 1/or 10/' \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n"
@@ -548,14 +557,15 @@ func TestTerminalEdits(t *testing.T) {
 	p.sees(prompt)
 	p.leave(cmd)
 
-	t.Setenv("EDITOR", "false") // as an editor that was left without writing
+	t.Setenv("EDITOR", "false") // like an editor that quits without saving
 	p, cmd = sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
 	p.sees("false: exit status 1; set $EDITOR to use another program; nothing was deployed\n" + prompt)
 	p.leave(cmd)
 
-	// One that fails after it wrote, as vi after :w and :cq, leaves its file.
+	// If the editor fails after saving, as vi does after :w and :cq, its file is
+	// kept.
 	t.Setenv("TMPDIR", t.TempDir())
 	if err := os.WriteFile(editor, []byte("#!/bin/sh\necho '-- much work' >>\"$1\"; exit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
@@ -576,8 +586,9 @@ func TestTerminalEdits(t *testing.T) {
 	}
 }
 
-// What others stored, wrote or raised does not reach the terminal as a command for it.
-func TestTerminalObeysNobody(t *testing.T) {
+// Escape sequences in other users' data, source code or errors never reach the
+// terminal.
+func TestTerminalEscapesUntrustedText(t *testing.T) {
 	file := t.TempDir() + "/evil.lua"
 	source := "--- Doc \x1b]0;evil\a.\nlocal E = object 'evil'\n--- Doc \x1b]0;evil\a.\nfunction E.replicated:go() print('\\27]0;evil\\7') error('\\27]0;evil\\7') end\n" +
 		"function E.replicated:tell() emit('\\27]0;evil\\7', 1) end\n"
@@ -610,8 +621,9 @@ func TestTerminalObeysNobody(t *testing.T) {
 	}
 }
 
-// The majority dies, and then the node that the REPL talks to: it says once that
-// there is no leader, and goes on with those that are left.
+// A majority of the nodes fails, and then the node that the REPL is connected
+// to. The REPL reports once that there is no leader, and continues with the
+// remaining nodes.
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
 	p, cmd := sit(t, "dev")
@@ -640,7 +652,8 @@ func TestTerminalLosesLeader(t *testing.T) {
 	p.leave(cmd)
 }
 
-// A text and a number look different at a terminal, not only in the REPL.
+// At a terminal, strings and numbers look different in other commands too, not
+// only in the REPL.
 func TestTerminalQuotesText(t *testing.T) {
 	c := wiretest.Addrs(t, 1)[0]
 	node, _ := sit(t, "node", "--addr", c, "--expect", "1", "--name", "n1")
@@ -658,13 +671,14 @@ func TestTerminalColours(t *testing.T) {
 		p, cmd := sit(t)
 		p.sees(prompt)
 		p.types("counter:inc(5)\r")
-		p.sawRaw(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n") // the line as it stays, and its result
+		p.sawRaw(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n") // the final input line, and its result
 		p.sees(prompt)
 		p.leave(cmd)
 	}
 }
 
-// sawRaw waits for the result 5 and tells whether sequences came with it.
+// sawRaw waits for the result 5, and checks that the escape sequences are
+// present or absent, as want specifies.
 func (p *person) sawRaw(want bool, sequences ...string) {
 	p.t.Helper()
 	result := regexp.MustCompile(`inc\((\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\)\r\n(?:\x1b\[\?2004l)?(\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\r\n`)
@@ -683,8 +697,7 @@ func (p *person) sawRaw(want bool, sequences ...string) {
 	}, func() string { return fmt.Sprintf("no result in %q", p.seen) })
 }
 
-// TestTerminalPastes: what a paste writes to the terminal grows with its length, not with
-// its square.
+// The output that a paste causes is linear in its length, not quadratic.
 func TestTerminalPastes(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -707,7 +720,8 @@ func TestTerminalPastes(t *testing.T) {
 	p.leave(cmd)
 }
 
-// Home, End and the words to the left and right, as different terminals send them.
+// Home, End, word left and word right work with the sequences that different
+// terminals send.
 func TestTerminalKeys(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -716,7 +730,7 @@ func TestTerminalKeys(t *testing.T) {
 		{"\x1b[1~", "\x1b[4~", "\x1b[1;5D", "\x1b[1;5C"},
 		{"\x1b[7~", "\x1b[8~", "\x1bOd", "\x1bOc"},
 	} {
-		for _, keys := range []string{fmt.Sprint("b", i, " c"), k.home, "a ", k.right, "x", k.end, " d", k.left, "5 "} { // each as a person does
+		for _, keys := range []string{fmt.Sprint("b", i, " c"), k.home, "a ", k.right, "x", k.end, " d", k.left, "5 "} { // send each separately, as a person would
 			p.types(keys)
 		}
 		p.types("\r")

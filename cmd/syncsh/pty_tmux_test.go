@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// window is the REPL in a real terminal, tmux: what stands on its screen is compared,
-// not what was written to it.
+// window is the REPL running in a real terminal, tmux. Tests check the contents of
+// its screen, not the bytes written to it.
 type window struct {
 	t      *testing.T
 	socket string
 }
 
-// openWindow starts the REPL on an embedded node in a terminal of so many columns; home
-// is where it keeps its history.
+// openWindow starts the REPL with an embedded node in a terminal of the given width.
+// The REPL keeps its history in home.
 func openWindow(t *testing.T, columns, home string) *window {
 	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {
@@ -34,7 +34,7 @@ func openWindow(t *testing.T, columns, home string) *window {
 	}
 	w := &window{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(home, "state"), filepath.Join(home, "syncsh"))
-	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() }) // it may have ended
+	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() }) // it may have exited already
 	w.shows(prompt)
 	return w
 }
@@ -48,7 +48,8 @@ func (w *window) tmux(args ...string) string {
 	return string(out)
 }
 
-// keys presses keys by the names that tmux has for them, such as Home and end; others are typed.
+// keys presses keys given by their tmux names, such as Home and End. Other strings are typed as
+// text.
 func (w *window) keys(keys ...string) {
 	w.t.Helper()
 	w.tmux(append([]string{"send-keys"}, keys...)...)
@@ -64,7 +65,7 @@ func (w *window) paste(text string) {
 	w.tmux("paste-buffer", "-p")
 }
 
-// shows waits until the screen ends with a text.
+// shows waits until the screen ends with the given text.
 func (w *window) shows(text string) {
 	w.t.Helper()
 	var screen string
@@ -77,8 +78,8 @@ func (w *window) shows(text string) {
 	w.t.Fatalf("the screen does not end with %q:\n%s", text, screen)
 }
 
-// A function of several lines comes back as one entry, in this session and the next, and
-// is edited as it stands on the screen.
+// A multi-line function is recalled as one history entry, in this session and the next,
+// and can be edited as it appears on the screen.
 func TestWindowHistory(t *testing.T) {
 	const source = "function double(x)\n\tlocal y = x -- 語\n  return x + y\nend\n"
 	const screen = prompt + "function double(x)\n    local y = x -- 語\n  return x + y\nend"
@@ -90,9 +91,9 @@ func TestWindowHistory(t *testing.T) {
 	w.shows("\n8\n" + prompt)
 	w.keys("Up", "Up")
 	w.shows(screen)
-	w.keys("Left", "Left", "Left", "Left", "BSpace", "8") // the y at the end of the line above
+	w.keys("Left", "Left", "Left", "Left", "BSpace", "8") // the y at the end of the previous line
 	w.shows("\n  return x + 8\nend")
-	w.keys("Home", "Home", "M-f", "re") // the begin of the line, then that of all
+	w.keys("Home", "Home", "M-f", "re") // the start of the line, then of the whole input
 	w.shows("\n" + prompt + "function redouble(x)\n    local y = x -- 語\n  return x + 8\nend")
 	w.keys("Enter", "redouble(4)", "Enter")
 	w.shows("\n12\n" + prompt)
@@ -111,7 +112,7 @@ func TestWindowHistory(t *testing.T) {
 	w.shows(prompt + "function typed()\n    return 5\n- -- five\nend")
 }
 
-// A long paste is shown short, and is all there.
+// A long paste is abbreviated on the screen, but none of it is lost.
 func TestWindowPaste(t *testing.T) {
 	w := openWindow(t, "60", t.TempDir())
 	w.paste(strings.Repeat("0123456789 語", 4000) + "'")

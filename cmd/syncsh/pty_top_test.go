@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// frame waits until the screen of `syncsh top` shows a whole picture that is as
-// wanted, and forgets what came before it.
+// frame waits until `syncsh top` has drawn a complete screen that ok accepts,
+// and discards the earlier output.
 func (p *person) frame(what string, ok func(lines []string) bool) {
 	p.t.Helper()
 	p.until(func() bool {
@@ -37,7 +37,8 @@ func (p *person) frame(what string, ok func(lines []string) bool) {
 	}, func() string { return fmt.Sprintf("did not see %s; after the last picture %q", what, p.seen) })
 }
 
-// line tells whether one has all the words, one after the other.
+// line returns a predicate that reports whether some line contains all the
+// words, in order.
 func line(words ...string) func(lines []string) bool {
 	return func(lines []string) bool {
 		for _, l := range lines {
@@ -58,22 +59,22 @@ func line(words ...string) func(lines []string) bool {
 	}
 }
 
-// leaves waits for the end of the command and returns what it wrote last.
+// leaves waits for the command to exit and returns its final output.
 func (p *person) leaves(cmd *exec.Cmd) string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait tells
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("%s: %v", cmd.Args[1], err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.gone { // what it wrote is still on its way
+	for !p.gone { // its output is still in transit
 		p.cond.Wait()
 	}
 	return string(p.seen)
 }
 
-// nodesIn starts a cluster in this process, in memory, with counter and kv.
+// nodesIn starts an in-process, in-memory cluster with counter and kv.
 func nodesIn(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
 	t.Helper()
 	for i := range n {
@@ -118,15 +119,15 @@ func dialNode(t *testing.T, n *node.Node) *client.Client {
 
 const leftScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
-// The live screen follows calls, the size of the terminal and nodes that are
-// lost, until nobody answers, and gives the terminal back.
+// The live screen reflects calls, terminal resizes and failed nodes, until no
+// node responds. The terminal is restored on exit.
 func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := nodesIn(t, 3, nil)
 	cl := dialNode(t, nodes[0])
-	call := func(method string) func([]string) bool { // again and again, until it is seen
+	call := func(method string) func([]string) bool { // repeats the call until the screen shows it
 		return func(lines []string) bool {
-			cl.Call(context.Background(), "counter", method) // some shall fail
+			cl.Call(context.Background(), "counter", method) // some are meant to fail
 			return line("counter  "+method, " 1")(lines)
 		}
 	}
@@ -179,7 +180,8 @@ func (p *person) sawScreen() {
 	p.frame("a picture", func([]string) bool { return true })
 }
 
-// Ctrl-C and a signal end it as q does; without colours it shows none.
+// Ctrl-C and a signal exit top just as q does. With NO_COLOR it prints no
+// colours.
 func TestTopLeaves(t *testing.T) {
 	nodes := nodesIn(t, 1, nil)
 	for _, way := range []struct {
@@ -187,7 +189,7 @@ func TestTopLeaves(t *testing.T) {
 		leave      func(p *person, cmd *exec.Cmd)
 	}{
 		{"Ctrl-C", "", func(p *person, _ *exec.Cmd) { p.types("\x03") }},
-		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }}, // it runs
+		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }}, // the process is still running
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Setenv("NO_COLOR", way.none)
@@ -209,7 +211,8 @@ func TestTopLeaves(t *testing.T) {
 	}
 }
 
-// --watch draws over what it drew before, and goes on when nobody answers.
+// --watch redraws over its previous output, and keeps running when no node
+// responds.
 func TestWatchedStatus(t *testing.T) {
 	for _, name := range []string{"status", "members"} {
 		t.Run(name, func(t *testing.T) {
@@ -226,7 +229,8 @@ func TestWatchedStatus(t *testing.T) {
 	}
 }
 
-// frameAgain waits for what matches, escape sequences and all.
+// frameAgain waits for output that matches the pattern, including escape
+// sequences.
 func (p *person) frameAgain(want *regexp.Regexp) {
 	p.t.Helper()
 	p.until(func() bool { return want.Match(p.seen) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.seen) })

@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// secured starts a cluster of one node at $SECURED that wants cluster.key or a login.
+// secured starts a single-node cluster at $SECURED that requires cluster.key or a
+// login.
 func secured(ts *testscript.TestScript, _ bool, _ []string) {
 	n, err := node.Start(node.Config{Name: "s1", Addr: "127.0.0.1:0", Single: true, KeyFile: ts.MkAbs("cluster.key"), Build: "test"})
 	ts.Check(err)

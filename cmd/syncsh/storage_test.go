@@ -15,16 +15,16 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// storageCmds are the commands of scripts that test the storage tools:
+// storageCmds returns the script commands for testing the storage tools:
 //
 //	damage FILE OFFSET TO   copies a file with one byte changed
 //	tear SEGMENT            appends the beginning of a record to a log segment
-//	differ DIR...           checks that no two have the node or the cluster in common
-//	three                   starts three nodes c1 to c3 of a cluster with counter, kv and lock
-//	off3                    ends them as a crash would
-//	unfounded [0]           starts a node that waits for two others, with 0 for any cluster, and sets SYNCSH_CONNECT
-//	alone NAME              starts one of them again
-//	join NAME               starts a further node, which is a learner
+//	differ DIR...           checks that no two directories share a node id or a cluster id
+//	three                   starts a cluster of three nodes, c1 to c3, with counter, kv and lock
+//	off3                    stops them as a crash would
+//	alone NAME              restarts one of them
+//	unfounded [0]           starts a node that waits for two others (with 0, for a cluster to join), and sets SYNCSH_CONNECT
+//	join NAME               starts another node as a learner
 func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	three := func(f func(*threeNodes, *testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
 		return func(ts *testscript.TestScript, _ bool, args []string) {
@@ -84,7 +84,7 @@ func differ(ts *testscript.TestScript, _ bool, args []string) {
 
 type threeKey struct{}
 
-// threeNodes is a cluster of one script: those that run at the same time have their
+// threeNodes is one script's cluster. Scripts that run concurrently each have their
 // own.
 type threeNodes struct {
 	nodes []*node.Node

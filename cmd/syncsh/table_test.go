@@ -11,10 +11,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endings are, for each command, the exit codes that it can end with, and json
-// where it has --json. 1 is missing where only the disk or the program can fail, 4
-// where nothing is asked that could happen nevertheless. 7 is one that a script
-// chose.
+// endings lists each command's possible exit codes, followed by json if it has
+// --json. Code 1 is omitted where only a disk failure or a bug could cause it, and
+// 4 where no request can have an unknown outcome. 7 is a code chosen by a script.
 var endings = map[string]string{
 	"syncsh":                  "0 1 2 7 130 143 json",
 	"syncsh at":               "0 1 2 5 json",
@@ -80,12 +79,13 @@ var endings = map[string]string{
 	"syncsh web":              "0 2 3 5",
 }
 
-// scriptLine is a line of a script that runs the command and says how it ends.
+// scriptLine matches a script line that runs syncsh and specifies its exit
+// code.
 var scriptLine = regexp.MustCompile(`^(?:exec|exits (\d+)|signals \S+ (\d+) \d+|until (?:'[^']*'|\S+) \S+ (\d+)|late (\d+) (?:'[^']*'|\S+)) syncsh\b(.*)$`)
 
-// Each command, its --json and each of its exit codes is in a script of
-// testdata/script.
-func TestEveryEnding(t *testing.T) {
+// The scripts in testdata/script cover every command, its --json flag and each
+// of its exit codes.
+func TestEveryExitCodeIsCovered(t *testing.T) {
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d scripts, %v", len(files), err)
@@ -140,7 +140,7 @@ func TestEveryEnding(t *testing.T) {
 	look(newRoot())
 }
 
-// commandOf is the path of the command that a command line names.
+// commandOf returns the path of the command that a command line invokes.
 func commandOf(t *testing.T, line string) string {
 	words := strings.Fields(line)
 	cmd, _, err := newRoot().Find(words)

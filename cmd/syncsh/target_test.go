@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// TestUnreachable: who has named no node is told how to name one.
+// If no address was given and no node is reachable, the error explains how to
+// give one.
 func TestUnreachable(t *testing.T) {
 	refused := &client.Error{Code: client.CodeNoLeader, Message: "no node reachable"}
 	for _, c := range []struct {

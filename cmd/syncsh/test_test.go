@@ -20,11 +20,11 @@ func oneTest(body string) string { return "test('a', function(t)\n" + body + "\n
 
 type sources = map[string]string
 
-// plantedSpecFaults lists what syncsh test exists to catch, and what it must let pass. The output
-// must contain want, also as JSON unless there is a json field.
+// plantedSpecFaults lists the faults that syncsh test must catch, and the cases that it must
+// pass. The output must contain want. So must the JSON output, unless the case has a json field.
 var plantedSpecFaults = []struct {
 	name       string
-	body       string // of the test in a_spec.lua
+	body       string // body of the test in a_spec.lua
 	files      sources
 	args       string
 	code       int

@@ -42,8 +42,9 @@ func commandTypos(args []string) (mutants [][]string) {
 	return mutants
 }
 
-// Each command of the examples fails with a message if one of its words is misspelt. The
-// originals that set up the objects run too, so that it is the typo that fails.
+// Each command in the examples fails with a message if one of its words is misspelt. The
+// original commands that set up the objects also run, so that the typo is the only cause
+// of failure.
 func TestTyposInExampleCommands(t *testing.T) {
 	readmes, err := filepath.Glob("../../examples/*/README.md")
 	if err != nil || len(readmes) == 0 {

@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A connection string has what others reach, beginning with what was given.
+// A connection string lists addresses that other hosts can reach, starting with
+// the one that was given.
 func TestAddrsForOthers(t *testing.T) {
 	members := func(addrs ...string) (all []client.Member) {
 		for _, a := range addrs {

@@ -25,8 +25,8 @@ function T.query:plus(n) assert(self.value < 9, 'too many'); return self.value +
 function T.query:who() return (select(2, caller())) end
 `
 
-// A watch outlives an outage, however long: it says that there is none to watch, and goes
-// on when there is.
+// A watch survives an outage of any length. It reports that no node is available, and
+// resumes when one is.
 func TestWatchOutage(t *testing.T) { inTime(t, 200*time.Millisecond, watchOutage) }
 
 func watchOutage(t *testing.T, timeout string) bool {
@@ -45,7 +45,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Process.Kill() // it has ended unless the test failed
+	defer cmd.Process.Kill() // it has already exited unless the test failed
 	told, lines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
 	if !lines.Scan() || !told.Scan() {
 		t.Log("nothing is watched:", cmd.Wait())
@@ -88,7 +88,7 @@ func TestWatch(t *testing.T) {
 	for _, k := range []struct {
 		args    []string
 		watches int
-		want    []string // in any order between the watches of one command
+		want    []string // the watches of one command may print in any order
 	}{
 		{[]string{"tally"}, 1, []string{
 			`\d+ tally = {data = {colour = "red"}, value = 0}`, `\d+ tally.value = 1`, `\d+ tally.data\["a b"\] = {x = 1}`, `\d+ tally.data\["a b"\] = nil`}},
@@ -124,7 +124,7 @@ func TestWatch(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer cmd.Process.Kill() // it has ended unless the test failed
+			defer cmd.Process.Kill() // it has already exited unless the test failed
 			began := bufio.NewScanner(stderr)
 			for range k.watches {
 				if !began.Scan() || !strings.HasPrefix(began.Text(), "watching ") {

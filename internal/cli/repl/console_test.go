@@ -71,7 +71,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// Tab completion requests only names, and never waits indefinitely.
+// Tab completion requests only names, and does not wait for running code.
 func TestTabIsBounded(t *testing.T) {
 	c, f, out := newTestConsole(t)
 	undo := longTab()

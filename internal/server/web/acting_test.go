@@ -48,7 +48,7 @@ func TestActingHeader(t *testing.T) {
 		root.expect(200, `/\["anybody"\]`, "POST /v1/exec", `{"source":"return (select(2, caller()))"`+kind+`}`, "Syncsh-As: anybody")
 	}
 
-	// A long batch has a client of its own.
+	// A long batch uses a separate client.
 	for _, lines := range []int{2, 5000} {
 		_, text := app.ask("POST /v1/calls", strings.Repeat(`["board","take"]`+"\n", lines), anna)
 		if n := strings.Count(text, `["shop:anna"]`); n != lines {
@@ -56,7 +56,7 @@ func TestActingHeader(t *testing.T) {
 		}
 	}
 
-	// A request that was meant to act for somebody never runs as the login.
+	// A request that is meant to act for a user never runs as the login itself.
 	app.expect(400, `/requires the header Syncsh-As`, "POST /v1/call/board/take?acting=true", "")
 	app.expect(400, `/expected true`, "POST /v1/call/board/take?acting=shop:anna", "")
 	for _, name := range []string{"", "shop:100%", "shop:%0A", "shop:%FF", "shop:" + strings.Repeat("a", 252)} {
@@ -121,7 +121,8 @@ func TestChangedPermissions(t *testing.T) {
 	anna.expect(403, `/may not act`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
 	anna.expect(200, `/"values"`, "POST /v1/call/kv/set", `["a",1]`)
 
-	// Calls that stay allowed succeed, and run once, while the permissions change.
+	// Calls that remain permitted succeed and execute once while the permissions
+	// change.
 	var callers sync.WaitGroup
 	for range 4 {
 		callers.Go(func() {

@@ -12,7 +12,7 @@ import (
 )
 
 // Every user sees that there is an alarm. Its text may quote any object's data, so only a user
-// who may read all objects sees that, over HTTP as over the binary protocol.
+// who may read all objects sees the text, over both HTTP and the binary protocol.
 func TestAlarmTextRequiresRead(t *testing.T) {
 	const private = "salary 91000"
 	s := secured(t)

@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// BenchmarkCall measures a request for each call, BenchmarkBatch a hundred calls a
-// request; both with the client that asks. `syncsh bench --http` loads a cluster.
+// BenchmarkCall measures one call per request, and BenchmarkBatch a hundred. Both
+// include the client's time. To load a cluster, use `syncsh bench --http`.
 func BenchmarkCall(b *testing.B) { benchmark(b, "/v1/call/counter/inc", []byte(`[1]`), 1) }
 
 func BenchmarkBatch(b *testing.B) {
@@ -33,7 +33,7 @@ func benchmark(b *testing.B, path string, body []byte, calls int) {
 				b.Error(err)
 				return
 			}
-			io.Copy(io.Discard, answer.Body) // it fails the next request
+			io.Copy(io.Discard, answer.Body) // an error here would fail the next request
 			answer.Body.Close()
 		}
 	})

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Instances beyond those that a catalog lists are looked up, also for a user who may not read
-// their prototype.
+// Instances that a catalog omits are looked up, even for a user who may not read their
+// prototype.
 func TestUnlistedInstances(t *testing.T) {
 	s := secured(t)
 	owner, anna := s.user("owner", "deploy"), s.user("anna", "call:z*")

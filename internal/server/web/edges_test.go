@@ -25,7 +25,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// raw sends bytes over a connection of its own, and returns what is answered.
+// raw sends bytes over a new connection, and returns a reader for the response.
 func (s *site) raw(text string) *bufio.Reader {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.node.Addr())
@@ -33,14 +33,14 @@ func (s *site) raw(text string) *bufio.Reader {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // reading reports it
+	conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
 	if _, err := io.WriteString(conn, text); err != nil {
 		s.t.Fatal(err)
 	}
 	return bufio.NewReader(conn)
 }
 
-// What can't be understood is refused, and not taken for something else.
+// A malformed request is rejected, never misinterpreted.
 func TestOddRequests(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["","empty"]`)
@@ -56,7 +56,7 @@ func TestOddRequests(t *testing.T) {
 		{"POST /v1/scripts", "{\"a.lua\":\"object 'a' -- \xff\"}", 400, `/not UTF-8`},
 		{"POST /v1/scripts", `{"a.lua":5}`, 400, `/script names to their source`},
 		{"POST /v1/call/kv/set", `["k",` + strings.Repeat("[", 5000) + strings.Repeat("]", 5000) + `]`, 400, `/"code":"bad_argument"`},
-		{"GET /v1/call/kv/get/k", ``, 200, `/null`}, // nothing of that has happened
+		{"GET /v1/call/kv/get/k", ``, 200, `/null`}, // none of the above had any effect
 		{"GET /v1/call/kv/get/", ``, 200, `/"empty"`},
 		{"GET /v1/call/kv/get/%22%22", ``, 200, `/"empty"`},
 		{"GET /v1/state/kv/data/x/%22%22/y", ``, 200, `/\[1\]`},
@@ -74,7 +74,7 @@ func TestOddRequests(t *testing.T) {
 	} {
 		s.expect(c.status, c.want, c.what, c.body)
 	}
-	// Requests that follow each other without waiting, HEAD among them.
+	// Pipelined requests work, including HEAD.
 	answers := s.raw("HEAD /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\nHEAD /v1/watch/counter HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n" +
 		"POST /v1/call/counter/inc HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n[5]GET /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\n")
 	for i, want := range []string{"", "", "ok", `{"values":[5]`, `{"values":[5]`} {
@@ -92,7 +92,7 @@ func TestOddRequests(t *testing.T) {
 	}
 }
 
-// startNodes makes a cluster.
+// startNodes starts a cluster.
 func startNodes(t *testing.T, confs ...node.Config) (nodes []*node.Node) {
 	t.Helper()
 	for i, conf := range confs {
@@ -117,9 +117,9 @@ func startNodes(t *testing.T, confs ...node.Config) (nodes []*node.Node) {
 	return nodes
 }
 
-// The time that a request gives is what it takes at most, whatever it asks for, and who
-// can do with an old state gets it without a leader. An EventSource is to ask again.
-func TestTimeWithoutLeader(t *testing.T) {
+// Without a leader, every kind of request ends within its own timeout, and a read that
+// accepts stale state still succeeds. An EventSource is told to retry.
+func TestTimeoutWithoutLeader(t *testing.T) {
 	nodes := startNodes(t, node.Config{}, node.Config{})
 	nodes[1].Kill()
 	server := OfNode(nodes[0], nil)
@@ -134,7 +134,8 @@ func TestTimeWithoutLeader(t *testing.T) {
 		if path += "?timeout=300ms"; c.body == "topic" {
 			path += "&topic=x"
 		}
-		// With a longer time than the one that is asked for the test would not end in time.
+		// This context expires first if the server uses the default timeout instead of the
+		// requested one.
 		ctx, cancel := context.WithTimeout(t.Context(), client.DefaultTimeout*9/10)
 		r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(c.body))
 		r.Host = "localhost"
@@ -152,9 +153,10 @@ func TestTimeWithoutLeader(t *testing.T) {
 	}
 }
 
-// Answers that nobody takes have a bound: beyond it large ones are dropped, which says
-// what became of the call, and small ones pass.
-func TestAnswersThatNobodyTakes(t *testing.T) {
+// The memory for unread responses is limited. At the limit, a large response is
+// replaced by an error that reports the call's outcome, and small responses are still
+// sent.
+func TestUnreadResponses(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 2*largeBytes)+`"]`)
 	server := OfClient(s.member, nil)
@@ -184,7 +186,7 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 	}
 }
 
-// leaving is a client that leaves with the first bytes that it gets.
+// leaving is a client that disconnects when it receives its first bytes.
 type leaving struct {
 	*httptest.ResponseRecorder
 	leave func()
@@ -192,7 +194,8 @@ type leaving struct {
 
 func (l leaving) Write(b []byte) (int, error) { l.leave(); return len(b), nil }
 
-// Calls whose client has left go on, and count until they end.
+// Calls keep running after their client has disconnected, and count as in
+// flight until they finish.
 func TestClientsThatLeave(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end")
@@ -205,7 +208,7 @@ func TestClientsThatLeave(t *testing.T) {
 	if n := server.calls.Load(); n < 20 {
 		t.Errorf("%d calls count, 20 go on", n)
 	}
-	w := httptest.NewRecorder() // of one who is still there: the server stops
+	w := httptest.NewRecorder() // this client is still connected, as when the server stops
 	r = httptest.NewRequestWithContext(ctx, "POST", "/v1/call/counter/inc", nil)
 	r.Host = "localhost"
 	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `"code":"timeout"`) || !strings.Contains(w.Body.String(), `"happened":null`) {
@@ -218,7 +221,8 @@ func TestClientsThatLeave(t *testing.T) {
 	}
 }
 
-// A body that does not come holds no answer up for ever, also where nobody wants it.
+// A request body that never arrives can't delay a response forever, even on a route
+// that ignores the body.
 func TestBodiesThatNeverCome(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, head := range []string{"GET /livez", "POST /v1/nothing", "POST /v1/session", "POST /v1/call/counter/inc"} {
@@ -233,14 +237,14 @@ func TestBodiesThatNeverCome(t *testing.T) {
 	}
 }
 
-// Many streams of one connection are answered, and nothing is left of clients that have
-// gone, or of watches that failed.
+// Many streams on one connection are served, and neither disconnected clients nor
+// failed watches leak anything.
 func TestHTTP2(t *testing.T) {
 	s := secured(t).user("anna", "call")
-	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16 // more at once: TestBurstOfConnections
+	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16 // TestBurstOfConnections covers more
 	s.expect(200, `/values`, "POST /v1/call/counter/set", `[0]`)
 	before := runtime.NumGoroutine()
-	const streams = 300 // more than are open at a time
+	const streams = 300 // more than may be open at a time
 	ctx, cancel := context.WithCancel(t.Context())
 	begun, ended := make(chan error, streams), make(chan struct{}, streams)
 	for i := range streams {
@@ -284,8 +288,9 @@ func TestHTTP2(t *testing.T) {
 	}
 }
 
-// A client may open many connections before it logs in on any: Go's does so when many
-// requests begin together. None is closed; those beyond the limit speak HTTP/1.1.
+// A client may open many connections before it authenticates on any, as Go's does
+// when many requests start together. None is closed, and those over the limit fall
+// back to HTTP/1.1.
 func TestBurstOfConnections(t *testing.T) {
 	s := secured(t).user("anna", "call")
 	var conns []*http.ClientConn
@@ -298,7 +303,7 @@ func TestBurstOfConnections(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	byVersion := map[int]int{}
-	for i, conn := range slices.Backward(conns) { // HTTP/1.1 first: it has headTimeout
+	for i, conn := range slices.Backward(conns) { // HTTP/1.1 first, because headTimeout applies to it
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)
 		answer, err := conn.RoundTrip(r)
@@ -313,13 +318,13 @@ func TestBurstOfConnections(t *testing.T) {
 	}
 }
 
-// Who speaks HTTP/2 may have many requests under way. So there is room for a few such
-// connections only until somebody has logged in on them.
-func TestStreamsOfStrangers(t *testing.T) {
+// An HTTP/2 connection can have many requests in flight, so only a few
+// unauthenticated ones are kept open.
+func TestUnauthenticatedHTTP2(t *testing.T) {
 	s := secured(t).user("anna", "call")
 	config := s.http.Transport.(*http.Transport).TLSClientConfig.Clone()
 	config.NextProtos = []string{"h2"}
-	s.expect(200, `/values`, "GET /v1/call/counter/get", "") // who is known stays
+	s.expect(200, `/values`, "GET /v1/call/counter/get", "") // this authenticated connection must survive
 	var first *tls.Conn
 	for range 80 {
 		conn, err := tls.Dial("tcp", s.node.Addr(), config)
@@ -327,12 +332,12 @@ func TestStreamsOfStrangers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // reading reports it
+		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // the read reports any error
 		if first == nil {
 			first = conn
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(patience)) // reading reports it
+	first.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
 	if _, err := io.Copy(io.Discard, first); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the first of many strangers keeps its place")
 	}
@@ -345,8 +350,8 @@ func TestStreamsOfStrangers(t *testing.T) {
 	}
 }
 
-// A node with too much to do says so at once, of all that asks the cluster, and that
-// nothing has happened.
+// An overloaded node immediately rejects every request that needs the cluster, and
+// reports that the request had no effect.
 func TestOverload(t *testing.T) {
 	s := newSite(t, node.Config{})
 	server := OfClient(s.member, nil)
@@ -377,13 +382,13 @@ func TestOverload(t *testing.T) {
 	}
 }
 
-// A certificate that was renewed is shown without a restart; one of which a file is
-// missing changes nothing.
+// A renewed certificate is served without a restart. If one of its files is
+// missing, the old certificate stays in use.
 func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
 	s := securedWith(t, &conf)
 	shown := func() string {
-		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}}) // which one is the question; curl -0 asks so
+		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}}) // only inspects the certificate; curl -0 offers this protocol
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -405,8 +410,8 @@ func TestRenewedCertificate(t *testing.T) {
 	}
 }
 
-// A node is cut off until it needs a snapshot, while programs watch at it. They hear each
-// event once, and end at the right value, if they come back as browsers do.
+// A node with active watches is partitioned until it needs a snapshot. If the watchers
+// reconnect as browsers do, they receive each event once and end with the right value.
 func TestWatchAndSnapshot(t *testing.T) {
 	var cut atomic.Bool
 	compacts := node.Config{SnapshotEntries: 10}
@@ -426,7 +431,7 @@ func TestWatchAndSnapshot(t *testing.T) {
 	place()
 	cut.Store(true)
 	text, calls := strings.Repeat("x", 1<<20), 0
-	third := func() (snapshot uint64, needs bool) { // the others have dropped what it has not got
+	third := func() (snapshot uint64, needs bool) { // needs: the others have compacted entries that it lacks
 		status, err := cl.Status(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -2,7 +2,8 @@ package web
 
 import "testing"
 
-// A node that listens on a name advertises the address it resolved to; both are its own.
+// A node that listens on a host name advertises the address that the name resolves to.
+// It accepts both as its own.
 func TestOwnHosts(t *testing.T) {
 	s := newServer(nil, []string{"n1.example.test", "192.0.2.1"})
 	defer s.Close()

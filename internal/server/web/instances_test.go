@@ -26,7 +26,8 @@ func TestInstances(t *testing.T) {
 	s.expect(200, `/applies only to queries`, "POST /v1/calls?read=linearizable", `{"drop":"a"}`)
 }
 
-// A retry is the same request whatever the order of names and keys.
+// A retry counts as the same request even if its names and keys are in a
+// different order.
 func TestRetryInAnotherOrder(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()

@@ -125,13 +125,15 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 		sh.expectResult(2, `["string",0]`)
 		sh.expectResult(3, `[2]`)
 
-		// With the old positions the result would stay 2, so only the progress reveals the change.
+		// With the old argument positions the result would stay 2, so only the progress report
+		// reveals the change.
 		redeploy("(a, b) return a - b", "(b, a) return b - a", "id string", "id number", "string[]", "table", `or ""] or {}`, `or ""] or {}, 1`)
 		sh.expectResult(1, `[{},1]`)
 		sh.expectResult(2, `["number",0]`)
 		sh.expectResult(3, `[-2]`)
 
-		// A query without its parameter or method has failed until it is repaired, even if it reconnects.
+		// A query whose parameter or method was removed stays failed until that is restored, even if it
+		// reconnects.
 		redeploy("(a, b) return a - b", "(a, c) return a - c", "query:mine", "query:yours")
 		if r := sh.expectNext(3, "failed"); !strings.Contains(r.Problem.Detail, "unknown named argument") {
 			t.Errorf("without the parameter: %+v", r)
@@ -200,7 +202,8 @@ function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor
 	sh.expectResult(2, `[700]`)
 }
 
-// What the server keeps of a live query's request counts against the budget, until the query ends.
+// The memory that the server retains for a live query's request counts against the budget until
+// the query ends.
 func TestLiveItemsAreBudgeted(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 32 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -230,7 +233,8 @@ func TestLiveItemsAreBudgeted(t *testing.T) {
 	}
 }
 
-// With permissions only for methods, a topic watch must ask for signals, and gets no values.
+// A user who only has method permissions must request signals in a topic watch, and receives
+// no values.
 func TestSignals(t *testing.T) {
 	admin := boardSite(t)
 	anna := admin.user("anna", "call:lock.*")

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// promtool runs Prometheus' own checks on a text.
+// promtool runs Prometheus's own checks on the input.
 func promtool(t *testing.T, in string, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)
@@ -31,7 +31,7 @@ func needPromtool(t *testing.T) {
 	}
 }
 
-// What a node serves is what it has counted, once.
+// The metrics count each call exactly once.
 func TestMetrics(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for range 3 {
@@ -56,16 +56,16 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// Only who may read everything sees what others call.
-func TestMetricsRight(t *testing.T) {
+// Only a user who may read all objects sees the metrics of other users' calls.
+func TestMetricsPermission(t *testing.T) {
 	s := secured(t)
 	s.expect(401, `/login`, "GET /metrics", "")
 	s.user("anna", "call:counter").expect(403, `/anna may not read all objects`, "GET /metrics", "")
 	s.user("prometheus", "read").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
 }
 
-// odd is a status with all that is hard to write: names with any bytes, two members of
-// one name, a latency beyond the last bucket.
+// odd returns the metrics of a status with awkward cases: names with arbitrary bytes,
+// two members with the same name, and a latency beyond the last bucket.
 func odd() *metrics {
 	s := &client.NodeStatus{
 		Name: "n1", Role: "follower", Undecided: true, Term: 1 << 53,
@@ -81,7 +81,7 @@ func odd() *metrics {
 	}}
 	m := &metrics{}
 	m.node(s)
-	m.calls(c) // the buckets are there
+	m.calls(c) // adds the histogram buckets
 	m.process()
 	return m
 }
@@ -112,7 +112,8 @@ var (
 	used   = regexp.MustCompile(`\b(?:syncsh|go|process)_\w+`)
 )
 
-// Alerts and dashboard use what a node serves, and Prometheus takes them.
+// The alerts and the dashboard use only metrics that a node serves, and
+// Prometheus accepts them.
 func TestMonitoring(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
@@ -166,7 +167,7 @@ func TestMonitoring(t *testing.T) {
 	promtool(t, "", "check", "rules", "alerts.yml")
 	promtool(t, "", "test", "rules", "alerts_test.yml")
 	rules := "groups: [{name: dashboard, rules: [\n"
-	for i, expr := range exprs { // of Grafana's words only the interval is none of Prometheus'
+	for i, expr := range exprs { // the interval is the only Grafana syntax that Prometheus rejects
 		rules += fmt.Sprintf("{record: 'q%d', expr: %q},\n", i, strings.ReplaceAll(expr, "$__rate_interval", "1m"))
 	}
 	file := filepath.Join(t.TempDir(), "rules.yml")
@@ -188,7 +189,7 @@ func BenchmarkMetrics(b *testing.B) {
 	for b.Loop() {
 		m := &metrics{}
 		m.node(&client.NodeStatus{Name: "n1"})
-		m.calls(c) // the buckets are there
+		m.calls(c) // adds the histogram buckets
 		m.process()
 		b.SetBytes(int64(len(m.text)))
 	}

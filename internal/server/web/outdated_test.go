@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// Each deploy outdates the description that the request before it has cached.
+// Each deploy invalidates the description that the preceding request cached.
 func TestDeploysOutdateTheDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()

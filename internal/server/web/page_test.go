@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// docs/HTTP.md has what errors point to, each request with a command that asks it, and the
-// limits that are in force.
+// docs/HTTP.md has the sections that errors link to, an example command for each route,
+// and the current limits.
 func TestPage(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/HTTP.md")
 	if err != nil {

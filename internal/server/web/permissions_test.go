@@ -18,7 +18,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// holders have one permission of each kind. The table names them by these letters.
+// holders lists one user for each kind of permission. The tables refer to them by
+// letter.
 var holders = []struct {
 	letter     rune
 	permission string
@@ -41,12 +42,13 @@ const (
 	allReaders   = "RCDA"
 )
 
-// What no response may contain, except for these users.
+// secrets maps strings to the only users whose responses may contain them.
 var secrets = map[string]string{"hidden_tenant": allReaders, "SECRET STATE": boardReaders}
 
 var key32 = make([]byte, 32)
 
-// operations are the requests of the native protocol, with those who may send them.
+// operations lists the requests of the native protocol, and the users who may send
+// each.
 var operations = []struct {
 	op      wire.Op
 	payload []byte
@@ -102,12 +104,12 @@ var operations = []struct {
 	{wire.OpBackup, nil, "A"},
 }
 
-// requests are those of HTTP, by route. A call of an object that the user can't see at all is
-// not found rather than denied; those users are listed as blind.
+// requests lists the HTTP requests by route. A call to an object that the user can't see at
+// all fails with not found instead of denied. Those users are listed in blind.
 var requests = []struct{ route, path, body, allowed, blind string }{
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
-	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone}, // for its suggestion
+	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone}, // checks the suggested name
 	{"GET /v1/call/{object}/{method}", "/v1/call/board/mine", "", methodUsers, "x"},
 	{"GET /v1/call/{object}/{method}/{args...}", "/v1/call/board/all/1", "", boardReaders, "x"},
 	{"POST /v1/calls", "/v1/calls", `["board","all"]`, boardReaders, "x"},
@@ -152,7 +154,8 @@ var requests = []struct{ route, path, body, allowed, blind string }{
 	{"GET /readyz", "/readyz", "", anyone, ""},
 }
 
-// boardSite is a secured cluster with an object for tenants, and one that they must not notice.
+// boardSite returns a secured cluster with an object for tenants, and another whose existence
+// must be hidden from them.
 func boardSite(t *testing.T) *site {
 	s := secured(t)
 	_, _, err := s.member.Deploy(t.Context(), []client.Script{
@@ -214,7 +217,7 @@ func checkPermissions(t *testing.T, as string) {
 		also, headers = []string{"as:" + as}, []string{"Syncsh-As: " + as}
 	}
 	admin := boardSite(t)
-	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); { // sizes are listed with a delay
+	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); { // sizes appear in the status after a delay
 		var err error
 		if status, err = admin.member.NodeStatus(t.Context()); err != nil {
 			t.Fatal(err)
@@ -336,7 +339,7 @@ func TestSingleMethods(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/call/board/mine", "")
 }
 
-// The first attempt at an instance that is not cached must not search for a suggestion.
+// The first lookup of an uncached instance must not search for a name to suggest.
 func TestUncachedObjectHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}

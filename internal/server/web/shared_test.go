@@ -187,8 +187,8 @@ func TestSharedStreamBelongsToLogin(t *testing.T) {
 	}
 }
 
-// While a large mirror loads, another item's changes get through. A large picture, which is a
-// single message, is sent to a connection of its own.
+// While a large mirror loads, another item's updates are still delivered. A large initial
+// value, which is a single message, is directed to a separate connection.
 func TestLargeItem(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.fill(1000, 20_000) // more than the sockets buffer

@@ -50,8 +50,7 @@ func TestBatchRunsInOrder(t *testing.T) {
 	s.expectLines("/v1/calls", lines(20), "Idempotency-Key: "+s.session()+".1")
 }
 
-// A line finds the objects that the lines before it have created, and not those that they
-// have dropped.
+// A line sees the objects that earlier lines created, and not those that they dropped.
 func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s := newSite(t, node.Config{})
 	var pairs []string
@@ -69,7 +68,8 @@ func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s.expectLines("/v1/calls", pairs)
 }
 
-// After a turn has timed out, the remaining lines fail without effect.
+// After one group of lines has timed out, the remaining lines fail without
+// effect.
 func TestBatchStopsAfterATimeout(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end\nfunction S.query:zero() return 0 end")

@@ -22,8 +22,8 @@ function E.query:whole(n) return n end
 function E.query:keyed(t) return t end
 function E.query:raise(v) error(v) end`
 
-// Of consecutive 17-digit ids, those that a float holds come back digit for digit. The
-// others are rejected.
+// Among consecutive 17-digit ids, those that a float represents exactly are returned
+// unchanged. The others are rejected.
 func TestLargeIntegers(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/e.lua", echoScript)
@@ -43,7 +43,7 @@ func TestLargeIntegers(t *testing.T) {
 			t.Fatalf("%d: got %s, want %s", first+i, lines[i], want)
 		}
 	}
-	// 2^60 from a TypeScript client of the first release.
+	// This is how a TypeScript client of the first release sends 2^60.
 	s.expect(200, `/\[1152921504606846976\]`, "POST /v1/calls?timeout=3000ms", `["e","any",1152921504606847000]`)
 	s.expect(200, `/can't hold`, "POST /v1/calls?timeout=3.0s", `["e","any",1152921504606847000]`)
 }
@@ -123,7 +123,7 @@ func TestBodiesAsEditorsSaveThem(t *testing.T) {
 	}
 }
 
-// A type's name has the meaning that the method's own script gives it.
+// A type name is resolved in the script that defines the method.
 func TestPathArgumentsUseTheScriptsTypes(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for name, typ := range map[string]string{"towns": "string", "areas": "integer"} {

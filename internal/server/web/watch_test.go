@@ -103,7 +103,8 @@ func (s *site) state(path string) (value json.RawMessage, index uint64) {
 	return res.Values[0], res.Index
 }
 
-// An initial value that is streamed in pages has the form of one that is encoded at once.
+// An initial value that is streamed in pages has the same form as one that is encoded in
+// one piece.
 func TestPagedPicture(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		for _, path := range []string{"shapes?values=plain", "shapes?values=exact", "shapes/list", "shapes/small/a", "shapes/none"} {
@@ -160,7 +161,7 @@ func TestMirrorLoads(t *testing.T) {
 
 func TestMirrorFollows(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		s.events(ctx, "/v1/watch/shapes") // overlaps, which must not split the call
+		s.events(ctx, "/v1/watch/shapes") // an overlapping watch must not split the call's changes
 		next := s.records(ctx, "/v1/mirror/shapes/small?heartbeat=15s")
 		load, _ := next()
 		next()
@@ -183,7 +184,8 @@ func TestMirrorFollows(t *testing.T) {
 		s.expect(404, `/no object`, "GET /v1/mirror/nope", "")
 		s.expect(404, `/restored`, "GET /v1/mirror/shapes", "", "Last-Event-ID: "+id+"000")
 
-		// A quiet mirror stays current, and hears of a drop although its path is empty.
+		// An idle mirror stays current, and is notified of a drop even though its path
+		// has no value.
 		quiet := s.records(ctx, "/v1/mirror/shapes/none?heartbeat=100ms", "Last-Event-ID: "+id)
 		for r, _ := quiet(); r.Elapsed < 150; {
 			r, _ = quiet()
@@ -206,7 +208,8 @@ func TestMirrorOfAnotherCluster(t *testing.T) {
 	newSite(t, node.Config{}).expect(404, `/restored`, "GET /v1/mirror/kv", "", "Last-Event-ID: 00ff.1")
 }
 
-// A mirror that was disconnected during a drop must not continue with the object's successor.
+// A mirror that was disconnected during a drop must not continue with a new object of the
+// same name.
 func TestMirrorMissesADrop(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.Create(ctx, "twice", "kv"); err != nil {
@@ -224,14 +227,16 @@ func TestMirrorMissesADrop(t *testing.T) {
 	})
 }
 
-// The cursor of a quiet topic moves with the other topics, and an expired one names its successor.
+// The cursor of an idle topic advances with the events of other topics. The error for an expired
+// cursor says where to resume.
 func TestQuietTopic(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.SetSetting(ctx, "events", 100); err != nil {
 			t.Fatal(err)
 		}
 		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
-		// In two steps: until the watch is live, its first cursor must not expire.
+		// Emit in two steps, because the watch's first cursor must not expire before
+		// the watch is live.
 		for _, step := range [][2]string{{"100", "id: 100." + s.node.Cluster()}, {"50", "id: 150." + s.node.Cluster()}} {
 			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",`+step[0]+`]`)
 			for lines.Text() != step[1] {
@@ -245,7 +250,8 @@ func TestQuietTopic(t *testing.T) {
 			t.Errorf("after event 50: %+v", r)
 		}
 
-		// A read and a subscription from its index leave no gap, also over several replays.
+		// A read followed by a subscription from its index misses no event, even if that
+		// takes several replays.
 		if err := s.member.SetSetting(ctx, "events", 10_000); err != nil {
 			t.Fatal(err)
 		}
@@ -262,7 +268,8 @@ func TestQuietTopic(t *testing.T) {
 	})
 }
 
-// Clients that read nothing of a large table stay within the budget, and others are served.
+// Watchers of a large table that stop reading stay within the budget, and other clients are
+// still served.
 func TestStalledWatchers(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 64 << 20})
 	for i := range 500 {
@@ -305,8 +312,8 @@ func TestPacer(t *testing.T) {
 	}
 }
 
-// At the connection limit requests get 503 and a warning, while probes, monitoring and an
-// administrator get in. Each watch takes one connection.
+// At the connection limit, requests get 503 and a warning, but probes, monitoring and an
+// administrator are still served. Each watch takes one connection.
 func TestConnectionLimit(t *testing.T) {
 	var warned atomic.Bool
 	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -314,7 +321,7 @@ func TestConnectionLimit(t *testing.T) {
 		return a
 	}}))
 	s := newSite(t, node.Config{Memory: 32 << 20, Logger: log})
-	const limit = 64 - 64/8 // the least that any node allows
+	const limit = 64 - 64/8 // the lowest limit that any node has
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for i := range limit {
@@ -361,7 +368,7 @@ func TestEventsOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// A server that relays reports a restore as a node does.
+// A relaying server reports a restore just as a node does.
 func TestRelayAfterRestore(t *testing.T) {
 	s, restored := newSite(t, node.Config{}), newSite(t, node.Config{})
 	var target atomic.Pointer[node.Node]

@@ -34,14 +34,14 @@ import (
 
 var patience = wiretest.Patience
 
-// site is a cluster of one that serves HTTP, and somebody who asks it.
+// site is a single-node cluster that serves HTTP, together with a client.
 type site struct {
 	t      testing.TB
 	node   *node.Node
 	member *client.Client
 	url    string
 	http   *http.Client
-	login  *client.Target // nil: none is sent
+	login  *client.Target // nil sends no credentials
 }
 
 func newSite(t testing.TB, conf node.Config) *site {
@@ -82,7 +82,8 @@ func (s *site) deploy(names ...string) {
 	}
 }
 
-// request is METHOD PATH, with headers as "Name: value".
+// request sends a request given as "METHOD PATH", with headers given as "Name:
+// value".
 func (s *site) request(ctx context.Context, what, body string, heads ...string) *http.Response {
 	s.t.Helper()
 	method, path, _ := strings.Cut(what, " ")
@@ -122,7 +123,8 @@ func (s *site) ask(what, body string, heads ...string) (status int, text string)
 	return answer.StatusCode, strings.TrimSuffix(string(b), "\n")
 }
 
-// expect asks, and compares the answer with a status and a text, or with /an expression/.
+// expect sends a request, and checks the response's status and body. If want starts with
+// a slash, the rest is a regular expression.
 func (s *site) expect(status int, want, what, body string, heads ...string) {
 	s.t.Helper()
 	got, text := s.ask(what, body, heads...)
@@ -174,7 +176,7 @@ func TestRequests(t *testing.T) {
 		{"GET /v1/call/a/one", ``, 200, `/^{"values":\[1\]`},
 		{"PUT /v1/scripts/a.lua", "object 'a' oops", 400, `/a.lua:1`},
 		{"POST /v1/scripts", `{"b.lua":"object 'b'","c.lua":"object 'c' oops"}`, 400, `/c.lua:1`},
-		{"GET /v1/state/b", ``, 404, `/no object`}, // all or none
+		{"GET /v1/state/b", ``, 404, `/no object`}, // a deploy is atomic
 		{"POST /v1/scripts", `[]`, 400, `/script names to their source`},
 		{"GET /v1/objects", ``, 200, `/"name":"a.lua"`},
 		{"DELETE /v1/objects/a", ``, 204, ``},
@@ -190,7 +192,8 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// Of an empty table JSON can't show whether it is a list: the annotations say it.
+// An empty table could be a JSON array or an object. The annotations decide
+// which.
 func TestEmptyLists(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/x.lua", `local X = object 'x'
@@ -207,7 +210,7 @@ function X.query:g() return {} end`)
 	s.expect(200, `/^{"values":\[\[\],`, "POST /v1/calls", `["x","f"]`)
 	s.expect(200, `/"/v1/call/x/f"`, "GET /v1/openapi.json", "")
 
-	// Annotations are anybody's: an alias may stand for itself, or for more than can be looked at.
+	// Annotations are user input: an alias may refer to itself, or expand exponentially.
 	odd := []string{"---@alias L L|number", "---@alias A99 string[]"}
 	for i := range 99 {
 		odd = append(odd, fmt.Sprintf("---@alias A%d A%d|A%d", i, i+1, i+1))
@@ -221,11 +224,11 @@ function Odd.query:f() return 1, {} end`)
 	s.expect(200, `/"/v1/call/odd/f"`, "GET /v1/openapi.json", "")
 }
 
-// Whether a node is ready only that node says: after it has not answered for a while,
-// the client for questions about all members may be connected to another one.
-func TestReadyIsOfThisNode(t *testing.T) {
+// Readiness depends only on this node. The client that queries all members may have
+// moved to another node after this one stopped responding for a while.
+func TestReadinessIsLocal(t *testing.T) {
 	other := newSite(t, node.Config{})
-	alone, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Expect: 2}) // which never comes
+	alone, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Expect: 2}) // the second node never joins
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,8 +274,8 @@ func TestNotReadyWhileLagging(t *testing.T) {
 	callUntil(http.StatusOK)
 }
 
-// A deploy changes what methods there are, what they are and what their parameters are
-// called: a program that was never told must not call the wrong one.
+// A deploy can change which methods exist, their kinds and their parameter names. A
+// client that is unaware of the deploy must not end up calling the wrong one.
 func TestDeploysAreNoticed(t *testing.T) {
 	s := newSite(t, node.Config{})
 	put := func(source string) {
@@ -299,7 +302,7 @@ func (s *site) session() string {
 	return fmt.Sprint(answer.Session)
 }
 
-// A request that is sent again with its key happens once.
+// A request that is retried with the same idempotency key executes once.
 func TestKeys(t *testing.T) {
 	s := newSite(t, node.Config{})
 	key := "Idempotency-Key: " + s.session()
@@ -318,7 +321,7 @@ func TestKeys(t *testing.T) {
 	s.expect(200, `/\[7\]`, "GET /v1/call/counter/get", "")
 }
 
-// Each line of a batch is one call, and is answered in its place.
+// Each line of a batch is one call, and the responses come in the same order.
 func TestBatch(t *testing.T) {
 	s := newSite(t, node.Config{})
 	var lines strings.Builder
@@ -345,7 +348,8 @@ func TestBatch(t *testing.T) {
 	s.expect(200, `/array of object, method`, "POST /v1/calls", `["counter"]`)
 }
 
-// events reads a stream of server-sent events: the lines of data, with their ids.
+// events reads a stream of server-sent events, and returns each data line with
+// its id.
 func (s *site) events(ctx context.Context, path string, heads ...string) (next func() (id, data string)) {
 	s.t.Helper()
 	answer := s.request(ctx, "GET "+path, "", heads...)
@@ -369,13 +373,13 @@ func (s *site) events(ctx context.Context, path string, heads ...string) (next f
 	}
 }
 
-func TestWatchPlace(t *testing.T) {
+func TestWatchPath(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["a",1]`)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var all []func() (string, string)
-	for range 3 { // who comes later gets the same
+	for range 3 { // later watchers get the same initial value
 		next := s.events(ctx, "/v1/watch/kv/data")
 		if _, data := next(); !strings.Contains(data, `"kind":"picture"`) || !strings.Contains(data, `"value":{"a":1`) {
 			t.Errorf("first: %s", data)
@@ -402,7 +406,7 @@ func TestWatchPlace(t *testing.T) {
 	s.expect(400, `/requires a topic`, "GET /v1/watch/kv?from=5", "")
 }
 
-// Each event of a topic comes once, also to those who come back.
+// Each event of a topic is delivered once, even to clients that reconnect.
 func TestWatchTopic(t *testing.T) {
 	s := newSite(t, node.Config{})
 	emit := func(from, to int) {
@@ -436,18 +440,18 @@ func TestWatchTopic(t *testing.T) {
 	count(s.events(ctx, "/v1/watch?topic=acquired&from=0"), 9)
 	count(now, 4)
 	s.expect(400, `/Last-Event-ID`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: x")
-	s.expect(400, `/no event 10 yet, the newest is 9`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: 10") // of a cluster before it was restored
+	s.expect(400, `/no event 10 yet, the newest is 9`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: 10") // an id from before the cluster was restored
 }
 
-// A reader that takes nothing holds nobody up, and ends at the right value when it reads
-// again.
+// A client that stops reading blocks nobody else, and ends with the right value when it
+// resumes.
 func TestSlowReader(t *testing.T) {
 	s := newSite(t, node.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	slow, quick := s.events(ctx, "/v1/watch/kv/data"), s.events(ctx, "/v1/watch/kv/data")
 	big := strings.Repeat("x", 512<<10)
-	const n = 40 // more than sockets and queue hold
+	const n = 40 // more than the sockets and the queue hold
 	for i := 1; i <= n; i++ {
 		s.expect(200, `/values`, "POST /v1/call/kv/set", fmt.Sprintf(`["k",["%s",%d]]`, big, i))
 	}
@@ -465,8 +469,8 @@ func TestSlowReader(t *testing.T) {
 	}
 }
 
-// What other sites have a browser ask for is refused, and so are names that somebody has
-// pointed at this machine.
+// Cross-origin requests from a browser are refused, and so are foreign host names that
+// resolve to this host.
 func TestOtherSites(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, what := range []string{"GET /v1/status", "POST /v1/call/counter/inc", "GET /livez"} {
@@ -479,7 +483,7 @@ func TestOtherSites(t *testing.T) {
 	s.expect(200, `/\[0\]|nil|null`, "GET /v1/call/counter/get", "")
 }
 
-// secured is a site with a key and a certificate, and users.
+// secured returns a site with a cluster key, a certificate and users.
 func secured(t *testing.T) *site { return securedWith(t, &node.Config{}) }
 
 func securedWith(t *testing.T, conf *node.Config) *site {
@@ -492,13 +496,14 @@ func securedWith(t *testing.T, conf *node.Config) *site {
 	roots.AppendCertsFromPEM(certify(t, *conf, 1))
 	s := newSite(t, *conf)
 	s.url = "https://" + s.node.Addr()
-	// With a cache it asks for tickets, as most clients do.
+	// With a session cache, the client requests TLS tickets, as most clients do.
 	config := &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 	s.http.Transport = &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}
 	return s
 }
 
-// certify writes a certificate with this number, and its private key.
+// certify writes a certificate with the given serial number, and its private
+// key.
 func certify(t *testing.T, conf node.Config, number int64) (cert []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -523,7 +528,7 @@ func certify(t *testing.T, conf node.Config, number int64) (cert []byte) {
 	return cert
 }
 
-// user makes a login, with a client that uses it.
+// user creates a user and returns a site that logs in as that user.
 func (s *site) user(name string, rights ...string) *site {
 	s.t.Helper()
 	secret, err := s.member.AddUser(s.t.Context(), name, rights...)
@@ -553,12 +558,12 @@ func TestLogins(t *testing.T) {
 	if _, text := anna.ask("GET /v1/objects", ""); strings.Contains(text, "kv") || !strings.Contains(text, "counter") {
 		t.Errorf("what anna may see: %s", text)
 	}
-	// A session is of the user who opened it.
+	// A session belongs to the user who opened it.
 	key := "Idempotency-Key: " + anna.session()
 	cecil := s.user("cecil", "call")
 	cecil.expect(403, `/another login`, "POST /v1/call/counter/inc", "", key+".1")
 	anna.expect(200, `/\[2\]`, "POST /v1/call/counter/inc", "", key+".1")
-	// Each line of a batch is judged alone.
+	// Permissions are checked separately for each line of a batch.
 	if _, text := anna.ask("POST /v1/calls", "[\"kv\",\"set\",\"a\",1]\n[\"counter\",\"inc\"]"); !regexp.MustCompile(`(?s)not_found.*\n.*\[3\]`).MatchString(text) {
 		t.Errorf("batch of anna: %s", text)
 	}
@@ -567,7 +572,7 @@ func TestLogins(t *testing.T) {
 	wrong.expect(401, `/wrong secret`, "GET /v1/status", "")
 }
 
-// Who is removed sees nothing more, also over a stream that is open.
+// A removed user receives nothing more, even on a stream that is already open.
 func TestRemovedUser(t *testing.T) {
 	s := secured(t)
 	anna := s.user("anna", "read")
@@ -589,12 +594,12 @@ func TestRemovedUser(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/status", "")
 }
 
-// deadlines is a client of which each piece of an answer has to be taken in time.
+// deadlines is a ResponseWriter that checks that each write has a deadline.
 type deadlines struct {
 	*httptest.ResponseRecorder
 	t     *testing.T
 	set   bool
-	reads bool // it has had one for reading
+	reads bool // whether a read deadline was set
 }
 
 func (d *deadlines) SetWriteDeadline(by time.Time) error { d.set = !by.IsZero(); return nil }
@@ -612,7 +617,8 @@ func (d *deadlines) Write(b []byte) (int, error) {
 	return d.ResponseRecorder.Write(b)
 }
 
-// Who takes nothing of an answer does not keep it for ever.
+// Every response has a write deadline, so a client that stops reading can't
+// hold it forever.
 func TestAnswersHaveDeadlines(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 1<<20)+`"]`)
@@ -629,12 +635,12 @@ func TestAnswersHaveDeadlines(t *testing.T) {
 	}
 }
 
-// A body is taken up to its limit, unless its values take too much memory, and none is set
-// aside for what is only announced.
+// A body is accepted up to the size limit, unless its values need too much memory. No
+// memory is reserved for bytes that are announced but not yet sent.
 func TestBodies(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
-	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1))) // of a length that is not announced
+	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1))) // has no Content-Length
 	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
 		t.Error("a body that is too long is taken")
 	}
@@ -648,7 +654,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /v1/calls HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", int64(bodyBytesMax)+1)
-	conn.SetReadDeadline(time.Now().Add(patience)) // reading reports it
+	conn.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
 	answer, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil || !strings.Contains(answer, "413") {
 		t.Errorf("%q, %v", answer, err)
@@ -663,7 +669,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer flood.Close()
 	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", heads.String())
-	flood.SetReadDeadline(time.Now().Add(patience)) // reading reports it
+	flood.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
 	if answer, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(answer, "431") {
 		t.Errorf("flood of heads: %q", answer)
 	}
