@@ -15,7 +15,7 @@ func fresh(id raft.ID, expect int) Member {
 	return Member{Name: name, Alive: true, Meta: Meta{ID: id, Addr: name + ":7400", Expect: expect}}
 }
 
-// step lets m decide once and carry out what is to be published.
+// step runs one decision for m and applies the metadata that it publishes.
 func step(b *Bootstrap, m *Member, seen []Member) Decision {
 	d := b.Decide(m.Name, m.Meta, seen)
 	if d.Kind == Publish {
@@ -67,8 +67,8 @@ func TestBootstrapOfThree(t *testing.T) {
 	if d := step(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
-	// One that promised founds on the word of another founder, also after a
-	// restart, and though the third is gone.
+	// A node that has promised bootstraps once another founder reports having done so, even after a
+	// restart and with the third node gone.
 	again := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := step(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
@@ -120,16 +120,16 @@ func TestBootstrapStateRoundTrip(t *testing.T) {
 	}
 }
 
-// world is a seeded simulation of nodes that decide on old and lossy news.
+// world is a seeded simulation of nodes that decide on stale and lossy gossip.
 type world struct {
 	t      *testing.T
 	rng    *rand.Rand
 	expect int
 	nodes  []*simNode
-	// forgetful plants a bug: promises don't survive a restart.
+	// forgetful enables a mutant: promises don't survive a restart.
 	forgetful bool
 	broken    string // the first violation
-	revoked   int    // how often a generation was left
+	revoked   int    // how often a generation was abandoned
 }
 
 type simNode struct {
@@ -137,8 +137,8 @@ type simNode struct {
 	boot    *Bootstrap
 	disk    BootstrapState
 	history []Meta       // everything it ever published
-	heard   map[int]int  // per node: how many of its publications were heard; 0: never seen
-	lost    map[int]bool // nodes that look gone to it
+	heard   map[int]int  // per node, how many of its updates have arrived; 0 if never seen
+	lost    map[int]bool // nodes that it considers gone
 	founded *Decision
 	joined  string
 	started bool
@@ -153,7 +153,7 @@ func newWorld(t *testing.T, seed uint64, nodes, expect int) *world {
 	return w
 }
 
-// boot starts node n with what its disk has.
+// boot starts node n from its stored state.
 func (w *world) boot(n *simNode) {
 	if w.forgetful {
 		n.disk = BootstrapState{}
@@ -164,7 +164,7 @@ func (w *world) boot(n *simNode) {
 	n.history = append(n.history, n.Meta)
 }
 
-// sees is what node i knows of the others.
+// sees returns what node i knows about the others.
 func (w *world) sees(i int) []Member {
 	var list []Member
 	for j, n := range w.nodes {
@@ -181,8 +181,8 @@ func (w *world) sees(i int) []Member {
 	return list
 }
 
-// decide lets node i decide and carry it out; crash stops it between storing
-// and publishing.
+// decide makes node i decide and execute the decision. If crash is set, the node stops between
+// storing and publishing.
 func (w *world) decide(i int, crash bool) {
 	n := w.nodes[i]
 	if n.founded != nil || n.joined != "" {
@@ -216,7 +216,7 @@ func (w *world) decide(i int, crash bool) {
 	}
 }
 
-// check holds a new member of a cluster against all founded sets.
+// check compares a new cluster member with every set that has bootstrapped.
 func (w *world) check(n *simNode) {
 	for _, o := range w.nodes {
 		if o.founded == nil {
@@ -244,9 +244,9 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// chaos does random things.
+// chaos runs random events.
 func (w *world) chaos(steps int) {
-	// Each seed has its own mix of news, losses and restarts.
+	// Each seed has its own mix of updates, losses and restarts.
 	news := 3 + w.rng.IntN(10)
 	lose := news + w.rng.IntN(4)
 	restart := lose + w.rng.IntN(4)
@@ -258,7 +258,7 @@ func (w *world) chaos(steps int) {
 			if k < 5 {
 				w.boot(n)
 			}
-		case k < news: // some news of j arrive, not always the newest
+		case k < news: // an update from j arrives, not always the newest
 			if have := len(w.nodes[j].history); n.heard[j] < have {
 				n.heard[j] += 1 + w.rng.IntN(have-n.heard[j])
 			}
@@ -275,7 +275,7 @@ func (w *world) chaos(steps int) {
 	}
 }
 
-// calm lets everybody hear everything until all belong to a cluster.
+// calm delivers all updates until every node belongs to a cluster.
 func (w *world) calm() {
 	for _, n := range w.nodes {
 		if !n.started {
@@ -293,7 +293,7 @@ func (w *world) calm() {
 	}
 }
 
-// run runs one seed; it returns what was violated.
+// run simulates one seed and returns the violation, if any.
 func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken string, revoked int) {
 	w := newWorld(t, seed, nodes, expect)
 	w.forgetful = forgetful
@@ -308,7 +308,7 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 			clusters[n.Meta.Cluster] = true
 		}
 	}
-	// Disjoint sets may found a cluster each; a latecomer then asks which one.
+	// Disjoint sets may each bootstrap a cluster. A latecomer then waits to be told which one to join.
 	if waiting > 0 && len(clusters) < 2 {
 		w.fail("%d of %d nodes still wait, %d clusters", waiting, nodes, len(clusters))
 	}
@@ -318,8 +318,8 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 	return w.broken, w.revoked
 }
 
-// Seeds per size. Three nodes of which two found see the most of conflicting
-// sets, so they get more: a planted bug shows in about one of 1,250 of theirs.
+// Seeds per cluster size. Conflicting sets are most common with three nodes of which two bootstrap,
+// so that size gets more seeds: about one in 1,250 of them detects the mutant.
 const (
 	simSeeds     = 200
 	simSeedsMost = 5000
@@ -347,8 +347,8 @@ func TestBootstrapSimulation(t *testing.T) {
 	}
 }
 
-// The simulation must see a planted bug.
-func TestBootstrapSimulationSees(t *testing.T) {
+// The simulation must detect a mutant.
+func TestBootstrapSimulationDetectsMutant(t *testing.T) {
 	for seed := range uint64(4 * simSeedsMost) {
 		if broken, _ := run(t, seed, 3, 2, true); strings.Contains(broken, " founded ") {
 			t.Logf("seed %d: %s", seed, broken)

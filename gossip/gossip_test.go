@@ -39,16 +39,16 @@ func (l *logBuffer) has(s string) bool {
 	return strings.Contains(l.b.String(), s)
 }
 
-// peer is a gossiping node: a service port that hands streams over.
+// peer is a gossiping node, with a service port that passes streams on to Gossip.
 type peer struct {
 	*Gossip
 	addr    string
 	keys    secure.Keys
 	log     *logBuffer
-	changes chan struct{} // capacity 1: something changed since the last look
+	changes chan struct{} // capacity 1; signals a change since the last check
 }
 
-// bound is a Config with the port still to be taken.
+// bound is a Config whose port is not yet bound.
 type bound struct {
 	Config
 	Bind, Advertise string
@@ -85,7 +85,7 @@ func startPeer(t *testing.T, name string, change func(*bound)) *peer {
 	if change != nil {
 		change(&cfg)
 	}
-	if p.keys = cfg.Keys; p.keys != nil { // streams are proven as a node does
+	if p.keys = cfg.Keys; p.keys != nil { // authenticate streams, as a node does
 		cfg.Packets = secure.NewPackets(p.keys)
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -125,7 +125,7 @@ func startPeer(t *testing.T, name string, change func(*bound)) *peer {
 	return p
 }
 
-// accept hands over streams as a node does.
+// accept passes incoming streams to Gossip, as a node does.
 func (p *peer) accept(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
@@ -152,7 +152,7 @@ func joining(addrs ...string) func(*bound) {
 	return func(c *bound) { c.Join = addrs }
 }
 
-// until waits until what holds; it looks after each change and now and then.
+// until waits for holds to return true. It checks after each change and periodically.
 func until(t *testing.T, p *peer, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.After(wiretest.Patience)
@@ -168,7 +168,7 @@ func until(t *testing.T, p *peer, what string, holds func() bool) {
 	}
 }
 
-// alive returns the names of the members that p holds for alive.
+// alive returns the names of the members that p considers alive.
 func (p *peer) alive() string {
 	var list []Member
 	for _, m := range p.Members() {
@@ -179,8 +179,8 @@ func (p *peer) alive() string {
 	return names(list)
 }
 
-// leaks reports goroutines that outlive the test, memberlist's that sleep their
-// interval out after a shutdown aside.
+// leaks reports goroutines that outlive the test, except for memberlist's, which sleep until their
+// interval ends after a shutdown.
 func leaks(t *testing.T) {
 	t.Helper()
 	opt := goleak.IgnoreCurrent()
@@ -224,7 +224,7 @@ func TestThreeFindEachOther(t *testing.T) {
 		t.Errorf("bad metadata: got %v", err)
 	}
 
-	if err := n3.Close(); err != nil { // as if killed: nobody is told
+	if err := n3.Close(); err != nil { // as if killed: no peer is notified
 		t.Fatal(err)
 	}
 	until(t, n1, "n3 is gone", func() bool { return n1.alive() == "n1 n2" })
@@ -243,8 +243,8 @@ func TestThreeFindEachOther(t *testing.T) {
 	}
 }
 
-// A join address whose node is not there yet is tried until it is, and a node's
-// own address among those to join does no harm.
+// A join address is retried until its node is up. A node's own address in the join list is
+// harmless.
 func TestJoinIsRetried(t *testing.T) {
 	leaks(t)
 	late := wiretest.Addrs(t, 1)[0]
@@ -288,7 +288,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-// Members of another cluster are also kept out when a third node tells of them.
+// Members of another cluster are rejected even if a third node reports them.
 func TestStrangersAreNotAdmitted(t *testing.T) {
 	g := &Gossip{name: "n1", log: newNotices(slog.New(slog.DiscardHandler)), members: map[string]Member{}, meta: Meta{ID: 1, Addr: "x:1", Cluster: cluster('a')}}
 	node := func(name, cluster string) *memberlist.Node {
@@ -332,9 +332,10 @@ func TestKeysMustMatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer packet.Close()
-	// Before n2 comes: from an address that sends sealed packets others are not logged.
+	// This must happen before n2 starts: unencrypted packets are not logged for an address that also sends
+	// encrypted ones.
 	until(t, n1, "a packet without a key is logged", func() bool {
-		packet.Write([]byte("let me in")) // n1 says that it has come
+		packet.Write([]byte("let me in")) // n1's log shows whether it arrived
 		return n1.log.has("not encrypted with a known cluster key")
 	})
 	n2 := startPeer(t, "n2", key(right, n1.addr))
@@ -414,7 +415,7 @@ func TestAdvertiseAddr(t *testing.T) {
 	}
 }
 
-// More streams than streamsMax are closed at once instead of piling up.
+// Streams beyond streamsMax are closed at once instead of piling up.
 func TestStreamsAreBounded(t *testing.T) {
 	tr := &transport{slots: make(chan struct{}, streamsMax), streams: make(chan net.Conn, streamsMax+1)}
 	tr.ctx = t.Context()
@@ -437,8 +438,8 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// A member is noticed as dead although a namesake of another cluster responds at its address,
-// and can return there afterwards.
+// A member is detected as dead even if a node of another cluster with the same name responds at its
+// address. The member can later return at that address.
 func TestNamesakeOfAnotherCluster(t *testing.T) {
 	of := func(cluster string, join ...string) func(*bound) {
 		return func(c *bound) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }

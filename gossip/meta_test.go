@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// fullMeta has every part at its limit.
+// fullMeta returns a Meta with every field at its limit.
 func fullMeta() Meta {
 	return Meta{
 		ID: math.MaxUint64, Cluster: strings.Repeat("c", 32), Addr: strings.Repeat("a", AddrBytesMax), Expect: ExpectMax,
@@ -59,8 +59,8 @@ func TestMetaRefused(t *testing.T) {
 	}
 }
 
-// A stranger may send anything: it is refused or gives a Meta within bounds.
-func TestMetaLies(t *testing.T) {
+// Arbitrary input is either rejected or decoded to a Meta within the limits.
+func TestMetaWithInvalidInput(t *testing.T) {
 	m := fullMeta()
 	full, err := m.encode()
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A ping is answered to whoever has the name and the key right, and leaves no
-// trace among the members.
+// A ping with the right name and key gets a response, and does not change the member list.
 func TestPing(t *testing.T) {
 	leaks(t)
 	key := secure.Keys{secure.NewKey()}

@@ -16,7 +16,7 @@ function W.query:query() return (select(2, caller())) end`
 
 var callWho = command.AppendCall(nil, 0, 0, "who", "call", nil)
 
-// acting applies a command of a user, or of a member if user is empty, that acts for name.
+// acting applies a command that acts for name. It is sent by user, or by a member if user is empty.
 func (r *rig) acting(user, name string, cmd []byte) string {
 	r.t.Helper()
 	by := command.Sender{As: name}
@@ -107,7 +107,7 @@ func TestRetryUnderAnotherName(t *testing.T) {
 	}
 }
 
-// New permissions keep the user's login and sessions, and outdate cached descriptions.
+// Changing a user's permissions keeps their login and sessions, and invalidates cached descriptions.
 func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("who.lua", whoScript)

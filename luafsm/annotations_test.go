@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// forms are annotations that lua-language-server accepts without a warning. Each describes
-// a parameter x, and comes with values in Lua. A strict object takes the good ones, as does
-// the language server; both reject the bad ones, and only the strict object the worse ones.
+// forms are annotations that lua-language-server accepts without a warning. Each describes a
+// parameter x, and comes with Lua values. A strict object and the language server both accept the
+// good values and reject the bad ones. Only the strict object rejects the worse ones.
 var forms = []struct {
 	comment          string
 	good, bad, worse []string
@@ -155,8 +155,8 @@ const (
 	logged    = "local function logged(f) return function(self, ...) return f(self, ...) end end\n"
 )
 
-// misses are scripts that follow the declaration of a strict object S, each with the start
-// of the error that it gets, if any.
+// misses are script fragments that follow the declaration of a strict object S. Each has the start
+// of its expected error, if any.
 var misses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},

@@ -16,7 +16,7 @@ import (
 
 const million = 1_000_000
 
-// setBatches are entries of 1000 kv:set each that write keys of 12 bytes.
+// setBatches returns entries of 1000 kv:set calls each, with 12-byte keys.
 func setBatches(from int) (out [][]byte) {
 	const n = 1000
 	for i := 0; i < million; i += n {
@@ -29,8 +29,8 @@ func setBatches(from int) (out [][]byte) {
 	return out
 }
 
-// filledKV is a machine with a million keys of 12 bytes and numbers, the
-// batches that overwrite them, and what an entry takes of memory.
+// filledKV returns a state machine that maps a million 12-byte keys to numbers, batches that
+// overwrite them, and the memory used per key.
 func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
 	b.Helper()
 	r = newRig(b)
@@ -57,8 +57,7 @@ func (r *rig) run(batches [][]byte) (longest time.Duration) {
 	return longest
 }
 
-// cpu is the processor time that the process has used: on a machine that others
-// use too, it says more than the clock.
+// cpu returns the process's CPU time, which is more reliable than wall time on a shared host.
 func cpu() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -67,8 +66,8 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkMillion is the life of a million entries: memory, writes, dump and
-// restore, and writes while a dump runs.
+// BenchmarkMillion measures a state of a million entries: memory, writes, snapshot and restore, and
+// writes during a snapshot.
 func BenchmarkMillion(b *testing.B) {
 	r, again, size := filledKV(b)
 	b.Run("set", func(b *testing.B) {
@@ -114,8 +113,8 @@ func BenchmarkMillion(b *testing.B) {
 	})
 }
 
-// whileDumping compares the rate of writes beside a dump with that of as many
-// writes after it. Entries have one command here, as a stall is that of one call.
+// whileDumping compares the write rate during a snapshot with the rate of as many writes after it.
+// Each entry has one command, so that a stall is measured per call.
 func whileDumping(b *testing.B, r *rig, single [][]byte) {
 	const rounds = 15
 	var res Results
@@ -137,7 +136,7 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 		return calls, longest, last.Sub(begin)
 	}
 	var beside, alone, publish time.Duration
-	var longest, longestAlone []float64 // µs, one of each round
+	var longest, longestAlone []float64 // µs, one per round
 	for range rounds {
 		done := make(chan struct{})
 		start := time.Now()
@@ -165,14 +164,13 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 	b.ReportMetric(alone.Seconds()/beside.Seconds()*100, "%throughput")
 	for name, of := range map[string][]float64{"µs-longest": longest, "µs-longest-alone": longestAlone} {
 		slices.Sort(of)
-		b.ReportMetric(of[rounds/2], name) // the median: of a round, which has one dump
+		b.ReportMetric(of[rounds/2], name) // the median over rounds; each round takes one snapshot
 		b.ReportMetric(of[rounds-1], name+"-max")
 	}
 	b.ReportMetric(float64(publish.Nanoseconds())/1000, "µs-publish")
 }
 
-// yielding discards what is written and lets others run, as the writer of a
-// snapshot does.
+// yielding discards its input and yields to other goroutines, as the snapshot writer does.
 type yielding struct{}
 
 func (yielding) Write(p []byte) (int, error) {

@@ -30,7 +30,7 @@ func TestBrief(t *testing.T) {
 	}
 }
 
-// A version from the middle of an entry has exactly the calls up to its index.
+// A version published in the middle of an entry includes exactly the calls up to its index.
 func TestPublishPartial(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// spendScript runs a loop in the surroundings that could make its instructions slower. Each
-// way of nesting takes a number of frames per level.
+// spendScript runs a loop in contexts that could slow down its instructions. Each kind of nesting
+// uses a certain number of frames per level.
 const spendScript = `local T = object "t"
 local LONG, nest = {}, {}
 for i = 1, 3 do LONG[i] = ("m"):rep(1e6) .. i end
@@ -42,13 +42,13 @@ function T.replicated:run()
 %s
 end`
 
-// longKeySpenders are loops that matter only beside long keys. This one converts a table to
-// trees and back, which walks all its keys.
+// longKeySpenders are loops that are only expensive when keys are long. This one converts a table
+// to trees and back, which visits all its keys.
 var longKeySpenders = []spender{
 	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 }
 
-// spendSlowdownMax is how much longer than the slowest plain loop a loop may take elsewhere.
+// spendSlowdownMax is the factor by which a loop in any context may be slower than the slowest plain loop.
 const spendSlowdownMax = 2
 
 // BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget:

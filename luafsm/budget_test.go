@@ -12,11 +12,11 @@ import (
 
 type spender struct {
 	name, body string
-	ends       bool // within the budget
+	ends       bool // finishes within the budget
 }
 
-// Loops that go on until the budget of a call is spent: what a call may cost at
-// most, whatever it does.
+// spenders are loops that run until a call's budget is exhausted. They show the worst-case cost of
+// a call.
 var spenders = []spender{
 	{"empty", `while true do end`, false},
 	{"tables", `local t while true do t = {} end`, false},
@@ -163,7 +163,7 @@ var spenders = []spender{
 	{"stack overflow", `local function f() return 1 + f() end return f()`, false},
 }
 
-// longName is about the longest that a script can have.
+// longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
 // manyShared puts n local variables, and their names, into body.
@@ -176,15 +176,15 @@ func manyShared(n int, body string) string {
 	return "local last " + fmt.Sprintf(body, "local "+all, all)
 }
 
-// What a step may stand for, in memory. Time is not held by a test, as it is not
-// the machine's alone; an allocation takes about as long as a step is meant to.
+// The memory that one step may allocate. No test limits the time, which depends on the host's load,
+// but an allocation takes about as long as a step should.
 const (
-	stepAllocs = 1  // allocations for a step
-	stepBytes  = 64 // bytes of them for a step, beyond those of the result and twice those that are charged
+	stepAllocs = 1  // allocations per step
+	stepBytes  = 64 // bytes per step, in addition to the result and twice the charged bytes
 )
 
-// All of them end, and leave nothing behind but the index. What they allocate is
-// bounded by what they are charged.
+// Every spender terminates and changes nothing but the index. Its allocations are bounded by its
+// charges.
 func TestSpendBudget(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work")

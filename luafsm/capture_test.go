@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// An iterator that a script's chunk made keeps its place: a machine that was
-// restored, on which the chunk ran again, would be at another one.
+// A script's top-level chunk must not keep an iterator. The iterator's position would differ on a
+// restored state machine, which runs the chunk again.
 func TestChunkKeepsNoIterator(t *testing.T) {
 	for name, chunk := range map[string]string{
 		"gmatch":            `local it = ("a b c"):gmatch("%a+")`,
@@ -39,8 +39,7 @@ func TestChunkKeepsNoIterator(t *testing.T) {
 	r.expect("iterators that the chunk has used up", show(r.call("t", "run")), "a1b2c3 1")
 }
 
-// What a chunk sees must be the same when it runs again, whatever the settings
-// are then.
+// A chunk must behave the same when it runs again, whatever the settings are by then.
 func TestChunkSeesNoSettings(t *testing.T) {
 	r := newRig(t)
 	for name, value := range map[string]float64{"nesting": 4, "string_bytes": 4096} {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// What one operation is charged at least: the loops of spenders would show too
-// small a charge as time only, which no test looks at.
+// Each operation has a minimum charge. In the spenders' loops, an undercharge would only show as
+// extra time, which no test measures.
 func TestCharges(t *testing.T) {
 	for _, c := range []struct {
 		name, body string
@@ -72,17 +72,17 @@ func TestCharges(t *testing.T) {
 	}
 }
 
-// longStrings is a body with 20 texts of 16000 bytes in the state.
+// longStrings prefixes body with code that stores 20 strings of 16000 bytes in the state.
 func longStrings(body string) string {
 	return `local a = ("x"):rep(16000) for i = 1, 20 do self[i] = a end ` + body
 }
 
-// chain is a body with 14 tables behind t.
+// chain prefixes body with code that gives t a metatable chain of 14 tables.
 func chain(event, body string) string {
 	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + event + " = t}) end " + body
 }
 
-// charged is what a call with the body is charged.
+// charged returns the charges for a call that runs body.
 func charged(t *testing.T, name, body string) Charges {
 	t.Helper()
 	r := newRig(t)
@@ -95,8 +95,7 @@ func charged(t *testing.T, name, body string) Charges {
 	return Charges{after.Steps - before.Steps, after.Bytes - before.Bytes}
 }
 
-// Functions are charged as memory, with each variable that they share, however
-// they are written.
+// A closure and each variable that it captures are charged as memory, whichever syntax defines it.
 func TestClosuresAreCharged(t *testing.T) {
 	const one = tableBytes + 3*slotBytes
 	for _, c := range []struct {
@@ -122,8 +121,8 @@ func TestClosuresAreCharged(t *testing.T) {
 	}
 }
 
-// Definitions that became assignments, and local functions that are charged for
-// behind them, are what they were.
+// Function definitions keep their meaning, although they are rewritten as assignments, and local
+// functions are followed by a charge.
 func TestFunctionDefinitions(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{`local function f(n) if n == 0 then return 0 end return 1 + f(n - 1) end return f(5)`, "5"},
@@ -143,7 +142,7 @@ func TestFunctionDefinitions(t *testing.T) {
 	}
 }
 
-// Functions under way share so many variables at most.
+// There is a limit on the variables that active functions share with closures.
 func TestOpenVariablesAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		depth int
@@ -185,8 +184,8 @@ function T.replicated:cancel(id) return cancel(id) end`)
 	}
 }
 
-// In version 1, each entry after a hole is paid for before the write, in the state
-// twice.
+// In version 1, each entry after a hole is charged before the write, and twice if the table is in
+// the state.
 func TestMovesAreCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'
@@ -244,7 +243,8 @@ func TestHolesOutsideTheStateAreChargedInVersion1(t *testing.T) {
 	}
 }
 
-// In version 1, to cancel the first timer moves all others out of the sequence of their ids.
+// In version 1, cancelling the first timer moves all the others out of the sequence of timer ids, which is
+// charged.
 func TestCancelIsCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'
@@ -260,8 +260,7 @@ function T.replicated:cancel(id) cancel(id) error("no") end`)
 	}
 }
 
-// Tables that come into the state are paid for before it is looked at whether
-// they may.
+// Tables are charged before the check of whether they may enter the state.
 func TestFreshTablesAreCharged(t *testing.T) {
 	r, twin := newRig(t), newRig(t)
 	for _, r := range []*rig{r, twin} {
@@ -276,8 +275,8 @@ func TestFreshTablesAreCharged(t *testing.T) {
 	}
 }
 
-// What a sort puts back into the state is charged one by one: a call that can't
-// pay for all of it has not hashed all of it.
+// A sort is charged for each value as it writes it back to the state, so a call that runs out of
+// budget has not hashed all the values.
 func TestSortIsChargedAsItGoes(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object 't'

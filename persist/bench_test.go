@@ -16,7 +16,7 @@ func benchDir(b *testing.B, o Options) *Dir {
 	return d
 }
 
-// BenchmarkAppendSync is one Save and one Sync on the disk of the temporary
+// BenchmarkAppendSync measures one Save and one Sync on the disk that holds the temporary
 // directory.
 func BenchmarkAppendSync(b *testing.B) {
 	for _, bytes := range []int{1 << 10, 64 << 10} {
@@ -56,7 +56,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// discardFS forgets what is written to the log, and keeps the rest.
+// discardFS discards writes to the log and keeps all other files.
 type discardFS struct{ FS }
 
 func (f discardFS) Create(path string) (File, error) {
@@ -73,7 +73,7 @@ type discardFile struct{ File }
 
 func (discardFile) WriteAt(p []byte, off int64) (int, error) { return len(p), nil }
 
-// BenchmarkOpen makes a new directory.
+// BenchmarkOpen measures the creation of a new directory.
 func BenchmarkOpen(b *testing.B) {
 	for b.Loop() {
 		d := benchDir(b, Options{Sync: true})

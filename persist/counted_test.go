@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What is read is counted, and what may only be read stays so.
+// Bytes read are counted, and a read-only file stays read-only.
 func TestCounted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte("0123456789"), 0o400); err != nil {
@@ -20,7 +20,7 @@ func TestCounted(t *testing.T) {
 	}
 	defer f.Close()
 	f.ReadAt(make([]byte, 4), 0) // counted
-	f.ReadAt(make([]byte, 4), 8) // counted: only two are there
+	f.ReadAt(make([]byte, 4), 8) // counts only the two bytes that exist
 	if read != 6 {
 		t.Errorf("%d bytes count, want 6", read)
 	}

@@ -14,18 +14,18 @@ import (
 
 var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 
-// model is what the log must be: after each Append one state.
+// model records the expected state of the log after each Append.
 type model struct {
 	states []modelState
-	acked  int // states before this one need not be found any more
+	acked  int // recovery need not find states before this one
 	snap   raft.Index
 }
 
 type modelState struct {
-	term    raft.Term // of the hard state
+	term    raft.Term // the hard state's term
 	vote    raft.ID
 	base    raft.Index
-	first   raft.Term // at base
+	first   raft.Term // the term at base
 	entries []raft.Entry
 }
 
@@ -43,8 +43,8 @@ func (s modelState) lastTerm() raft.Term {
 	return max(s.first, 1)
 }
 
-// behind returns the entries that follow on a snapshot, as §7 of the paper has
-// it: none if the log does not lead to it.
+// behind returns the entries after a snapshot. As in §7 of the paper, there are none if the log
+// does not contain the snapshot's last entry.
 func (s modelState) behind(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
@@ -70,13 +70,13 @@ type crashRun struct {
 	fs   *MemFS
 	opt  Options
 	m    model
-	// terms is the highest one that was given away.
+	// terms is the highest term used so far.
 	terms raft.Term
-	// floor is the least one for the next entry: after a cut, by a truncation or
-	// a crash, an index never has another entry of the same term.
+	// floor is the lowest term allowed for the next entry. After a truncation or a crash removes an
+	// entry, its index is never reused with the same term.
 	floor raft.Term
 	seen  map[string]int
-	again string // how to run it again
+	again string // the command that reproduces this run
 }
 
 // TestCrash runs random operations with power failures and full disks. Recovery must find
@@ -101,7 +101,7 @@ func TestCrash(t *testing.T) {
 	if *crashSeed != 0 {
 		return
 	}
-	// States without which the test has not tested.
+	// The test is only meaningful if it reached all these states.
 	for _, k := range []string{"torn", "in load", "killed", "reset by load", "kept unsynced", "lost unsynced", "compacted", "dropped segments",
 		"no space", "no space for a snapshot"} {
 		if seen[k] == 0 {
@@ -148,7 +148,7 @@ func (c *crashRun) fail(format string, args ...any) {
 	c.t.Errorf("seed %d (go test ./persist -run %s): %s", c.seed, c.again, fmt.Sprintf(format, args...))
 }
 
-// recover opens without faults and checks what is there.
+// recover opens the directory without faults and checks its contents.
 func (c *crashRun) recover() *Dir {
 	d, rec, err := openLoad(c.opt)
 	if err != nil {
@@ -160,8 +160,7 @@ func (c *crashRun) recover() *Dir {
 	return d
 }
 
-// check finds the state that was recovered among those that may be, and makes it
-// the only one.
+// check looks for the recovered state among the allowed ones, and makes it the model's only state.
 func (c *crashRun) check(rec *Recovered) {
 	var at raft.Index
 	if rec.Snapshot != nil {
@@ -200,7 +199,7 @@ func (c *crashRun) check(rec *Recovered) {
 			n.first = rec.Snapshot.Term
 		}
 		c.m.states = append(c.m.states[:i+1:i+1], n)
-		if c.opt.Sync { // else what was found may have been in memory only, and older states come back
+		if c.opt.Sync { // without Sync, the recovered state may exist only in memory, and older states can reappear
 			c.m.states = []modelState{n}
 		}
 		c.m.acked = len(c.m.states) - 1
@@ -210,7 +209,7 @@ func (c *crashRun) check(rec *Recovered) {
 		brief(rec.Entries), c.m.now().term, brief(c.m.now().entries), brief(c.m.states[c.m.acked].entries))
 }
 
-// work runs until the fault hits, or long enough.
+// work runs random operations until the fault occurs or a limit is reached.
 func (c *crashRun) work() {
 	d, rec, err := openLoad(c.opt)
 	if err != nil {
@@ -261,7 +260,7 @@ func (c *crashRun) step(d *Dir) error {
 	return nil
 }
 
-// waits goes on when it was only space that was missing.
+// waits lets the run continue if the error is only a lack of space.
 func (c *crashRun) waits(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		c.seen["no space"]++
@@ -297,7 +296,7 @@ func (c *crashRun) append(d *Dir, s raft.Save) error {
 	return nil
 }
 
-// save makes up what a raft core might save next.
+// save generates a Save that a Raft might produce next.
 func (c *crashRun) save() raft.Save {
 	n := c.m.now()
 	var s raft.Save
@@ -306,7 +305,7 @@ func (c *crashRun) save() raft.Save {
 	}
 	end, term := n.end(), max(n.lastTerm(), c.floor)
 	if len(n.entries) > 0 && c.r.Intn(6) == 0 {
-		// Never behind the snapshot: what it has is committed.
+		// Never truncate into the snapshot, whose entries are committed.
 		i := c.r.Intn(len(n.entries))
 		if to := n.entries[i].Index; to >= c.m.snap {
 			s.Truncate, s.TruncateTo = true, to
@@ -324,14 +323,14 @@ func (c *crashRun) save() raft.Save {
 	return s
 }
 
-// newTerm is one that no entry or snapshot has: two that agree in index and term
-// are of one history.
+// newTerm returns a term that no entry or snapshot has yet, because equal index and term imply the
+// same history.
 func (c *crashRun) newTerm() raft.Term {
 	c.terms++
 	return c.terms
 }
 
-// snapshot dumps the state at some entry and compacts the log.
+// snapshot takes a snapshot at some entry and compacts the log.
 func (c *crashRun) snapshot(d *Dir) error {
 	n := c.m.now()
 	i := len(n.entries) - 1
@@ -347,7 +346,7 @@ func (c *crashRun) snapshot(d *Dir) error {
 	})
 }
 
-// install takes a snapshot of a leader that is ahead, or has another history.
+// install installs a snapshot from a leader that is ahead or has a different history.
 func (c *crashRun) install(d *Dir) error {
 	n := c.m.now()
 	index := n.end() + 1 + raft.Index(c.r.Intn(5))

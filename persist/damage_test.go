@@ -11,17 +11,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// damaged is a small log of which every record was synced.
+// damaged is a small log to be corrupted. Every record in it was synced.
 type damaged struct {
 	fs      *MemFS
 	opt     Options
-	entries []raft.Entry // one a record
+	entries []raft.Entry // one per record
 	files   []string
-	at      []int64 // offset in the last file of each of the last records
+	at      []int64 // offsets of the records in the last file
 }
 
-// buildDamaged makes a log of several segments. compacted lets it begin
-// behind a snapshot.
+// buildDamaged builds a log of several segments. If compacted is set, the log starts after a
+// snapshot.
 func buildDamaged(t *testing.T, compacted bool) *damaged {
 	x := &damaged{fs: NewMemFS()}
 	x.opt = testOptions(x.fs)
@@ -50,8 +50,8 @@ func buildDamaged(t *testing.T, compacted bool) *damaged {
 	return x
 }
 
-// check loads and wants: all, or an error that says where. A bit behind the last
-// record looks like a write that was under way; nothing is missing then.
+// check loads the log and expects either all entries or an error with a location. A flipped bit
+// after the last record looks like an interrupted write, and loses no entry.
 func (x *damaged) check(c *MemFS, what string) error {
 	o := x.opt
 	o.FS = c
@@ -77,7 +77,7 @@ func (x *damaged) check(c *MemFS, what string) error {
 	return nil
 }
 
-// each calls f with a copy of the file system for every damage.
+// each calls f for every file of the log, with its contents and a copy of the file system to corrupt.
 func (x *damaged) each(t *testing.T, f func(c *MemFS, path string, b []byte)) {
 	base := x.fs.Clone()
 	for _, name := range x.files {
@@ -90,8 +90,8 @@ func (x *damaged) each(t *testing.T, f func(c *MemFS, path string, b []byte)) {
 
 var everything = flag.Bool("everything", false, "damage every bit and byte: half a minute instead of some seconds")
 
-// step is how far apart the damaged bits or bytes lie. It has no common factor
-// with 8, so every bit of a byte is hit.
+// step is the distance between corrupted bits or bytes. It is coprime to 8, so every bit position
+// in a byte is covered.
 func step() int {
 	switch {
 	case *everything:
@@ -119,7 +119,7 @@ func TestFlipEveryBit(t *testing.T) {
 	}
 }
 
-// restore makes c what from is.
+// restore resets m to the contents of from.
 func (m *MemFS) restore(from *MemFS) {
 	for path, d := range from.dirs {
 		for name := range m.dirs[path].names {
@@ -151,8 +151,8 @@ func TestCutEveryByte(t *testing.T) {
 	}
 }
 
-// TestZeroedRecords: scenario 78. Zeros from any record on, for a while: damage
-// while a good record is left behind them; at the very end a torn tail.
+// TestZeroedRecords zeroes a range that starts at each record in turn. That is corruption if a
+// valid record follows it, and a torn tail at the very end of the log (scenario 78).
 func TestZeroedRecords(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		x := buildDamaged(t, compacted)
@@ -175,7 +175,7 @@ func TestZeroedRecords(t *testing.T) {
 				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: corrupt record", filepath.Base(path), x.at[i]))
 			}
 		}
-		// The last record: torn if a sector's worth of it or its end is missing.
+		// The last record counts as torn if a whole sector of it, or its end, is missing.
 		z := append([]byte(nil), b...)
 		clear(z[x.at[last]+64:])
 		c := x.fs.Clone()
@@ -187,7 +187,7 @@ func TestZeroedRecords(t *testing.T) {
 		if rec.Torn == nil || rec.Torn.Offset != x.at[last] || rec.Torn.File != filepath.Base(path) {
 			t.Fatalf("torn: %v", rec.Torn)
 		}
-		// What was torn is gone for good, whatever is written before it.
+		// The torn data never reappears, even if a shorter record is written in its place.
 		next := x.entries[len(x.entries)-1]
 		must(t, d.Append(raft.Save{Entries: []raft.Entry{entry(next.Index, 2, 8)}}))
 		must(t, d.Sync())
@@ -200,9 +200,9 @@ func TestZeroedRecords(t *testing.T) {
 	}
 }
 
-// TestFirstRecord: the first record of a segment can't be torn. In a log that
-// begins with it, as one does that was compacted, it alone has the vote; here it
-// is also the last record (scenarios 54 and 78).
+// TestFirstRecord checks that the first record of a segment is never treated as torn. In a
+// compacted log that starts with it, it holds the only copy of the vote. Here it is also the last
+// record (scenarios 54 and 78).
 func TestFirstRecord(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -225,8 +225,8 @@ func TestFirstRecord(t *testing.T) {
 	}
 }
 
-// TestMisplaced: a record of the same segment at another place, and one of
-// another segment at the same place, are not records (scenario 79).
+// TestMisplaced checks that a record is invalid at another offset of its segment, or at the same
+// offset of another segment (scenario 79).
 func TestMisplaced(t *testing.T) {
 	x := buildDamaged(t, false)
 	path := filepath.Join(testPath, x.files[len(x.files)-1])
@@ -291,12 +291,12 @@ func TestValidButWrong(t *testing.T) {
 	}
 }
 
-// TestRecordPlace: a record's bytes are a record of one node, in one segment, at
-// one offset, and of one version of their head.
+// TestRecordPlace checks that a record is valid for only one node, segment, offset and header
+// version.
 func TestRecordPlace(t *testing.T) {
 	seg := make([]byte, 4096)
 	h := recordHead{length: 5, sum: 1, prev: 2, synced: 64}
-	for at := int64(128); at < 1024; at += 24 { // 24: the heads do not overlap
+	for at := int64(128); at < 1024; at += 24 { // steps of 24 keep the headers from overlapping
 		h.put(seg[at:], place{node: 1, segment: 2, offset: 128})
 	}
 	for name, c := range map[string]struct {

@@ -11,9 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The files of this test are built from the tables of docs/FORMATS.md alone: no
-// function and no constant of this package makes a byte of them. If it fails,
-// the tables or the code are wrong.
+// The files in this test are built only from the tables in docs/FORMATS.md, without any function or
+// constant of this package. If the test fails, the tables or the code are wrong.
 
 type bytesOf []byte
 
@@ -47,17 +46,17 @@ func handIdentity() []byte {
 	return b
 }
 
-// handSegment is segment 1, of 4096 bytes, with the records of the payloads.
+// handSegment returns segment 1, which is 4096 bytes long and has one record per payload.
 func handSegment(payloads ...[]byte) []byte {
 	var b bytesOf
 	b.text("SYNCSHWL")
 	b.u32(1) // version
-	b.u32(1) // flags: all before was synced
+	b.u32(1) // flags: everything earlier was synced
 	b.u64(handNode)
 	b.u64(1) // number
 	b.u64(4096)
-	b.u64(0) // end of the segment before
-	b.u32(0) // its last head sum
+	b.u64(0) // end of the previous segment
+	b.u32(0) // checksum of its last record header
 	b.u64(0)
 	b.sum(0)
 	prev, synced := binary.LittleEndian.Uint32(b[60:]), uint64(64)
@@ -100,7 +99,7 @@ func handSnapshot() []byte {
 	p.raw(1)              // voter
 	p.str("n1")           // name
 	p.str("127.0.0.1:1")  // address
-	p.raw(0x90, 0x91, 9)  // nobody is outgoing, 9 was removed
+	p.raw(0x90, 0x91, 9)  // no outgoing voters; 9 was removed
 	b.text("SYNCSHSN")    //
 	b.u32(1)              // version
 	b.u32(uint32(len(p))) //
@@ -129,8 +128,8 @@ func handSnapshot() []byte {
 	return b
 }
 
-// TestFormatTables: a directory made by hand from docs/FORMATS.md is loaded, and
-// what is in it is what the tables say.
+// TestFormatTables checks that a directory built byte by byte from docs/FORMATS.md loads, with the
+// contents that the tables specify.
 func TestFormatTables(t *testing.T) {
 	m := NewMemFS()
 	m.WriteFile(filepath.Join(testPath, "identity"), handIdentity())
@@ -169,7 +168,7 @@ func TestFormatTables(t *testing.T) {
 		t.Fatalf("content %q, %v", b, err)
 	}
 
-	// And what the package writes behind it is what the tables say.
+	// The record that the package appends must match the tables too.
 	must(t, d.Append(save(raft.Entry{Index: 9, Term: 4, Span: 1, Kind: raft.EntryBatch, Data: []byte("x")})))
 	must(t, d.Sync())
 	b, err := m.ReadFile(filepath.Join(testPath, "000001.wal"))

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// keeper plays a member's part: it appends entries of 100 bytes and takes snapshots.
+// keeper simulates a member: it appends 100-byte entries and takes snapshots.
 type keeper struct {
 	t    *testing.T
 	fs   FS
@@ -61,14 +61,14 @@ func (k *keeper) entries(n int) {
 	}
 }
 
-// snapshot takes one of about so many bytes and compacts.
+// snapshot takes a snapshot of about size bytes and compacts the log.
 func (k *keeper) snapshot(size int) {
 	k.t.Helper()
 	w, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	for i := range size / 8 { // nothing that can be compressed
+	for i := range size / 8 { // incompressible data
 		x := uint64(i+1) * 0x9e3779b97f4a7c15
 		x ^= x >> 29
 		x *= 0xbf58476d1ce4e5b9
@@ -76,7 +76,7 @@ func (k *keeper) snapshot(size int) {
 		for j := range b {
 			b[j] = byte(x >> (8 * j))
 		}
-		w.Write(b[:]) // Finish says it
+		w.Write(b[:]) // Finish reports any error
 	}
 	if _, err := w.Finish(); err != nil {
 		k.t.Fatal(err)
@@ -86,7 +86,7 @@ func (k *keeper) snapshot(size int) {
 	}
 }
 
-// reads checks that all entries behind an index are there, and returns the snapshots.
+// reads checks that all entries after an index can be read, and returns the snapshots.
 func (k *keeper) reads(after raft.Index) []raft.SnapshotMeta {
 	k.t.Helper()
 	p, err := OpenPast("n", k.fs)
@@ -116,7 +116,7 @@ func TestHistoryKeepsAll(t *testing.T) {
 		t.Errorf("%d snapshots of 10: all are smaller than the log between them", len(s))
 	}
 	k.d.Close()
-	k = keep100(t, k.fs, Options{}) // what is there stays without the option, and the log has a gap
+	k = keep100(t, k.fs, Options{}) // without the option, the existing history is kept, and the log gets a gap
 	k.reads(0)
 	for range 3 {
 		k.entries(100)
@@ -157,8 +157,8 @@ func TestHistoryThinsSnapshots(t *testing.T) {
 	}
 }
 
-// TestHistoryKeepsInstalledSnapshot, one of another member or of a backup: the log does not
-// lead to it, also when the node was started again since.
+// TestHistoryKeepsInstalledSnapshot checks that the history keeps a snapshot from another member or
+// a backup, even after a restart, because replaying the log can't reproduce it.
 func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 	for _, c := range []struct{ before, restart int }{{10, 0}, {10, 1}, {10, 2}, {10, 3}, {0, 1}, {300, 1}} {
 		t.Run(fmt.Sprintf("%d entries before, restart behind snapshot %d", c.before, c.restart), func(t *testing.T) {
@@ -194,7 +194,7 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// size is that of all files of the history.
+// size returns the total size of the history's files.
 func (k *keeper) size() (n int64) {
 	names, _ := k.fs.List("n/" + HistoryDir)
 	for _, name := range names {
@@ -218,10 +218,10 @@ func TestHistoryHasBounds(t *testing.T) {
 		t.Errorf("%d bytes of history", n)
 	}
 	s := k.reads(k.last - 300)
-	k.reads(s[0].Index) // the log leads on from the first snapshot
+	k.reads(s[0].Index) // the log is complete from the first snapshot on
 }
 
-// datedFS has snapshots that were written an hour apart for each hour entries.
+// datedFS fakes the modification times of snapshots: one hour passes for every hour entries.
 type datedFS struct {
 	*MemFS
 	last *raft.Index
@@ -234,20 +234,20 @@ func (f datedFS) ModTime(path string) (time.Time, error) {
 	return time.Now().Add(-time.Duration(*f.last-m.Index) * time.Hour / time.Duration(f.hour)), err
 }
 
-// TestHistoryWithLargeSnapshots: about as much as was asked for is there at any time.
+// TestHistoryWithLargeSnapshots checks that the history always covers roughly the configured amount.
 func TestHistoryWithLargeSnapshots(t *testing.T) {
 	const hour = 20
 	for _, c := range []struct {
 		snapshot int
 		keep     History
-		// What can be asked, in hours, and the bytes of the files.
+		// The expected span of the history in hours, and the size of its files.
 		least, most int
 		bytes       int64
 	}{
 		{60_000, History{Bytes: 100_000}, 4, 20, 165_000},
 		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
 		{5_000, History{Bytes: 100_000}, 15, 30, 110_000},
-		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // no snapshot has space
+		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // no snapshot fits
 		{150_000, History{Age: 24 * time.Hour}, 24, 40, 4 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {
@@ -279,7 +279,8 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 	}
 }
 
-// TestHistoryIsRemovedWhileRead: who asks is told to ask again.
+// TestHistoryIsRemovedWhileRead checks that a reader is told to retry if the history is removed during the
+// read.
 func TestHistoryIsRemovedWhileRead(t *testing.T) {
 	k := keep100(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
@@ -298,7 +299,7 @@ func TestHistoryIsRemovedWhileRead(t *testing.T) {
 	}
 }
 
-func TestHistoryHasAnAge(t *testing.T) {
+func TestHistoryExpiresByAge(t *testing.T) {
 	t.Chdir(t.TempDir())
 	k := keep100(t, OSFS(), Options{History: History{Age: time.Hour}})
 	for range 10 {
@@ -314,8 +315,8 @@ func TestHistoryHasAnAge(t *testing.T) {
 	}
 }
 
-// TestHistoryBeginsWithASnapshot, however large it is: nothing else leads to what is
-// behind it.
+// TestHistoryBeginsWithASnapshot checks that the first snapshot is kept however large it is,
+// because later states can't be rebuilt without it.
 func TestHistoryBeginsWithASnapshot(t *testing.T) {
 	k := keep100(t, NewMemFS(), Options{})
 	more := func() {
@@ -333,7 +334,7 @@ func TestHistoryBeginsWithASnapshot(t *testing.T) {
 	}
 }
 
-// TestFullDiskTakesFromHistory: the log goes on in the place of the history.
+// TestFullDiskTakesFromHistory checks that history files are deleted to make room for the log on a full disk.
 func TestFullDiskTakesFromHistory(t *testing.T) {
 	fs := NewMemFS()
 	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
@@ -358,8 +359,8 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	}
 }
 
-// TestSnapshotReadsNewFilesOnly: a long history, of thousands of snapshots, costs a node
-// no more than a short one.
+// TestSnapshotReadsNewFilesOnly checks that a history of thousands of snapshots costs a node no
+// more than a short one.
 func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	fs := NewMemFS()
 	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
@@ -386,7 +387,8 @@ func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	}
 }
 
-// TestHistoryMayBeDeleted at any time, or be no directory at all.
+// TestHistoryMayBeDeleted checks that the node keeps working if the history directory is deleted at any time,
+// or is not a directory.
 func TestHistoryMayBeDeleted(t *testing.T) {
 	fs := NewMemFS()
 	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
@@ -414,8 +416,8 @@ func TestHistoryMayBeDeleted(t *testing.T) {
 	k.reads(k.last - 50)
 }
 
-// TestHistoryThatCantBeRemoved: the disk is then as full as without a history, and the
-// error names the file.
+// TestHistoryThatCantBeRemoved checks that a full disk is reported as usual if history files can't
+// be deleted, and that the error names the file.
 func TestHistoryThatCantBeRemoved(t *testing.T) {
 	fs := NewMemFS()
 	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})

@@ -58,7 +58,7 @@ func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	}
 }
 
-// A truncated file is corrupt, but a download that breaks off says nothing about the file.
+// A truncated file is corrupt, but an interrupted download says nothing about the file.
 func TestSnapshotStream(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "b.snap")
 	_, err := WriteSnapshotFile(file, raft.SnapshotMeta{Index: 5, Term: 1}, func(w io.Writer) error {

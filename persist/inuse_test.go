@@ -37,7 +37,7 @@ func TestFileInUse(t *testing.T) {
 			o.FS, o.History = fs, history
 			d, _ := mustOpen(t, o)
 			fill(t, d, 1, 7, 1, 300)
-			must(t, d.Reserve()) // makes the spare
+			must(t, d.Reserve()) // creates the spare segment
 			fs.held = held
 			last := raft.Index(7)
 			grow := func() {

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// A note is there as a whole after a crash, in place of the one before it, and not there
-// once it was removed.
+// A note survives a crash intact and replaces the previous one. A removed note stays removed.
 func TestNotes(t *testing.T) {
 	for seed := range int64(20) {
 		m := NewMemFS()

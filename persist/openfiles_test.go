@@ -114,7 +114,7 @@ func TestCheckFiles(t *testing.T) {
 	must(t, os.Remove(d.file(segmentName(d.log.segments[0].number))))
 	wantErr(t, d.CheckFiles(), ErrMissing)
 	wantErr(t, d.Reserve(), ErrNoSpace)
-	must(t, d.Compact(snapshot(t, d, 5, 1).Index)) // which makes up for it
+	must(t, d.Compact(snapshot(t, d, 5, 1).Index)) // the snapshot replaces the missing segment
 	must(t, errors.Join(d.CheckFiles(), d.Reserve()))
 
 	active := d.file(segmentName(d.log.segments[len(d.log.segments)-1].number))

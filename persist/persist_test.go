@@ -74,7 +74,7 @@ func wantErr(t testing.TB, err error, is error, text ...string) {
 	}
 }
 
-// entry makes an entry whose data tells its index and term.
+// entry returns an entry whose data contains its index and term.
 func entry(index raft.Index, term raft.Term, bytes int) raft.Entry {
 	data := []byte(fmt.Sprintf("%d@%d:", index, term))
 	for len(data) < bytes {
@@ -118,7 +118,7 @@ func snapshot(t testing.TB, d *Dir, index raft.Index, term raft.Term) raft.Snaps
 	return m
 }
 
-// compact leaves one snapshot, and no log that it does without.
+// compact leaves one snapshot and only the log that it needs.
 func compact(t testing.TB, m *MemFS, d *Dir, index raft.Index) raft.SnapshotMeta {
 	t.Helper()
 	older := snapshot(t, d, index-1, 1)
@@ -175,7 +175,7 @@ func TestAppendReopen(t *testing.T) {
 	}
 }
 
-// TestOneWritePerSync: scenario 53: one write and one fsync for all of an output.
+// TestOneWritePerSync checks that a whole Output takes one write and one fsync (scenario 53).
 func TestOneWritePerSync(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -325,7 +325,7 @@ func TestNewerSegment(t *testing.T) {
 	wantErr(t, err, ErrFormat, "000001.wal")
 }
 
-// fill appends entries from index on and syncs each, over several segments.
+// fill appends the entries from through to and syncs each one. They span several segments.
 func fill(t testing.TB, d *Dir, from, to raft.Index, term raft.Term, bytes int) {
 	t.Helper()
 	for i := from; i <= to; i++ {
@@ -376,7 +376,7 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// TestLogDoesNotLeadToSnapshot: a crash between the snapshot and the reset.
+// TestLogDoesNotLeadToSnapshot simulates a crash between installing a snapshot and resetting the log.
 func TestLogDoesNotLeadToSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		index raft.Index
@@ -451,7 +451,7 @@ func TestMissingPieces(t *testing.T) {
 			c := m.Clone()
 			k.do(c)
 			_, _, err := openLoad(testOptions(c))
-			if k.text == "" { // the test's identity is the right one again
+			if k.text == "" { // this case leaves the directory valid
 				must(t, err)
 				return
 			}
@@ -466,8 +466,8 @@ func removeAll(t *testing.T, m *MemFS, names []string) {
 	}
 }
 
-// TestOlderSnapshot: the newest one is damaged, the log reaches back to the one
-// before it, and no further.
+// TestOlderSnapshot corrupts the newest snapshot. The log reaches back exactly to the previous one,
+// which is used instead.
 func TestOlderSnapshot(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -498,8 +498,9 @@ func TestOlderSnapshot(t *testing.T) {
 	must(t, d.Compact(50))
 }
 
-// TestDamageBeforeNewestSnapshot: the log that only the older snapshot needs stops nobody
-// when it is damaged, is reported, and goes behind the next snapshot.
+// TestDamageBeforeNewestSnapshot corrupts the part of the log that only the older snapshot needs.
+// The corruption is reported but does not prevent a start, and that part is deleted after the next
+// snapshot.
 func TestDamageBeforeNewestSnapshot(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -531,10 +532,10 @@ func TestDamageBeforeNewestSnapshot(t *testing.T) {
 	}
 }
 
-// TestDamagedSnapshotBehindTheLog: the newest snapshot is damaged, and the log does
-// not lead to it, as a crash came between its installation and the log's reset. Its
-// index was acknowledged: going on from the older one would be less, in silence.
-func TestDamagedSnapshotBehindTheLog(t *testing.T) {
+// TestCorruptSnapshotAheadOfLog corrupts the newest snapshot after a crash between its
+// installation and the log's reset, so the log does not reach it. Its index was acknowledged, so
+// falling back to the older snapshot would silently lose data.
+func TestCorruptSnapshotAheadOfLog(t *testing.T) {
 	for name, at := range map[string]raft.SnapshotMeta{
 		"behind": {Index: 90, Term: 1}, "next": {Index: 61, Term: 1}, "conflicting": {Index: 50, Term: 2},
 	} {
@@ -565,7 +566,7 @@ func TestStaleTmpFiles(t *testing.T) {
 	m.WriteFile(testPath+"/snapshot-1.tmp", []byte("x"))
 	m.WriteFile(testPath+"/notes.txt", []byte("x"))
 	m.WriteFile(testPath+"/000001"+spareSuffix, []byte("x"))
-	// Whoever opens another's directory by mistake changes nothing.
+	// Opening another node's directory by mistake changes nothing.
 	d, err := Open(testPath, testOptions(m))
 	must(t, err)
 	must(t, d.Close())
@@ -617,9 +618,8 @@ func TestDead(t *testing.T) {
 	}
 }
 
-// TestFailedSyncStillSeen: a failed sync leaves bytes that are read and are not
-// on disk. The next process may tell others that it has them only after writing
-// them again (scenario 80).
+// TestFailedSyncStillSeen covers a failed sync that leaves bytes readable but not on disk. The next
+// process must rewrite them before it acknowledges them (scenario 80).
 func TestFailedSyncStillSeen(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))

@@ -19,8 +19,8 @@ const (
 var oldConfig = raft.Configuration{Members: []raft.Member{
 	{ID: 1, Role: raft.Voter, Name: "a"}, {ID: 2, Role: raft.Voter, Name: "b"}, {ID: 3, Role: raft.Voter, Name: "c"}}}
 
-// makeOld makes a directory of member 1 with a snapshot at 10 and entries 11 to
-// 20, 15 of them known to be committed.
+// makeOld creates a directory for member 1 with a snapshot at index 10, entries 11 to 20, and
+// commit index 15.
 func makeOld(t *testing.T, dir string) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
@@ -43,7 +43,7 @@ func makeOld(t *testing.T, dir string) {
 	must(t, os.WriteFile(filepath.Join(dir, "async"), []byte("boot"), 0o600))
 }
 
-// checkNew checks that a directory is the new member's, with the old one's state.
+// checkNew checks that a directory belongs to the new member and has the old member's state.
 func checkNew(t *testing.T, dir string, entries int, config raft.Configuration) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
@@ -74,7 +74,7 @@ func checkNew(t *testing.T, dir string, entries int, config raft.Configuration) 
 	}
 }
 
-// opsFS fails all changes from the one numbered fail on.
+// opsFS fails every modifying operation from number fail onward.
 type opsFS struct {
 	FS
 	ops, fail int
@@ -117,9 +117,8 @@ func (f *opsFS) MkdirAll(path string) error {
 	return f.FS.MkdirAll(path)
 }
 
-// A recovery that stops anywhere leaves the old member, or a directory that is
-// refused and that the next call carries to its end; what it makes is a new member
-// (scenario 57).
+// A recovery that is interrupted at any point leaves either the old member, or a directory that
+// can't be opened until a second recovery completes it. The result is a new member (scenario 57).
 func TestRecoverStopsAnywhere(t *testing.T) {
 	stopped := 0
 	for fail := 1; ; fail++ {
@@ -138,7 +137,7 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		begun, err := RecoveryBegun(dir, nil)
 		must(t, err)
 		id := raft.ID(0)
-		if d, err := Open(dir, Options{}); begun { // a node must not begin anew there
+		if d, err := Open(dir, Options{}); begun { // a node must not start with an empty state there
 			wantErr(t, err, ErrUnfinished, "'syncsh recover --data "+dir+" --force-new-cluster'")
 		} else {
 			must(t, err)
@@ -168,13 +167,13 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 	}
 }
 
-// TestRestoreStopsAnywhere: a node that is started on what a restore left would begin
-// anew, and nobody would notice that the state is not there.
+// TestRestoreStopsAnywhere interrupts a restore at each operation. A node must not start empty on
+// what is left, because nobody would notice that the state is missing.
 func TestRestoreStopsAnywhere(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
 	makeOld(t, old)
 	file := filepath.Join(old, snapshotName(raft.SnapshotMeta{Index: 10, Term: 2}))
-	for fail := 3; ; fail++ { // behind the making of the two directories
+	for fail := 3; ; fail++ { // start after the two directories are created
 		dir := filepath.Join(t.TempDir(), "new")
 		_, err := Restore(file, dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: &opsFS{FS: OSFS(), fail: fail}})
 		if err == nil {
@@ -192,8 +191,8 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 	}
 }
 
-// TestRestoreIsNew: scenario 57: a restored backup is a new member of a new
-// cluster.
+// TestRestoreIsNew checks that a restored backup becomes a new member of a new cluster (scenario
+// 57).
 func TestRestoreIsNew(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
 	makeOld(t, old)
@@ -210,8 +209,8 @@ func TestRestoreIsNew(t *testing.T) {
 	}
 }
 
-// Inspect finds what Load finds, whatever byte is changed, and changes nothing.
-func TestInspectSeesWhatLoadSees(t *testing.T) {
+// Whichever byte is corrupted, Inspect reaches the same verdict as Load, and modifies nothing.
+func TestInspectAgreesWithLoad(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
 	makeOld(t, dir)
 	c, err := Inspect(dir, InspectOptions{Deep: true})
@@ -246,7 +245,7 @@ func TestInspectSeesWhatLoadSees(t *testing.T) {
 			damaged++
 			var e *DamageError
 			if errors.Is(c.Damage[0], ErrFormat) {
-				continue // a damaged version number looks like a newer one
+				continue // a corrupt version number looks like a newer one
 			}
 			if !errors.As(c.Damage[0], &e) || e.File != segmentName(1) || e.Offset > at {
 				t.Fatalf("byte %d: %v", at, c.Damage)
@@ -290,9 +289,9 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 	}
 }
 
-// A damaged snapshot does not stop a recovery where it does not stop a node, and
-// stops it where it does: the log must go on from an older snapshot.
-func TestRecoverPassesOverSnapshots(t *testing.T) {
+// A corrupt snapshot stops a recovery exactly when it would stop a node: when the log does not
+// continue from an older snapshot.
+func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 	for _, older := range []bool{true, false} {
 		dir := t.TempDir()
 		makeOld(t, dir)
@@ -300,7 +299,7 @@ func TestRecoverPassesOverSnapshots(t *testing.T) {
 		good, err := os.ReadFile(filepath.Join(dir, name))
 		must(t, err)
 		bad := bytes.Clone(good)
-		bad[len(bad)-snapshotEndBytes-blockHeadBytes-1] ^= 1 // in the content: the head is good
+		bad[len(bad)-snapshotEndBytes-blockHeadBytes-1] ^= 1 // corrupts the content; the header stays valid
 		if older {
 			name = snapshotName(raft.SnapshotMeta{Index: 15, Term: 3})
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// content has both what compresses and what does not.
+// content returns a mix of compressible and incompressible data.
 func content(n int) []byte {
 	b := make([]byte, n)
 	r := rand.New(rand.NewSource(int64(n)))
@@ -147,9 +147,9 @@ func TestSnapshotReceiveRefuses(t *testing.T) {
 	}
 }
 
-// TestSnapshotEveryDamage flips each bit of a snapshot file and truncates it to each
+// TestSnapshotDetectsEveryCorruption flips each bit of a snapshot file and truncates it to each
 // length. None of the results may be accepted as a snapshot.
-func TestSnapshotEveryDamage(t *testing.T) {
+func TestSnapshotDetectsEveryCorruption(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	meta := writeSnapshot(t, d, 5, []byte(strings.Repeat("some state ", 30)))
@@ -219,7 +219,7 @@ func TestSnapshotsKept(t *testing.T) {
 	other.Sum[3] ^= 1
 	_, err = d.OpenSnapshot(other)
 	wantErr(t, err, errNoSnapshot)
-	// A reader of one that goes away reads on.
+	// A reader keeps working after its snapshot is deleted.
 	r, err := d.OpenSnapshot(metas[2])
 	must(t, err)
 	writeSnapshot(t, d, 50, nil)
@@ -230,8 +230,8 @@ func TestSnapshotsKept(t *testing.T) {
 	must(t, r.Close())
 }
 
-// TestSentSnapshotStays: newer ones don't remove a snapshot while it is read to be sent,
-// and the next one does when that has ended.
+// TestSentSnapshotStays checks that a snapshot is not deleted while it is being sent. The first new
+// snapshot after the transfer deletes it.
 func TestSentSnapshotStays(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -254,8 +254,8 @@ func TestSentSnapshotStays(t *testing.T) {
 	}
 }
 
-// TestSnapshotFails: whatever operation fails, there is no half a snapshot, older
-// ones stay, and the log lives.
+// TestSnapshotFails fails each file operation in turn. No partial snapshot is left, older snapshots
+// remain, and the log stays usable.
 func TestSnapshotFails(t *testing.T) {
 	failed := 0
 	for n := 1; ; n++ {

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tryFill appends entries and syncs each until there is no space; it returns the
-// last one that was durable and the first that was not.
+// tryFill appends and syncs entries until the disk is full. It returns the last index that became
+// durable and the first that did not.
 func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	t.Helper()
 	for i := from; i < from+100; i++ {
@@ -27,10 +27,10 @@ func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	return 0, 0
 }
 
-// TestNoSpaceIsFoundAhead checks that Reserve reports a full disk while half of the
+// TestReserveDetectsFullDiskEarly checks that Reserve reports a full disk while half of the
 // segment is still free, so that no record is partly written, and that it succeeds again
 // once there is space (scenario 55).
-func TestNoSpaceIsFoundAhead(t *testing.T) {
+func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	must(t, d.Reserve())
@@ -41,7 +41,7 @@ func TestNoSpaceIsFoundAhead(t *testing.T) {
 		t.Fatalf("trying took space: %d of 100 bytes are left", free)
 	}
 	hs := raft.HardState{Term: 9, Vote: 2}
-	must(t, d.Append(raft.Save{HardState: &hs})) // a vote still finds space
+	must(t, d.Append(raft.Save{HardState: &hs})) // there is still room for a vote
 	must(t, d.Sync())
 	m.SetSpace(-1)
 	must(t, d.Reserve())
@@ -55,9 +55,9 @@ func TestNoSpaceIsFoundAhead(t *testing.T) {
 	}
 }
 
-// TestNoSpaceHolds: what finds no space is held, whole and in order, is not
-// durable, and is when space is back; what is durable is found by a process that
-// comes between (scenario 55).
+// TestNoSpaceHolds checks that writes to a full disk are held in memory, complete and in order, and
+// become durable only when there is space again. A process that starts in between finds everything
+// that was durable (scenario 55).
 func TestNoSpaceHolds(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
@@ -102,8 +102,8 @@ func TestNoSpaceHolds(t *testing.T) {
 	}
 }
 
-// TestCompactionGivesSpace: a snapshot of what was applied frees segments, and the
-// log goes on in their space although no other came free.
+// TestCompactionGivesSpace checks that a snapshot frees segments, and that the log continues in
+// their space although the disk is otherwise full.
 func TestCompactionGivesSpace(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -121,7 +121,7 @@ func TestCompactionGivesSpace(t *testing.T) {
 	}
 }
 
-// keepsOlder has a log that only the older of two snapshots needs, and no space.
+// keepsOlder returns a full disk with two snapshots, and log segments that only the older one needs.
 func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	t.Helper()
 	m := NewMemFS()
@@ -134,8 +134,8 @@ func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	return m, d
 }
 
-// TestOlderSnapshotGivesSpace: on a full disk the log goes on in the place of what only the
-// older snapshot needs, also behind a start.
+// TestOlderSnapshotGivesSpace checks that, on a full disk, the log reuses the space of data that
+// only the older snapshot needs, even after a restart.
 func TestOlderSnapshotGivesSpace(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		m, d := keepsOlder(t, 60)
@@ -155,8 +155,8 @@ func TestOlderSnapshotGivesSpace(t *testing.T) {
 	}
 }
 
-// TestSnapshotGetsSpaceOfTheLog: a snapshot that finds no space gets that of what only the
-// older one needs, the next time that it is tried.
+// TestSnapshotGetsSpaceOfTheLog checks that a snapshot that fails for lack of space succeeds on
+// retry, using the space of data that only the older snapshot needs.
 func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 	_, d := keepsOlder(t, 59)
 	_, err := d.CreateSnapshot(60, 1, testConfig)
@@ -165,8 +165,8 @@ func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 	snapshot(t, d, 60, 1)
 }
 
-// TestFullDiskThatRemovesNothing: some file systems need space to remove a file. The log
-// lives on, and goes on as soon as it can.
+// TestFullDiskThatRemovesNothing covers file systems that need free space to delete a file. The log
+// stays usable and resumes as soon as it can.
 func TestFullDiskThatRemovesNothing(t *testing.T) {
 	m, d := keepsOlder(t, 60)
 	tryFill(t, d, 61)
@@ -182,10 +182,10 @@ func TestFullDiskThatRemovesNothing(t *testing.T) {
 	must(t, d.Sync())
 }
 
-// TestWriteWithoutSpaceIsDead checks that the log refuses all further work if a write or
+// TestWriteWithoutSpaceIsFatal checks that the log refuses all further work if a write or
 // sync finds no space. Segments are preallocated, so that means that the file system did
 // not keep its promise (scenarios 55 and 80).
-func TestWriteWithoutSpaceIsDead(t *testing.T) {
+func TestWriteWithoutSpaceIsFatal(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		m := NewMemFS()
 		d, _ := mustOpen(t, testOptions(m))
@@ -202,13 +202,13 @@ func TestWriteWithoutSpaceIsDead(t *testing.T) {
 	}
 }
 
-// TestNoSpaceInTheMiddle: the first records of one write find space in the
-// segment, the last ones do not: the log ends cleanly before these.
+// TestNoSpaceInTheMiddle covers a write whose first records fit in the segment and whose last ones
+// don't. The log must end cleanly after those that fit.
 func TestNoSpaceInTheMiddle(t *testing.T) {
 	m := NewMemFS()
 	o := Options{FS: m, SegmentBytes: 4 << 20, Sync: true}
 	d, _ := mustOpen(t, o)
-	const large = recordBytesTarget + 1000 // a record of its own
+	const large = recordBytesTarget + 1000 // large enough to get its own record
 	for i := raft.Index(1); i <= 20; i++ {
 		must(t, d.Append(save(entry(i, 1, large))))
 		must(t, d.Sync())

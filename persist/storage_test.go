@@ -11,20 +11,18 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// These tests go through storage exhaustively. In full, with -everything, they
-// are `make storage`; `make test` takes every 101st byte and bit, and every
-// prefix of one workload.
+// These tests check storage exhaustively. `make storage` runs them in full, with -everything. `make
+// test` covers every 101st byte and bit, and every prefix of one workload.
 
-// fullLog is a log of one segment of 64 KiB, full of records that were all
-// synced one by one.
+// fullLog is a log with one 64 KiB segment, full of records that were synced one by one.
 type fullLog struct {
 	fs      *MemFS
 	opt     Options
 	path    string
 	bytes   []byte
-	entries []raft.Entry // one a record
+	entries []raft.Entry // one per record
 	at      []int64      // offset of each record
-	end     int64        // behind the last one
+	end     int64        // offset after the last record
 }
 
 const fullLogBytes = 64 << 10
@@ -57,18 +55,18 @@ func buildFullLog(t testing.TB) *fullLog {
 	return x
 }
 
-// verdict is how a load of damaged storage ended.
+// verdict is the outcome of loading corrupt storage.
 type verdict string
 
 const (
-	isRefused verdict = "refused" // with file and offset
+	isRefused verdict = "refused" // the error names the file and offset
 	isWhole   verdict = "whole"   // nothing is missing
-	isCut     verdict = "cut"     // the end is missing, and it is said what was cut
-	isSilent  verdict = "silent"  // the end is missing, and nothing says so
+	isCut     verdict = "cut"     // the tail is missing, and that is reported
+	isSilent  verdict = "silent"  // the tail is missing, and that is not reported
 )
 
-// load opens the damaged copy and says how it ended; an error is what must never
-// be: an entry that was never written, or a refusal without a place.
+// load opens the corrupted copy and returns the outcome. It returns an error for what must never
+// happen: an entry that was never written, or a rejection without a location.
 func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 	o := x.opt
 	o.FS = c
@@ -99,7 +97,7 @@ func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 	return isSilent, n, nil
 }
 
-// stride is how far apart the damaged places lie: 1 for all of them.
+// stride is the distance between corrupted positions; 1 covers all of them.
 func stride() int {
 	if *everything {
 		return 1
@@ -107,7 +105,7 @@ func stride() int {
 	return 101
 }
 
-// shards spreads the places 0 to n-1 over as many parallel tests.
+// shards distributes the positions 0 to n-1 over parallel subtests.
 func shards(t *testing.T, n int, each func(t *testing.T, places func(visit func(i int)))) {
 	const count = 8
 	t.Run("shards", func(t *testing.T) {
@@ -236,6 +234,6 @@ func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
 	c.fs.SetSpace(-1)
 	c.fs.crash(r, func() int { return mode })
 	c.recover()
-	c.recover() // the repair holds
+	c.recover() // the repair is durable
 	return ops
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// tally counts how an exhaustive test ended; it is logged for docs/EVIDENCE.md.
+// tally counts the outcomes of an exhaustive test. It is logged for docs/EVIDENCE.md.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int

@@ -11,19 +11,19 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tail is a log of one segment whose last record is the one that a test is about.
+// tail is a one-segment log whose last record is under test.
 type tail struct {
 	fs   *MemFS
 	opt  Options
 	path string
 	b    []byte
-	at   int64 // of the last record
+	at   int64 // offset of the last record
 	end  int64
-	next raft.Index // of the entry in it
+	next raft.Index // index of the entry in that record
 }
 
-// buildTail makes a log whose last record has an entry with the data, and begins
-// shift times 8 bytes behind the first place that it can have.
+// buildTail builds a log whose last record holds an entry with data. The record starts shift*8
+// bytes after its earliest possible offset.
 func buildTail(t testing.TB, shift int, data []byte) *tail {
 	t.Helper()
 	x := &tail{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), next: 2}
@@ -42,7 +42,7 @@ func buildTail(t testing.TB, shift int, data []byte) *tail {
 	return x
 }
 
-// parts are the pieces of the last record that a disk writes whole or not.
+// parts returns the ranges of the last record that a disk writes atomically.
 func (x *tail) parts() (out [][2]int64) {
 	for at := x.at; at < x.end; {
 		next := min((at/sectorBytes+1)*sectorBytes, x.end)
@@ -63,7 +63,7 @@ func (x *tail) load(b []byte) (entries int, torn *Torn, err error) {
 		return 0, nil, err
 	}
 	defer d.Close()
-	// The repair holds: the same again, and nothing is torn any more.
+	// The repair is durable: a second load finds the same entries and no torn tail.
 	if err := d.Close(); err != nil {
 		return 0, nil, err
 	}
@@ -75,8 +75,8 @@ func (x *tail) load(b []byte) (entries int, torn *Torn, err error) {
 	return len(rec.Entries), rec.Torn, nil
 }
 
-// payloads are what a last record may be like: without zeros, with zeros at its
-// end, with sectors of zeros in the middle, nothing but zeros, small.
+// payloads returns test data for the last record: without zeros, with trailing zeros, with zero
+// sectors in the middle, all zeros, and small.
 func payloads() map[string][]byte {
 	some := []byte(strings.Repeat("data", 500))
 	zeros := make([]byte, 2000)
@@ -92,8 +92,8 @@ func payloads() map[string][]byte {
 	}
 }
 
-// rarer is a step through cases: the larger one with -short, as under the race
-// detector.
+// rarer returns the step between test cases. It is the larger one with -short, which race detector
+// runs use.
 func rarer(step, short int) int {
 	if testing.Short() {
 		return short
@@ -101,9 +101,8 @@ func rarer(step, short int) int {
 	return step
 }
 
-// TestTornTail: of the last record any of the pieces that a disk writes whole, or
-// its bytes from anywhere on, are still zero: a write that did not come to its
-// end, which is cut (scenario 54).
+// TestTornTail zeroes any sectors of the last record, or its bytes from any offset on. That is an
+// incomplete write, so the record is truncated (scenario 54).
 func TestTornTail(t *testing.T) {
 	for name, data := range payloads() {
 		t.Run(name, func(t *testing.T) {
@@ -142,9 +141,9 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestDamagedTail: a bit of the last record flips, wherever it begins and whatever
-// zeros it has. All of it was written, so it is damage: it may have been
-// acknowledged (scenario 54).
+// TestDamagedTail flips a bit in the last record, for various offsets and patterns of zeros. The
+// record was fully written and may have been acknowledged, so this is corruption, not a torn write
+// (scenario 54).
 func TestDamagedTail(t *testing.T) {
 	for name, data := range payloads() {
 		t.Run(name, func(t *testing.T) {
@@ -154,7 +153,7 @@ func TestDamagedTail(t *testing.T) {
 				if len(data) > 100 {
 					apart = 41
 				}
-				// The head and the end bit by bit, what is between here and there.
+				// Flip every bit of the header and the end, and a sample of the bits between.
 				for bit := x.at * 8; bit < x.end*8; bit += int64(rarer(1, 5)) {
 					if at := bit / 8; at > x.at+40 && at < x.end-16 && bit%apart != 0 {
 						continue
@@ -172,9 +171,8 @@ func TestDamagedTail(t *testing.T) {
 	}
 }
 
-// TestWipeInterrupted: a start that takes a torn tail off and is interrupted at any
-// of its operations, after any of their bytes, with or without the power, leaves a
-// log that the next one starts on.
+// TestWipeInterrupted interrupts the removal of a torn tail at every operation and byte, with and
+// without a power failure. The next start must always succeed.
 func TestWipeInterrupted(t *testing.T) {
 	for shift := 0; shift < 64; shift += rarer(7, 31) {
 		x := buildTail(t, shift, payloads()["letters"])
@@ -214,8 +212,8 @@ func TestWipeInterrupted(t *testing.T) {
 	}
 }
 
-// TestZerosCounted: the head says how many sectors of its record are zeros, or a
-// flipped bit of such a record would pass for a torn write.
+// TestZerosCounted checks that a record's header counts its all-zero sectors. Without the count, a
+// flipped bit in such a record would look like a torn write.
 func TestZerosCounted(t *testing.T) {
 	x := buildTail(t, 0, make([]byte, 2000))
 	h, _, ok := parseRecordHead(x.b, place{node: testNode, segment: 1, offset: x.at})

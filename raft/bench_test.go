@@ -29,7 +29,7 @@ func newBench(b *testing.B, voters int) *bench {
 	return w
 }
 
-// settle carries everything out until nothing is left to do.
+// settle executes all Outputs and delivers all messages until none are left.
 func (w *bench) settle() {
 	for busy := true; busy; {
 		busy = false
@@ -58,8 +58,8 @@ func (w *bench) settle() {
 	}
 }
 
-// BenchmarkReplicate commits entries of 64 calls on three members, 16 entries an
-// Output, compacting now and then.
+// BenchmarkReplicate commits entries of 64 calls each on three members, with 16 entries per Output
+// and occasional compaction.
 func BenchmarkReplicate(b *testing.B) {
 	const span, batch = 64, 16
 	w := newBench(b, 3)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The bytes of a configuration, which logs, snapshots and messages have, are those of
-// docs/FORMATS.md.
+// A configuration is encoded as docs/FORMATS.md specifies. Logs, snapshots and messages all use
+// this encoding.
 func TestConfigurationBytes(t *testing.T) {
 	c := Configuration{
 		Members:  []Member{{ID: 1, Role: Voter, Name: "n1", Addr: "a:1"}, {ID: 2, Role: Learner, Name: "n2", Addr: "b:2"}},
@@ -32,8 +32,8 @@ func TestConfigurationBytes(t *testing.T) {
 	}
 }
 
-// In a joint configuration each half needs its majority (§4.3), and who leaves it is not
-// gone yet.
+// A joint configuration needs a majority of both its old and its new voters (§4.3), so a departing
+// voter still counts.
 func TestMajorities(t *testing.T) {
 	voters := func(ids ...ID) (ms []Member) {
 		for _, id := range ids {
@@ -69,9 +69,9 @@ func TestMajorities(t *testing.T) {
 	}
 }
 
-// Members can be removed however many were before: each id that is one too many takes
-// the place of an older one.
-func TestRemovalsNeverEnd(t *testing.T) {
+// There is no limit on removals: once the list of removed ids is full, each new id replaces an
+// older one.
+func TestRemovalsAreUnlimited(t *testing.T) {
 	const voter = 1 << 63
 	c := Configuration{Members: []Member{{ID: voter, Role: Voter}}}
 	for i := range ID(removedMax) {

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// host is what a program puts around a Raft: here with a disk that is a variable,
-// a network that is a slice, and a state machine that keeps what it applied.
+// host is the code that a program supplies around a Raft. Here the disk is a variable, the network
+// is a slice, and the state machine records what it applied.
 type host struct {
 	*raft.Raft
 	disk    []raft.Save
@@ -15,7 +15,7 @@ type host struct {
 	read    raft.ReadState
 }
 
-// carryOut does what the Raft asks for and returns the messages that leave.
+// carryOut executes the Raft's Outputs and returns the messages to send.
 func (h *host) carryOut() (leave []raft.Message) {
 	for h.HasOutput() {
 		out := h.Output()
@@ -23,8 +23,8 @@ func (h *host) carryOut() (leave []raft.Message) {
 			h.disk = append(h.disk, out.Save) // and fsync
 			h.Stored(out.Save.LSN)
 		}
-		// Every save is durable by now. A program that writes on another goroutine holds
-		// back the messages whose After is not.
+		// Every save is durable by now. A program that writes on another goroutine must hold back each
+		// message until the save named by its After is durable.
 		leave = append(leave, out.Messages...)
 		for _, e := range out.Committed {
 			if e.Kind == raft.EntryBatch {
@@ -32,7 +32,7 @@ func (h *host) carryOut() (leave []raft.Message) {
 			}
 			h.Applied(e.Index)
 		}
-		for _, r := range out.Reads { // all up to r.Index has been applied above
+		for _, r := range out.Reads { // everything up to r.Index has been applied above
 			h.read = r
 		}
 	}

@@ -14,9 +14,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts plays the files in testdata: blocks of commands, "----", and
-// what happened, up to an empty line. Lines with # name the scenario. See
-// (*play).command for the commands.
+// TestTranscripts runs the files in testdata. Each block has commands, "----" and the expected
+// output, and ends at an empty line. Lines with # name the scenario. See (*play).command for the
+// commands.
 func TestTranscripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
@@ -46,7 +46,7 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// transcript plays the commands of a file and returns it with what happened.
+// transcript runs the commands in a file and returns the file's text with their actual output.
 func transcript(file string) string {
 	var b strings.Builder
 	p := &play{}
@@ -69,14 +69,14 @@ func transcript(file string) string {
 	return b.String()
 }
 
-// play is a cluster that does only what it is told.
+// play is a cluster that acts only on a transcript's commands.
 type play struct {
 	out     strings.Builder
 	members map[ID]*player
 	ids     []ID
 	net     []Message
 	cfg     Config
-	boots   uint64 // every start has another seed
+	boots   uint64 // gives every start a different seed
 }
 
 type player struct {
@@ -87,7 +87,7 @@ type player struct {
 	slow    bool // Saves wait for "stored"
 	written LSN
 	waiting []Message
-	file    *SnapshotMeta // complete, to be installed
+	file    *SnapshotMeta // fully received, not yet installed
 	base    ReadID
 	state   State
 	term    Term
@@ -95,7 +95,7 @@ type player struct {
 
 func (p *play) printf(format string, args ...any) { fmt.Fprintf(&p.out, format+"\n", args...) }
 
-// safely plays a line; a broken invariant is part of the transcript.
+// safely runs one line. If an invariant is violated, the panic becomes part of the transcript.
 func (p *play) safely(line string) {
 	defer func() {
 		if x := recover(); x != nil {
@@ -125,7 +125,7 @@ func num(s string) uint64 {
 	return n
 }
 
-// command: words are positional or name=value.
+// command runs one command. Its arguments are positional or name=value.
 //
 //	cluster voters=1,2,3 [learners= observers= fresh= outgoing= append-bytes= ...]
 //	campaign N           the election timer of N ends
@@ -228,7 +228,7 @@ func (p *play) command(line string) {
 	}
 }
 
-// control handles the commands about time, network, disk and looking.
+// control handles the commands for time, network, disk and inspection.
 func (p *play) control(word string, a *player, rest []string) bool {
 	count := func(most int) int {
 		if len(rest) > 0 {
@@ -384,7 +384,7 @@ func (p *play) store(a *player) {
 	p.drain(a)
 }
 
-// settle runs until nothing moves, and says only how it ended.
+// settle runs until the cluster is idle, and prints only the final state.
 func (p *play) settle() {
 	said := p.out.Len()
 	for range 1000 {
@@ -407,7 +407,7 @@ func (p *play) settle() {
 	}
 }
 
-// drain carries out Outputs and tells what they were.
+// drain executes a member's Outputs and prints them.
 func (p *play) drain(a *player) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
@@ -472,7 +472,7 @@ func (p *play) drain(a *player) {
 	}
 }
 
-// release lets go what depends on no write under way.
+// release sends the messages that no longer depend on a write in flight.
 func (p *play) release(a *player) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
@@ -501,7 +501,7 @@ func describeSave(s Save) string {
 	return b.String()
 }
 
-// message makes up a message.
+// message builds a message from a command's arguments.
 func (p *play) message(pos []string, arg map[string]string) {
 	m := Message{Kind: MessageKind(slices.Index(kindNames[:], pos[0]))}
 	m.Reject, m.Transfer = slices.Contains(pos, "reject"), slices.Contains(pos, "transfer")

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// A member that lies: three that work hear from it whatever a frame can hold, made of
-// real messages and extreme values. None of them panics, gives up what it has committed,
-// or is unable to start again, and what they hold is bounded.
+// Three correct members receive arbitrary messages from a faulty one, built from real messages and
+// extreme values. None of them may panic, lose committed entries or fail to restart, and their
+// memory must stay bounded.
 func TestHostileMember(t *testing.T) {
 	first, n := uint64(1), 10**seedsFlag
 	if *seedFlag != 0 {
@@ -39,7 +39,7 @@ func TestHostileMember(t *testing.T) {
 const (
 	liar         = ID(4)
 	hostileSteps = 600
-	// hostileBytes bounds the log of a victim: what may be uncommitted, and a frame.
+	// hostileBytes bounds a victim's log: the limit on uncommitted entries plus one frame.
 	hostileBytes = 40_000
 )
 
@@ -47,7 +47,7 @@ type hostile struct {
 	rng     *rand.Rand
 	victims []*victim
 	net     []Message
-	seen    []Message // real ones, to be changed
+	seen    []Message // real messages, to be mutated
 	alarms  map[AlarmKind]int
 }
 
@@ -87,7 +87,7 @@ func (h *hostile) run() (err error) {
 				continue
 			}
 			v = h.victims[m.To-1]
-			_ = v.r.Step(m) // after a lie the others may seem to lie too
+			_ = v.r.Step(m) // after a forged message, correct members' messages may look invalid too
 		case x < 60:
 			v.r.Tick()
 		case x < 70:
@@ -139,7 +139,7 @@ func (h *hostile) finish(v *victim) error {
 	switch h.rng.IntN(4) {
 	case 0:
 		v.r.SnapshotInstalled(meta, errors.New("damaged"))
-	case 1: // a crash before the log begins anew
+	case 1: // a crash before the log is reset
 		v.disk.snapshot = meta
 		return h.boot(v)
 	default:
@@ -195,7 +195,7 @@ func (h *hostile) drain(v *victim) error {
 	return nil
 }
 
-// number is near what the victim has, or extreme.
+// number returns a value close to the victim's own, or an extreme one.
 func (h *hostile) number(near uint64) uint64 {
 	switch h.rng.IntN(12) {
 	case 0:
@@ -210,7 +210,7 @@ func (h *hostile) number(near uint64) uint64 {
 
 func pick(rng *rand.Rand, values ...uint64) uint64 { return values[rng.IntN(len(values))] }
 
-// lie makes a message to a member of one that somebody sent, or of nothing.
+// lie forges a message to a member, by mutating a real message or from scratch.
 func (h *hostile) lie(v *victim) Message {
 	r := v.r
 	m := Message{Kind: MessageKind(1 + h.rng.IntN(int(MsgTimeoutNow))), Term: r.term, LogIndex: r.log.last(), LogTerm: r.log.lastTerm(), Commit: r.commit}
@@ -301,8 +301,8 @@ func (h *hostile) chunk(v *victim, m *Message) *SnapshotChunk {
 	return c
 }
 
-// What takes a liar too long for the random test.
-func TestLiesAreBounded(t *testing.T) {
+// These cases need more forged messages than the random test sends.
+func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	c := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: liar, Role: Voter}}}
 	start := func(term Term) *Raft {
 		r, err := New(Config{ID: 1, UncommittedBytesMax: 8000, EntryBytesMax: 4000}, Initial{HardState: HardState{Term: term, Commit: 1}, Entries: []Entry{Bootstrap(c)}})
@@ -316,7 +316,7 @@ func TestLiesAreBounded(t *testing.T) {
 		t.Errorf("the term rose to %d: elections will use up the rest", r.Term())
 	}
 
-	for _, commit := range []Index{1, math.MaxUint64} { // none is committed; none is saved meanwhile
+	for _, commit := range []Index{1, math.MaxUint64} { // in the first case no entry is committed; in the second, none is saved meanwhile
 		r = start(1)
 		for i := Index(1); i < 1000; i++ {
 			m := Message{Kind: MsgAppend, From: liar, To: 1, Term: 2, LogIndex: i, LogTerm: 2, Commit: commit,
@@ -333,7 +333,7 @@ func TestLiesAreBounded(t *testing.T) {
 		}
 	}
 
-	// It would take part in no election any more.
+	// A member that believed this index would never take part in an election again.
 	r = start(1)
 	if err := r.Step(Message{Kind: MsgHeartbeat, From: liar, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
 		t.Fatal(err)
@@ -341,7 +341,8 @@ func TestLiesAreBounded(t *testing.T) {
 	if r.Untrusted() || len(r.Output().Alarms) == 0 {
 		t.Error("a leader of a new term told a member that it had lost entries, and was believed")
 	}
-	// In the term of its start it may be true. The next leader tells another goal.
+	// In the term in which the member started, the index may be true. The next leader replaces it as the
+	// catch-up target.
 	r = start(2)
 	for _, m := range []Message{
 		{Kind: MsgHeartbeat, Term: 2, LogIndex: 99, Commit: 99, Stream: 1},
@@ -362,7 +363,7 @@ func TestLiesAreBounded(t *testing.T) {
 	}
 }
 
-// A follower that is far behind gets no more entries at once than it reads.
+// A follower that is far behind is never sent more entries in one append than it accepts.
 func TestAppendIsBounded(t *testing.T) {
 	entries := make([]Entry, AppendEntriesMax+1)
 	if got, _ := upToBytes(entries, math.MaxUint64); len(got) != AppendEntriesMax {

@@ -7,11 +7,10 @@ import (
 	"testing"
 )
 
-// The world of leases: time passes by the millisecond, members tick by clocks
-// that run up to 1.22 times as fast as others, where leases allow 1.25, and
-// messages are quick, so that leaders mostly have a lease. Then followers are made
-// to believe that the leader is gone, in all ways there are, while it goes on or
-// stands still, and everybody who believes to lead is asked to read by lease
+// The lease simulation advances time by the millisecond. One member's clock runs up to 1.22 times
+// as fast as another's (leases allow 1.25), and messages are fast, so leaders usually hold a lease.
+// Followers are then made to believe, in every possible way, that the leader is gone while it keeps
+// running or is paused. Every member that believes it is the leader is asked for a lease read
 // (scenarios 32, 33, 72).
 const (
 	leaseTickMs   = 20
@@ -102,7 +101,7 @@ func (w *world) millisecond() {
 	}
 }
 
-// live is what a member does in a millisecond.
+// live advances a member by one millisecond.
 func (w *world) live(a *actor) {
 	before := a.r.time / leaseTickMs
 	a.r.SetTime(a.clock(w))
@@ -133,8 +132,8 @@ func (w *world) live(a *actor) {
 	w.drain(a)
 }
 
-// depose makes the others believe that the leader is gone, so that they elect
-// another one while it has a lease, as far as promises let them.
+// depose makes the others believe that the leader is gone, so that they elect a new one during its
+// lease, if their promises to it allow that.
 func (w *world) depose(l *actor) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil

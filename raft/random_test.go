@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// The random world: members on one goroutine from one seed, a network that
-// loses, doubles and reorders, disks that are slow and lose what is not durable,
-// crashes at any event. After every event the safety properties are checked;
-// after all faults have ended the members must agree.
+// A seeded simulation runs all members on one goroutine. The network drops, duplicates and reorders
+// messages, disks are slow and lose unsynced writes, and a member may crash at any event. The
+// safety properties are checked after every event, and the members must converge once the faults
+// stop.
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run this seed of the random world only")
@@ -90,22 +90,22 @@ type actor struct {
 	waiting []Message
 	sum     uint64 // state: a hash over all that was applied
 	applied Index
-	files   []SnapshotMeta // that can be sent
+	files   []SnapshotMeta // snapshots available for sending
 	bytes   map[Index][]byte
 	tmp     []byte
 	install *SnapshotMeta
 	commit  Index
 	reads   map[ReadID]Index
 	lossy   bool    // reports writes before they are durable (async)
-	started uint64  // world.ms at the start of the process
-	speed   float64 // of its clock, 0 without leases
-	asleep  uint64  // stands still until then
+	started uint64  // world.ms when the process started
+	speed   float64 // clock rate; 0 without leases
+	asleep  uint64  // paused until this time
 }
 
 type committedEntry struct {
 	entry Entry
-	sum   uint64 // of the state after it
-	term  Term   // of the member that said so first
+	sum   uint64 // hash of the state after this entry
+	term  Term   // term of the first member to report it committed
 }
 
 type entryKey struct {
@@ -130,14 +130,14 @@ type world struct {
 	faults    bool
 	seed      uint64
 	leases    bool
-	ms        uint64 // the time, of lease_test.go
+	ms        uint64 // simulated time, used by lease_test.go
 }
 
 func newWorld(seed uint64) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 7)), cut: map[[2]ID]bool{}, leaders: map[Term]ID{}, entries: map[entryKey]Entry{},
 		prevTerm: map[entryKey]Term{}, committed: map[Index]committedEntry{}, sometimes: map[string]int{}, faults: true, seed: seed}
 	voters := []int{1, 2, 3, 3, 3, 4, 5}[w.rng.IntN(7)]
-	lossy := seed%4 == 0 // these lose acknowledged entries, one member at a time
+	lossy := seed%4 == 0 // these seeds lose acknowledged entries, on one member at a time
 	var c Configuration
 	for i := 1; i <= voters; i++ {
 		c.Members = append(c.Members, Member{ID: ID(i), Role: Voter})
@@ -170,7 +170,7 @@ func (w *world) boot(a *actor, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
 		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
 	a.started = w.ms
-	if w.leases { // speeds from 0.9 to 1.1: less than 1.25 apart
+	if w.leases { // clock rates from 0.9 to 1.1, a ratio below 1.25
 		cfg.PromiseMs, cfg.LeaseMs = 200, 160
 		a.speed = 0.9 + 0.2*w.rng.Float64()
 	}
@@ -194,7 +194,7 @@ func (w *world) boot(a *actor, untrusted bool) {
 	w.drain(a)
 }
 
-// run does n events under faults, then heals.
+// run simulates n events with faults, then heals the cluster.
 func (w *world) run(n int) (err error) {
 	defer func() {
 		switch x := recover().(type) {
@@ -217,7 +217,7 @@ func (w *world) any() *actor { return w.actors[w.rng.IntN(len(w.actors))] }
 
 func (w *world) event() {
 	a := w.any()
-	if w.seed%3 == 0 && w.rng.IntN(40) == 0 { // a stormy world
+	if w.seed%3 == 0 && w.rng.IntN(40) == 0 { // some seeds have election storms
 		w.campaignTogether()
 	}
 	switch x := w.rng.IntN(1000); {
@@ -230,7 +230,7 @@ func (w *world) event() {
 	case x < 900:
 		w.propose(a)
 	case x < 940:
-		for _, b := range w.actors { // who thinks that it leads, perhaps wrongly
+		for _, b := range w.actors { // any member that believes it is the leader, perhaps wrongly
 			if b.r.State() == Leader && w.rng.IntN(2) == 0 {
 				a = b
 			}
@@ -273,24 +273,24 @@ func (w *world) event() {
 	w.drain(a)
 }
 
-// outOfOrder: one member at a time has a wrong state or has lost entries; for the
-// others must be able to help it.
+// outOfOrder reports whether a member has a wrong state or has lost entries. Only one member at a
+// time may, because the others must be able to repair it.
 func outOfOrder(a *actor) bool { return a.r.Refetching() || a.r.distrust.active }
 
-// serveWish takes the snapshot that a follower waits for.
+// serveWish takes the snapshot that a follower is waiting for.
 func (w *world) serveWish(a *actor) {
 	if i := a.r.SnapshotWanted(); i != 0 && a.applied >= i {
 		w.snapshot(a)
 	}
 }
 
-// campaignTogether makes up to two members campaign at once, as if a leader had told them
-// to: neither pre-vote nor their own trust protects the leader, so that terms follow each
-// other fast. Safety must not depend on either.
+// campaignTogether makes up to two members campaign at once, as in a leadership transfer. This
+// bypasses both pre-vote and their own trust in the leader, so terms change quickly. Safety must
+// not depend on either.
 func (w *world) campaignTogether() {
 	for range 1 + w.rng.IntN(2) {
 		if a := w.any(); a.r.State() != Leader && a.r.mayCampaign() {
-			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 { // behind the leader's back
+			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 { // without the leader's knowledge
 				w.cut[[2]ID{a.id, l.id}], w.cut[[2]ID{l.id, a.id}] = true, true
 			}
 			a.r.becomeCandidate(true)
@@ -318,7 +318,7 @@ func (w *world) deliverOne() {
 		i = w.rng.IntN(len(w.net))
 	}
 	m := w.net[i]
-	if !w.faults || w.rng.IntN(12) != 0 { // else it arrives again
+	if !w.faults || w.rng.IntN(12) != 0 { // otherwise it is delivered again later
 		w.net = slices.Delete(w.net, i, i+1)
 	}
 	if w.faults && w.rng.IntN(20) == 0 {
@@ -351,7 +351,7 @@ func (w *world) writeSome(a *actor) {
 	}
 }
 
-// release lets go the messages whose Save is durable.
+// release sends the messages whose Save is durable.
 func (w *world) release(a *actor) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
@@ -398,7 +398,7 @@ func (w *world) crash(a *actor) {
 	untrusted := a.r.distrust.active
 	if a.lossy && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.actors, outOfOrder) &&
 		!a.r.config().config.OnlyVoter(a.id) && len(a.disk.entries) > 0 {
-		// It reported more than it had. The vote is exact in every mode.
+		// It reported writes that were not durable. Votes are durable in every mode.
 		for _, s := range a.saves {
 			if s.HardState != nil {
 				a.disk.hs = *s.HardState
@@ -495,8 +495,8 @@ func (w *world) reconfigure() {
 	removed := l.r.configs[now].config.Removed
 	again := w.seed%2 == 0 && len(removed) > 0
 	if again {
-		// As if so many had been removed since that these are forgotten: they may ask for
-		// votes, and are let in again.
+		// Simulate so many later removals that these ids are forgotten: they may request votes, and can
+		// be added again.
 		l.r.configs[now].config.Removed = nil
 		c = ConfigChange{Add: []Member{{ID: removed[w.rng.IntN(len(removed))], Role: Learner}}}
 	}
@@ -515,7 +515,7 @@ func (w *world) reconfigure() {
 	}
 }
 
-// drain carries out the Outputs of a member and checks what must hold.
+// drain executes a member's Outputs and checks their invariants.
 func (w *world) drain(a *actor) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
@@ -590,7 +590,7 @@ func (w *world) save(a *actor, s Save) {
 	if s.Reset != nil {
 		w.sometimes["reset"]++
 	}
-	// Log matching: index and term name one entry, and one predecessor.
+	// Log matching: an index and a term identify one entry and its predecessor.
 	for _, e := range s.Entries {
 		k := entryKey{e.Index, e.Term}
 		old, ok := w.entries[k]
@@ -648,7 +648,7 @@ func (w *world) apply(a *actor, entries []Entry) {
 	}
 }
 
-// check holds after every event.
+// check verifies the invariants that must hold after every event.
 func (w *world) check(a *actor) {
 	r := a.r
 	if r.commit < a.commit {
@@ -664,7 +664,7 @@ func (w *world) check(a *actor) {
 		w.leaders[r.Term()] = a.id
 		w.sometimes["elected"]++
 		w.log("%d leads term %d", a.id, r.Term())
-		// Leader completeness: it has all that was committed before its term.
+		// Leader completeness: the leader has every entry committed before its term.
 		for i := w.top; i > 0; i-- {
 			g, ok := w.committed[i]
 			if !ok || g.term >= r.Term() {
@@ -697,7 +697,7 @@ func (w *world) heal() {
 			a.r.SetTime(a.clock(w))
 			a.r.Tick()
 			w.serveWish(a)
-			if a.r.Refetching() && a.r.State() == Leader { // hands over
+			if a.r.Refetching() && a.r.State() == Leader { // transfers leadership
 				_ = a.r.Transfer(w.any().id)
 			}
 			w.drain(a)
@@ -729,10 +729,10 @@ func (w *world) heal() {
 	w.fail("no agreement after the faults ended")
 }
 
-// stalled tells whether no member knows of a majority that it may trust: then
-// there is no leader until an operator decides (Initial.Untrusted). Or whether
-// the leader's state is wrong and nobody can take over, as all other voters need
-// a snapshot of just that state: then nothing new is committed until it restarts.
+// stalled reports whether the cluster is in one of two states in which it can't make progress. If
+// no member knows of a majority that it may trust, there is no leader until an operator decides
+// (Initial.Untrusted). If the leader's state is wrong and all other voters need a snapshot of that
+// very state, none can take over, and nothing new is committed until the leader restarts.
 func (w *world) stalled() bool {
 	if l := w.leader(); l != nil && l.r.Refetching() {
 		needed := func(p *progress) bool { return p.id != l.id && p.voter && p.state != snapshotting }

@@ -2,10 +2,10 @@ package raft
 
 import "testing"
 
-// A follower applies, and may dump, what its own disk does not hold yet. Stable
-// storage keeps the log up to there until what is written is what it should be: a
-// crash after the deletion would else leave the end of a conflicting log behind the
-// snapshot, and nothing to tell by (scenarios 49, 76).
+// A follower may apply and snapshot entries that are not yet on its own disk. The stored log must
+// not be compacted until those entries are durable. Otherwise a crash after the compaction could
+// leave the tail of a conflicting log after the snapshot, with no way to detect it (scenarios 49,
+// 76).
 func TestCompactedWaitsForTheDisk(t *testing.T) {
 	config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: 3, Role: Voter}}}
 	r, err := New(Config{ID: 2, CompactKeepEntries: 1}, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(config)}})
@@ -39,8 +39,8 @@ func TestCompactedWaitsForTheDisk(t *testing.T) {
 	}
 }
 
-// A snapshot of which no more arrives is given up for a newer one, though the log behind
-// it is there: its file may be damaged (scenario 77).
+// A stalled snapshot transfer is abandoned for a newer snapshot even if the log after the old one
+// still exists, because the old file may be corrupt (scenario 77).
 func TestStuckTransfer(t *testing.T) {
 	p := &play{}
 	play := func(lines ...string) {

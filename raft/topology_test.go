@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestTopologies: links stay cut for good, and one member ends as the leader and
-// stays it: there must be one as soon as somebody reaches a majority both ways.
+// TestTopologies cuts links permanently. Whenever some member can reach a majority in both
+// directions, a leader must emerge and remain the leader.
 func TestTopologies(t *testing.T) {
 	all := func(ID, ID) bool { return true }
 	star := func(hub ID, leaves ...ID) func(a, b ID) bool {
@@ -17,9 +17,9 @@ func TestTopologies(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		voters int
-		first  ID                     // leads before anything is cut
-		link   func(from, to ID) bool // afterwards
-		leads  []ID                   // one of these must
+		first  ID                     // the leader before any link is cut
+		link   func(from, to ID) bool // the links that work afterwards
+		leads  []ID                   // one of these must become the leader
 	}{
 		{"scenario 61: nothing is cut", 5, 2, all, []ID{2}},
 		{"scenario 62: a member hears all and is heard by nobody", 3, 3, func(from, _ ID) bool { return from != 1 }, []ID{2, 3}},
@@ -39,7 +39,7 @@ func TestTopologies(t *testing.T) {
 	}
 }
 
-// settled plays a world of a fixed topology.
+// settled runs a simulation with a fixed topology.
 func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
 	t.Helper()
 	w := newWorld(seed)
@@ -89,7 +89,7 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	}
 }
 
-// turns lets ticks pass, each with all messages of its time.
+// turns advances n ticks and delivers all messages after each.
 func (w *world) turns(n int) {
 	for range n {
 		for _, i := range w.rng.Perm(len(w.actors)) {
